@@ -5,76 +5,88 @@ import { onPrimary } from '../server/primary.js';
 import { isOurSchema, relationExists, scalar, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
-/** What a migration makes on either side has a name of this file or of `objects.ts`; `residue` lists what is left. */
+/*
+ * A major upgrade keeps its durable state in a bookkeeping schema on both clusters. The schema holds facts
+ * (named JSON values, committed together with the change that they record), markers (rows whose arrival on
+ * the subscriber proves that it has applied all earlier commits) and the progress of the initial copy. This
+ * module manages that schema and provides the SQL fragments that tell user objects from rollgate's.
+ */
+
 export const factTable = `${bookkeeping}.fact`;
+/** The name prefix of the event triggers that block DDL during the upgrade. */
 export const ddlGuard = 'rollgate_ddl_guard';
 
-/** One for each direction: a table that both sides publish would send its rows round for ever. */
+/** Each direction has its own marker table, because rows of a table that both clusters publish would loop. */
 export const markerTable = (direction: Direction): string => `${bookkeeping}.marker_${direction}`;
 
 /**
- * A migration that was begun before publications were muted has this one for both directions, in the one publication of each.
- * Nothing of it is ever mute: both of its servers know origins. It ends as it began.
+ * The single marker table of a legacy upgrade, which an earlier release started. Such an upgrade prevents
+ * replication loops with origin filtering instead of muted publications, and keeps that layout until it ends.
  */
 export const formerMarkerTable = `${bookkeeping}.marker`;
 
 export const isOfFormerKind = (client: ClientBase): Promise<boolean> =>
   relationExists(client, formerMarkerTable);
 
-/** Where the markers of a direction are, on both sides. */
+/** Returns the marker table for a direction, which has the same name on both clusters. */
 export const markersOf = async (client: ClientBase, direction: Direction): Promise<string> =>
   (await isOfFormerKind(client)) ? formerMarkerTable : markerTable(direction);
 
-/** application_name of the session that holds a snapshot. */
+/** The `application_name` prefix of sessions that outlive the worker, such as those that hold snapshots. */
 export const holdPrefix = 'rollgate hold ';
 
-/** SQL: whether a schema of that name holds what is the user's; `rollgate`, where canaries are, is among it. */
+/**
+ * Returns an SQL condition that matches user schemas, including `rollgate`, where the write probe inserts
+ * rows.
+ */
 export const isUserSchema = (name: string): string =>
   `(${name} !~ '^pg_' AND ${name} NOT IN ('information_schema', '${bookkeeping}', '${fenceSchema}'))`;
 
-/** SQL: whether an object belongs to an extension, which makes it by itself. */
+/** Returns an SQL condition that matches objects created by an extension. */
 export const isOfExtension = (catalog: string, oid: string): string =>
   `EXISTS (SELECT FROM pg_depend x WHERE x.classid = '${catalog}'::regclass AND x.objid = ${oid} AND x.deptype = 'e')`;
 
 /**
- * SQL: `c` and `n` are the user's tables that hold rows of their own, partitions among them; temporary ones end with
- * their session. https://www.postgresql.org/docs/18/catalog-pg-class.html
+ * A FROM clause for the user tables (`c`) that store rows, with their schemas (`n`). It includes partitions
+ * and excludes temporary tables. https://www.postgresql.org/docs/18/catalog-pg-class.html
  */
 export const userTables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
    AND c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')}`;
 
-/** SQL: the name of relation `c` in schema `n`, quoted where it must be. */
+/** An SQL expression for the qualified name of relation `c` in schema `n`, quoted only where necessary. */
 export const relationName = "format('%I.%I', n.nspname, c.relname)";
 
 /** An SQL expression for a qualified name that is always quoted, so that all server versions spell it alike. */
 export const quotedName = (schema = 'n.nspname', table = 'c.relname'): string =>
   `'"' || replace(${schema}, '"', '""') || '"."' || replace(${table}, '"', '""') || '"'`;
 
-/** Ranges that have been copied: on the side that receives the copy. */
+/** The table on the target that records which page ranges have been copied. */
 export const copiedTable = `${bookkeeping}.copied`;
 
-/** Fact on the side that receives the copy: the position of the export that its rows belong to. */
+/** The fact on the target that holds the LSN of the snapshot from which it is being loaded. */
 export const copyOf = 'copy-of';
-/** The same for whoever copies by lesser rights, who keeps it as it is until the transaction ends. */
+/** Lets an unprivileged copy role read {@link copySnapshotFact} and lock it until its transaction ends. */
 export const receivedFunction = `${bookkeeping}.received()`;
 
-/** By this comment on a schema or a publication we know that it is ours to use and to drop. */
+/**
+ * The `COMMENT` that identifies a schema or publication as created by rollgate, and therefore safe to drop.
+ */
 export const mark = 'rollgate migration';
 
 /**
- * Make our schema and its tables on one side; idempotent.
- * @param former the other side has {@link formerMarkerTable}
- * @throws SYSTEM_REFUSED when a schema of that name is not ours
+ * Creates the bookkeeping schema and its tables on a cluster. Idempotent.
+ * @param legacy whether the other cluster has the {@link legacyMarkerTable}
+ * @throws SYSTEM_REFUSED if a user schema has the same name
  */
-export const makeBookkeeping = (sessions: Sessions, cluster: ClusterSpec, former = false): Promise<void> =>
+export const makeBookkeeping = (sessions: Sessions, cluster: ClusterSpec, legacy = false): Promise<void> =>
   onPrimary(sessions, cluster, (client) =>
     inTurn(client, async () => {
       if (await hasBookkeeping(client)) return;
-      const markers = (former ? [formerMarkerTable] : [markerTable('forward'), markerTable('back')]).map(
+      const markers = (legacy ? [formerMarkerTable] : [markerTable('forward'), markerTable('back')]).map(
         (table) =>
           `CREATE TABLE ${table} (name text PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());`,
       );
-      // What the owner's default privileges would give away is taken back.
+      // The REVOKE statements cancel any grants to PUBLIC from the owner's default privileges.
       await client.query(`
         CREATE SCHEMA ${bookkeeping};
         COMMENT ON SCHEMA ${bookkeeping} IS '${mark}';
@@ -95,7 +107,10 @@ export const makeBookkeeping = (sessions: Sessions, cluster: ClusterSpec, former
     }),
   );
 
-/** Remove all of it from one side; idempotent. @throws SYSTEM_REFUSED when a schema of that name is not ours */
+/**
+ * Drops the bookkeeping schema. Idempotent.
+ * @throws SYSTEM_REFUSED if a user schema has the same name
+ */
 export const dropBookkeeping = (sessions: Sessions, cluster: ClusterSpec): Promise<void> =>
   onPrimary(sessions, cluster, (client) =>
     inTurn(client, async () => {
@@ -103,7 +118,7 @@ export const dropBookkeeping = (sessions: Sessions, cluster: ClusterSpec): Promi
     }),
   );
 
-/** Whether our schema is there. @throws SYSTEM_REFUSED when a schema of that name is not ours */
+/** @throws SYSTEM_REFUSED if a user schema has the name of the bookkeeping schema */
 export const hasBookkeeping = (client: ClientBase): Promise<boolean> =>
   isOurSchema(
     client,
@@ -113,8 +128,9 @@ export const hasBookkeeping = (client: ClientBase): Promise<boolean> =>
   );
 
 /**
- * A transaction during which no other attempt of ours is where this one is. An advisory lock would be anybody's to take;
- * this catalog only a superuser may lock, and nobody but CREATE TRANSFORM writes it.
+ * Runs `body` in a transaction that excludes all other callers of this function in the same database. The
+ * mutex is a lock on `pg_transform`, which only a superuser can lock and only CREATE TRANSFORM writes. An
+ * advisory lock would not do, because any role could take it.
  */
 export const inTurn = <T>(client: ClientBase, body: () => Promise<T>): Promise<T> =>
   transaction(client, async () => {
@@ -122,13 +138,13 @@ export const inTurn = <T>(client: ClientBase, body: () => Promise<T>): Promise<T
     return body();
   });
 
-/** `undefined`: not recorded, or there is no bookkeeping yet. In the transaction of the caller. */
+/** Returns a fact, or `undefined` if the fact or the bookkeeping schema does not exist. */
 export const readFact = async <T>(client: ClientBase, name: string): Promise<T | undefined> =>
   (await hasBookkeeping(client))
     ? scalar<T>(client, `SELECT value FROM ${factTable} WHERE name = $1`, [name])
     : undefined;
 
-/** In the transaction of the caller, together with the effect that it records. */
+/** Inserts or replaces a fact. Call it in the transaction that makes the recorded change. */
 export async function writeFact(client: ClientBase, name: string, value: unknown): Promise<void> {
   await client.query(
     `INSERT INTO ${factTable} (name, value) VALUES ($1, $2)
@@ -137,14 +153,14 @@ export async function writeFact(client: ClientBase, name: string, value: unknown
   );
 }
 
-/** Forget facts by their names; in the transaction of the caller. */
 export async function dropFacts(client: ClientBase, names: readonly string[]): Promise<void> {
   await client.query(`DELETE FROM ${factTable} WHERE name = ANY($1)`, [names]);
 }
 
 /**
- * SQL: nothing on the server writes down the statements of this transaction, because a secret is in their text. Needs
- * a superuser. https://www.postgresql.org/docs/17/runtime-config-logging.html
+ * SQL that keeps the statements of the current transaction out of the server log and `pg_stat_statements`.
+ * Use it before statements that contain secrets. It requires a superuser.
+ * https://www.postgresql.org/docs/17/runtime-config-logging.html
  */
 export const unlogged = `
   SET LOCAL log_statement = 'none';

@@ -15,24 +15,28 @@ import { removeDdlGuard } from './ddl-guard.js';
 import { forceAgain } from './row-security.js';
 import { stopStream } from './stream/stream.js';
 
+/* Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback. */
+
 /**
- * The end of a migration: from here on B is on its own, and there is no rollback. Everything of ours is removed from
- * both sides, B's last, because its facts show that it is the one that is open. Roles of A may log in no more
- * than before; nothing of A is said to be deleted.
- *
- * @param options.without the source is lost for good, and nothing is asked of it
- * @throws SYSTEM_REFUSED unless B takes the writes, or while any node of a source that was declared lost answers; SYSTEM_UNREACHABLE when A does not answer, after B is clean
+ * Implements finalization, after which no rollback is possible. It verifies that no write bypassed the
+ * source's fence, stops replication in both directions and removes rollgate's objects. The target is cleaned
+ * last, because its bookkeeping schema proves that it is the active cluster. The source keeps its data and
+ * stays fenced.
+ * @param options.without `source` if the operator has declared the source permanently lost
+ * @throws SYSTEM_REFUSED if the target is not accepting writes, or if a source declared lost has a reachable
+ * node
+ * @throws SYSTEM_UNREACHABLE if the source is unreachable, after the target has been cleaned
  */
 export const createAccept =
   (sessions: Sessions): MigrationFacet['accept'] =>
   async (pair, { without, compared }, ctx) => {
     const destination = await primaryOf(sessions, pair.destination);
-    const accepted = await destination.on(async (client) => {
-      // Its bookkeeping goes last of all, so without it only what is left over is removed.
+    const isActive = await destination.on(async (client) => {
+      // The schema is dropped last, so its absence means that an earlier attempt passed this check.
       if (!(await hasBookkeeping(client))) return true;
       return (await readSideState(client, 'destination')).open;
     });
-    if (!accepted) {
+    if (!isActive) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
         `cannot finalize the upgrade: target node ${destination.node} is not accepting writes`,
@@ -49,13 +53,13 @@ export const createAccept =
     await stopStream(sessions, pair, 'forward', ctx);
     if (!(source instanceof RollgateError)) await removeOurs(sessions, source, ctx);
     await removeOurs(sessions, destination, ctx);
-    const silent = source instanceof RollgateError ? source : undefined;
-    const cleaned = silent ? [pair.destination] : [pair.source, pair.destination];
-    await requireClean(sessions, cleaned, without === 'source' ? undefined : silent);
+    const unreachable = source instanceof RollgateError ? source : undefined;
+    const cleaned = unreachable ? [pair.destination] : [pair.source, pair.destination];
+    await requireClean(sessions, cleaned, without === 'source' ? undefined : unreachable);
   };
 
 /**
- * A side is given up only while nothing of it answers: one that merely has no primary may have one in a moment.
+ * Verifies that no node of a cluster is reachable. A cluster that merely lacks a primary may soon elect one.
  * @throws SYSTEM_REFUSED
  */
 export async function requireLost(sessions: Sessions, cluster: ClusterSpec, remedy: string): Promise<void> {
@@ -68,60 +72,64 @@ export async function requireLost(sessions: Sessions, cluster: ClusterSpec, reme
   );
 }
 
-/** End every session that holds a snapshot for us in the database of that side. Idempotent. */
+/** Terminates every session that holds a snapshot or runs a WAL watchdog in the database. Idempotent. */
 async function releaseAllHeld({ on }: Server): Promise<void> {
-  const holding =
+  const isHolder =
     'usename = current_user AND datname = current_database() AND starts_with(application_name, $1)';
-  await on((client) => endSessions(client, holding, [holdPrefix], 10_000));
-}
-
-/** Guard, held snapshots and, at last, the bookkeeping of one side; its stream has been stopped before. Idempotent. */
-export async function removeOurs(sessions: Sessions, at: Server, ctx: EffectContext): Promise<void> {
-  await at.on((client) => transaction(client, () => forceAgain(client)));
-  // A retired source keeps its fence.
-  if (!(await at.on((client) => finds(client, `SELECT WHERE ${isFenced}`)))) await dropFenceTriggers(at, ctx);
-  await removeDdlGuard(sessions, at.cluster, ctx);
-  await releaseAllHeld(at);
-  await dropBookkeeping(sessions, at.cluster);
+  await on((client) => endSessions(client, isHolder, [holdPrefix], 10_000));
 }
 
 /**
- * Nothing of ours is left on the sides from which it was removed.
- *
- * @param silent why the other side could not be asked; it may answer again by now, and has to be cleaned then
- * @throws SYSTEM_REFUSED naming what is left; SYSTEM_UNREACHABLE when a side was silent
+ * Restores forced row security, then removes the inactive fence triggers, the DDL guard, the held snapshots
+ * and finally the bookkeeping schema from a cluster. Replication must already be stopped. Idempotent.
+ */
+export async function removeOurs(sessions: Sessions, server: Server, ctx: EffectContext): Promise<void> {
+  await server.on((client) => transaction(client, () => forceAgain(client)));
+  // A retired source keeps its fence.
+  if (!(await server.on((client) => finds(client, `SELECT WHERE ${isFenced}`))))
+    await dropFenceTriggers(server, ctx);
+  await removeDdlGuard(sessions, server.cluster, ctx);
+  await releaseAllHeld(server);
+  await dropBookkeeping(sessions, server.cluster);
+}
+
+/**
+ * Verifies that none of rollgate's objects remain on the `cleaned` clusters.
+ * @param unreachable the error of a cluster that was skipped and still needs to be cleaned
+ * @throws SYSTEM_REFUSED if objects remain
+ * @throws SYSTEM_UNREACHABLE if a cluster was skipped
  */
 export async function requireClean(
   sessions: Sessions,
   cleaned: readonly ClusterSpec[],
-  silent: RollgateError | undefined,
+  unreachable: RollgateError | undefined,
 ): Promise<void> {
-  const left: string[] = [];
+  const residue: string[] = [];
   for (const cluster of cleaned) {
-    left.push(...(await readResidue(sessions, cluster)).map((name) => `${name} on ${cluster.name}`));
+    residue.push(...(await readResidue(sessions, cluster)).map((name) => `${name} on ${cluster.name}`));
   }
-  if (left.length > 0) {
+  if (residue.length > 0) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `could not remove all objects created for the major upgrade: ${left.join(', ')}`,
+      `could not remove all objects created for the major upgrade: ${residue.join(', ')}`,
       'Retry the cleanup. If any objects remain, remove them manually.',
     );
   }
-  if (!silent) return;
+  if (!unreachable) return;
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
-    `could not clean up an unreachable cluster: ${silent.message}`,
+    `could not clean up an unreachable cluster: ${unreachable.message}`,
     'Retry when the cluster is reachable. If it is permanently lost, no action is needed, because the other cluster was cleaned up. The following may remain on the unreachable cluster: roles set to NOLOGIN, the schema rollgate_migration, the rollgate_ddl_guard event triggers, and slots, publications and subscriptions whose names start with rollgate_forward, rollgate_back or rollgate_look.',
-    { cause: silent },
+    { cause: unreachable },
   );
 }
 
 /**
- * Everything of ours on one side of a migration, in words such as `publication rollgate_forward`; empty: nothing.
- * Roles that are closed are no object of ours: which they are is a fact in the bookkeeping schema.
+ * Lists the objects that an upgrade has left on a cluster, such as `publication rollgate_forward`. Roles set
+ * to `NOLOGIN` are not listed; the bookkeeping schema records them.
  */
 export const residueOf = (client: ClientBase): Promise<string[]> =>
-  columnOf(client, statement, [
+  columnOf(client, residueQuery, [
     [streamName('forward'), streamName('back')],
     ddlGuard,
     bookkeeping,
@@ -130,15 +138,19 @@ export const residueOf = (client: ClientBase): Promise<string[]> =>
     ourSlots,
   ]);
 
-/** @throws SYSTEM_UNREACHABLE */
+/**
+ * Runs {@link listResidue} on the primary.
+ * @throws SYSTEM_UNREACHABLE
+ */
 export const readResidue = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
   onPrimary(sessions, cluster, residueOf);
 
 /**
- * An origin of a subscription is named after its oid: https://www.postgresql.org/docs/18/replication-origins.html and
- * https://www.postgresql.org/docs/18/catalog-pg-subscription.html. Slots and walsenders are of the whole server.
+ * Slots and sessions are listed for the whole server. The origin of a subscription is named `pg_<oid>`. See
+ * https://www.postgresql.org/docs/18/replication-origins.html and
+ * https://www.postgresql.org/docs/18/catalog-pg-subscription.html
  */
-const statement = `
+const residueQuery = `
   SELECT 'publication ' || pubname AS name FROM pg_publication WHERE pubname = ANY ($5)
   UNION ALL
   SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_name = ANY ($6)

@@ -4,19 +4,24 @@ import { bookkeeping, passGuard } from '../server/objects.js';
 import { columnOf, scalar } from '../server/query.js';
 import { copiedTable, inTurn, receivedFunction, unlogged } from './bookkeeping.js';
 
-/**
- * Checks, domains and generated columns run functions of whoever made them when a row is copied, by the rights of who
- * copies. So each owner's rows are copied by a role of ours that has the rights of that owner, and may log in: a
- * superuser who takes a lesser role in its session can be made to take its own again.
+/*
+ * Manages the temporary roles that load rows during the initial copy. Check constraints, domains and
+ * generated columns run user-defined functions with the privileges of the loading session, so each table is
+ * loaded by a role that has its owner's privileges. That role logs in directly, because a function could undo
+ * a superuser's SET ROLE.
  */
-const copierPrefix = 'rollgate_copy_';
+
+const copyRolePrefix = 'rollgate_copy_';
 
 export interface Login {
   readonly user: string;
   readonly password: string;
 }
 
-/** Who owns a table; `undefined`: a superuser, whose tables run no code of others, see `PG_CODE_OF_OTHERS`. */
+/**
+ * Returns the owner of a table, or `undefined` if it is a superuser. The preflight check `PG_CODE_OF_OTHERS`
+ * ensures that a superuser's tables run no untrusted code.
+ */
 export const lesserOwner = (client: ClientBase, table: string): Promise<string | undefined> =>
   scalar(
     client,
@@ -25,10 +30,12 @@ export const lesserOwner = (client: ClientBase, table: string): Promise<string |
     [table],
   );
 
-/** A role for one session, with the rights of `owner` and to write down what it has copied. */
+/**
+ * Creates a role for a single session, which inherits from `owner` and may record the progress of the copy.
+ */
 export async function makeCopier(client: ClientBase, owner: string): Promise<Login> {
   const login = {
-    user: copierPrefix + randomBytes(8).toString('hex'),
+    user: copyRolePrefix + randomBytes(8).toString('hex'),
     password: randomBytes(24).toString('hex'),
   };
   const role = escapeIdentifier(login.user);
@@ -49,12 +56,12 @@ export async function makeCopier(client: ClientBase, owner: string): Promise<Log
   return login;
 }
 
-/** Remove those whose names begin so, by default all, with whatever was made by them. Idempotent. */
-export async function dropCopiers(client: ClientBase, prefix = copierPrefix): Promise<void> {
-  const those = 'SELECT rolname FROM pg_roles WHERE starts_with(rolname, $1) ORDER BY 1';
+/** Drops the copy roles whose names start with `prefix`, and any objects that they own. Idempotent. */
+export async function dropCopiers(client: ClientBase, prefix = copyRolePrefix): Promise<void> {
+  const roleQuery = 'SELECT rolname FROM pg_roles WHERE starts_with(rolname, $1) ORDER BY 1';
   await inTurn(client, async () => {
     await client.query(passGuard);
-    for (const name of await columnOf<string>(client, those, [prefix])) {
+    for (const name of await columnOf<string>(client, roleQuery, [prefix])) {
       const role = escapeIdentifier(name);
       await client.query('SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = $1', [
         name,

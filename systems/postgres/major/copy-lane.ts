@@ -21,69 +21,73 @@ import type { Servers } from './servers.js';
 import { replicatedTables } from './stream/publication.js';
 import { subscribedFact } from './stream/subscription.js';
 
-/** A session on each side, through which one range after the other is copied. */
+/*
+ * Supports the initial copy with a pool of lanes. A lane is a pair of sessions, one on each cluster, that
+ * copies one page range at a time. The module also ensures that the target holds rows from only one exported
+ * snapshot (an `ExportCut`).
+ */
+
 export type CopySessions = Readonly<Record<Side, Client>>;
 
 type SideSettings = Readonly<Record<Side, Readonly<Record<string, string>>>>;
 
-/** Lend two sessions to `body`, which leaves no transaction open in them. */
+/** Runs `body` with the sessions of a lane. `body` must not leave a transaction open. */
 type CopyLanes = <T>(
   servers: Servers,
-  /** By whose rights rows are written; `undefined`: by our own. */
+  /** The role whose privileges are used to write rows, or `undefined` for rollgate's superuser. */
   owner: string | undefined,
   ctx: EffectContext,
-  /** Reported with each heartbeat. */
+  /** Returns the details for each heartbeat. */
   progress: () => unknown,
   body: (sessions: CopySessions) => Promise<T>,
 ) => Promise<T>;
 
-/** Who has a lane at the moment. */
-interface User {
+/** The activity that is currently using a lane and receives its heartbeats. */
+interface LaneUser {
   readonly ctx: EffectContext;
   readonly progress: () => unknown;
 }
 
 interface Lane {
   readonly opened: Promise<CopySessions>;
-  /** Rejects with what its sessions have failed of. */
+  /** Settles when the sessions have closed, and rejects if they failed. */
   readonly ended: Promise<void>;
-  use(user: User | undefined): void;
-  /** End the sessions; with an error it is the one that they end with, unless they are lost. */
+  use(user: LaneUser | undefined): void;
+  /** Closes the sessions. `ended` then rejects with `error`, if given, unless a connection was lost. */
   end(error?: unknown): void;
-  /** At once, whatever they do. */
+  /** Closes the sessions immediately, even during a statement. */
   abort(reason: unknown): void;
 }
 
-/** How long two sessions are kept for the next range, ms: to open them takes as long as to copy some MiB. */
-const keptMs = 1000;
+/** How long an idle lane is kept for reuse. Opening a lane takes as long as copying several MiB. */
+const idleTimeoutMs = 1000;
 
 /**
- * Sessions for ranges that are copied, two of them for one range at a time and then for the next one. What fails, or
- * is given up, takes its sessions with it, so that nothing of it stays locked.
- * @param settings of the sessions of each side
+ * Creates a pool of lanes. A failed or canceled copy closes its lane, which releases its locks.
+ * @param settings the session settings for each cluster
  */
 export function createCopyLanes(settings: SideSettings): CopyLanes {
   const idle = new Map<Lane, { readonly key: string; readonly timer: NodeJS.Timeout }>();
-  const take = (key: string): Lane | undefined => {
-    for (const [lane, kept] of idle) {
-      if (kept.key !== key) continue;
+  const takeIdle = (key: string): Lane | undefined => {
+    for (const [lane, entry] of idle) {
+      if (entry.key !== key) continue;
       idle.delete(lane);
-      clearTimeout(kept.timer);
+      clearTimeout(entry.timer);
       return lane;
     }
     return undefined;
   };
-  const keep = (lane: Lane, key: string): void => {
+  const release = (lane: Lane, key: string): void => {
     const timer = setTimeout(() => {
       if (idle.delete(lane)) lane.end();
-    }, keptMs);
+    }, idleTimeoutMs);
     idle.set(lane, { key, timer });
   };
 
   return async (servers, owner, ctx, progress, body) => {
     ctx.signal.throwIfAborted();
     const key = JSON.stringify([servers, owner]);
-    const lane = take(key) ?? openLane(servers, owner, settings);
+    const lane = takeIdle(key) ?? openLane(servers, owner, settings);
     const abort = (): void => lane.abort(ctx.signal.reason);
     ctx.signal.addEventListener('abort', abort);
     lane.use({ ctx, progress });
@@ -91,11 +95,11 @@ export function createCopyLanes(settings: SideSettings): CopyLanes {
       const lost = lane.ended.then(() =>
         Promise.reject(new Error('the database connections for the initial copy closed unexpectedly')),
       );
-      const answer = await Promise.race([lane.opened.then(body), lost]);
-      keep(lane, key);
-      // The server may end it meanwhile: the next one opens another.
+      const result = await Promise.race([lane.opened.then(body), lost]);
+      release(lane, key);
+      // If a server closes the idle lane, remove it so that the next copy opens a new one.
       lane.ended.catch(() => idle.delete(lane));
-      return answer;
+      return result;
     } catch (error) {
       lane.end(error);
       await lane.ended;
@@ -109,10 +113,10 @@ export function createCopyLanes(settings: SideSettings): CopyLanes {
 
 function openLane(servers: Servers, owner: string | undefined, settings: SideSettings): Lane {
   const aborted = new AbortController();
-  let user: User | undefined;
+  let user: LaneUser | undefined;
   const ctx: EffectContext = {
     signal: aborted.signal,
-    heartbeat: (seen) => user?.ctx.heartbeat(seen),
+    heartbeat: (details) => user?.ctx.heartbeat(details),
     runId: '',
   };
   const session = { name: 'copy', progress: () => user?.progress() };
@@ -123,7 +127,7 @@ function openLane(servers: Servers, owner: string | undefined, settings: SideSet
       else reject(error instanceof Error ? error : new Error(messageOf(error)));
     };
   });
-  let open: (both: CopySessions) => void = () => undefined;
+  let open: (sessions: CopySessions) => void = () => undefined;
   const opened = new Promise<CopySessions>((resolve) => (open = resolve));
   const copy = (config?: Login): Promise<void> =>
     longSession(
@@ -136,15 +140,15 @@ function openLane(servers: Servers, owner: string | undefined, settings: SideSet
           return closing;
         }),
     );
-  const ended = owner === undefined ? copy() : withCopier(servers.destination, owner, copy);
-  // Both are looked at by whoever has the lane; between two of them nobody does.
+  const ended = owner === undefined ? copy() : withCopyRole(servers.destination, owner, copy);
+  // Nothing awaits an idle lane, so prevent unhandled rejections.
   closing.catch(() => undefined);
-  // One session that a server ends takes the other one with it.
+  // If one session fails, close the other too.
   ended.catch(() => end());
-  return { opened, ended, use: (by) => (user = by), end, abort: (reason) => aborted.abort(reason) };
+  return { opened, ended, use: (next) => (user = next), end, abort: (reason) => aborted.abort(reason) };
 }
 
-async function withCopier(
+async function withCopyRole(
   server: Server,
   owner: string,
   body: (login: Login) => Promise<void>,
@@ -153,17 +157,17 @@ async function withCopier(
   try {
     await body(login);
   } finally {
-    // Where the server is gone its role is removed with all others once everything has been copied.
+    // If the server is unreachable, `finishSchema` drops the role after the copy.
     await ifReachable(server.on((client) => dropCopiers(client, login.user)));
   }
 }
 
-/** Fact on the destination: the statistics are those of what was copied. */
+/** The fact on the target that records that ANALYZE has run on the copied data. */
 export const analyzedFact = 'analyzed';
 
 /**
- * Have the destination hold nothing but rows of this export: what was copied of another one is removed. Idempotent.
- * @throws SYSTEM_REFUSED when the stream flows or has been turned: what is there then is more than a copy
+ * Assigns the target to the snapshot `cut`, and deletes any rows copied from another snapshot. Idempotent.
+ * @throws SYSTEM_REFUSED if the target may hold data written after the initial copy
  */
 export async function receiveOnly(
   sessions: Sessions,
@@ -172,14 +176,15 @@ export async function receiveOnly(
   ctx: EffectContext,
 ): Promise<void> {
   const server = await primaryOf(sessions, destination);
-  if (await server.on((client) => belongsTo(client, cut))) return;
-  const empty = (client: Client) => async (): Promise<void> => {
-    await refuseBeyondCopy(client, server.node);
-    // Copies that still run belong to the former export. They hold this row until they end; later ones see the new one.
+  if (await server.on((client) => isLoadedFrom(client, cut))) return;
+  const reset = (client: Client) => async (): Promise<void> => {
+    await requireOnlyCopiedData(client, server.node);
+    // Running copies from the previous snapshot lock this row, so the write waits for them. Later ones see
+    // the new LSN and fail.
     await writeFact(client, copyOf, { position: cut.position.text });
     if ((await readFact(client, 'pre-data')) !== undefined) {
       const tables = (await replicatedTables(client)).map((t) => t.table);
-      // Triggers of the user on TRUNCATE are there once the schema is finished.
+      // Keep the user's TRUNCATE triggers from firing. They exist if the schema was already completed.
       await client.query('SET LOCAL session_replication_role = replica');
       if (tables.length > 0)
         await client.query(`TRUNCATE ${tables.map((table) => `ONLY ${table}`).join(', ')}`);
@@ -187,17 +192,17 @@ export async function receiveOnly(
     await client.query(`DELETE FROM ${copiedTable}`);
     await dropFacts(client, [analyzedFact, subscribedFact(streamName('forward'))]);
   };
-  await longSession(server, ctx, { name: 'void' }, (client) => inTurn(client, empty(client)));
+  await longSession(server, ctx, { name: 'void' }, (client) => inTurn(client, reset(client)));
 }
 
-async function belongsTo(client: ClientBase, cut: ExportCut): Promise<boolean> {
+async function isLoadedFrom(client: ClientBase, cut: ExportCut): Promise<boolean> {
   const fact = await readFact<{ position: string }>(client, copyOf);
   return fact?.position === cut.position.text;
 }
 
 /**
- * In the transaction of the caller, who writes what belongs to the export: until it ends nothing of that is removed.
- * @throws MIGRATION_RESTART when another export has been made since
+ * Prevents the target from being reset for another snapshot until the caller's transaction ends.
+ * @throws MIGRATION_RESTART if a newer snapshot has replaced `cut`
  */
 export async function keepReceived(client: ClientBase, cut: ExportCut): Promise<void> {
   if ((await scalar(client, `SELECT ${receivedFunction}`)) === cut.position.text) return;
@@ -208,14 +213,17 @@ export async function keepReceived(client: ClientBase, cut: ExportCut): Promise<
   );
 }
 
-/** @throws SYSTEM_REFUSED when the destination is more than a copy, so that it must not be emptied */
+/**
+ * Verifies that the target holds only the initial copy, so that it is safe to empty.
+ * @throws SYSTEM_REFUSED
+ */
 export async function requireCopy(sessions: Sessions, destination: ClusterSpec): Promise<void> {
   const { node, on } = await primaryOf(sessions, destination);
-  await on((client) => refuseBeyondCopy(client, node));
+  await on((client) => requireOnlyCopiedData(client, node));
 }
 
-async function refuseBeyondCopy(client: ClientBase, node: string): Promise<void> {
-  const found = await columnOf<string>(
+async function requireOnlyCopiedData(client: ClientBase, node: string): Promise<void> {
+  const evidence = await columnOf<string>(
     client,
     `SELECT 'the subscription ' || subname FROM pg_subscription
       WHERE subname = $1 AND subdbid = ${currentDatabaseOid}
@@ -224,11 +232,11 @@ async function refuseBeyondCopy(client: ClientBase, node: string): Promise<void>
     [streamName('forward'), streamName('back')],
   );
   if ((await readFact(client, openedFact('destination'))) !== undefined)
-    found.push('a record of a completed cutover');
-  if (found.length === 0) return;
+    evidence.push('a record of a completed cutover');
+  if (evidence.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `cannot empty ${node} for a new copy, because it may contain data written after the initial copy (found ${found.join(', ')})`,
+    `cannot empty ${node} for a new copy, because it may contain data written after the initial copy (found ${evidence.join(', ')})`,
     'Stop replication to the target first. If the target has accepted writes, roll back the upgrade.',
   );
 }

@@ -15,8 +15,10 @@ import { importSnapshot } from './held-snapshot.js';
 import { rowsIn, wasRewritten } from './pages.js';
 import { pairPrimaries } from './servers.js';
 
-/** Text in and text out must mean the same on both sides, whatever is set for role, database or server. */
-const asText = {
+/**
+ * These settings make both clusters use the same text format, whatever the role, database or server has set.
+ */
+const textSettings = {
   bytea_output: 'hex',
   datestyle: 'ISO, YMD',
   default_transaction_deferrable: 'off',
@@ -30,20 +32,24 @@ const asText = {
   xmlbinary: 'base64',
   xmloption: 'content',
 };
-/** Times are sent with their offset; what the destination computes of them, such as checks, has the time zone of its clients. */
+/**
+ * Timestamps are sent with their UTC offset. The target keeps its own time zone, so that check constraints
+ * evaluate as they do for its clients.
+ */
 const settings = {
-  source: { ...asText, timezone: 'UTC' },
-  // Rows are never hidden from a COPY into a table: it would be refused. The record of it has a policy.
-  destination: { ...asText, row_security: 'on' },
+  source: { ...textSettings, timezone: 'UTC' },
+  // The progress table has a policy. Row security cannot silently filter the copy, because COPY FROM fails
+  // instead.
+  destination: { ...textSettings, row_security: 'on' },
 };
 
 /**
- * One range of pages under the held snapshot, and the record of it, in one transaction of the destination.
+ * Implements one step of the initial copy. It streams a range of table pages from the exported snapshot
+ * (`cut`) to the target with COPY, and records the range in the same transaction, so that a retry is safe.
  *
- * Pages are those of the table's file. When it has got another one since the export (TRUNCATE, VACUUM FULL, CLUSTER)
- * rows are elsewhere, so that ranges would miss some or have some twice: such a table is copied anew as a whole. After
- * a TRUNCATE it is copied empty, and the stream brings what was there before and since.
- * https://www.postgresql.org/docs/17/mvcc-caveats.html
+ * TRUNCATE, VACUUM FULL and CLUSTER replace a table's file, after which page ranges would miss or repeat
+ * rows. Such a table is copied again in one piece. A truncated table is copied empty, and replication then
+ * delivers the changes since the snapshot. https://www.postgresql.org/docs/17/mvcc-caveats.html
  */
 export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange'] {
   const inLane = createCopyLanes(settings);
@@ -63,20 +69,21 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
     const owner = await servers.destination.on((client) => lesserOwner(client, range.table));
     return inLane(servers, owner, ctx, progress, async ({ source, destination }) => {
       await beginLoad(destination, cut);
-      const into = await requireTable(destination, range.table, servers.destination.node);
-      // Before the source is looked at: who copies the whole table waits for us by this lock.
-      await destination.query(`LOCK TABLE ONLY ${into.name} IN ROW EXCLUSIVE MODE`);
-      const done = await recorded(destination, range);
-      if (done) {
+      const targetTable = await requireTable(destination, range.table, servers.destination.node);
+      // Lock the target table before reading the source, so that a concurrent `copyWhole` waits for this
+      // range.
+      await destination.query(`LOCK TABLE ONLY ${targetTable.name} IN ROW EXCLUSIVE MODE`);
+      const copied = await findCopiedRange(destination, range);
+      if (copied) {
         await destination.query('ROLLBACK');
-        return done;
+        return copied;
       }
 
-      await readAt(source, node, cut);
-      const of = await requireTable(source, range.table, node);
-      await source.query(`LOCK TABLE ONLY ${of.name} IN ACCESS SHARE MODE`);
-      const copy: TableCopy = { source, destination, of, into, moved, ctx };
-      const sent = (await wasRewritten(source, of.name))
+      await beginRead(source, node, cut);
+      const sourceTable = await requireTable(source, range.table, node);
+      await source.query(`LOCK TABLE ONLY ${sourceTable.name} IN ACCESS SHARE MODE`);
+      const copy: TableCopy = { source, destination, sourceTable, targetTable, moved, ctx };
+      const sent = (await wasRewritten(source, sourceTable.name))
         ? await copyWhole(copy, node, cut)
         : await transfer(copy, range);
       await destination.query('COMMIT');
@@ -88,8 +95,8 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
 
 /** The sessions and tables of one copy operation. `moved` is updated as the copy proceeds. */
 interface TableCopy extends CopySessions {
-  readonly of: CopiedTable;
-  readonly into: CopiedTable;
+  readonly sourceTable: CopiedTable;
+  readonly targetTable: CopiedTable;
   readonly moved: { rows: number; bytes: number };
   readonly ctx: EffectContext;
 }
@@ -101,33 +108,36 @@ async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
   await keepReceived(destination, cut);
 }
 
-/** All of a table whose rows are elsewhere now; at the snapshot they are the same ones. */
-async function copyWhole(copy: TableCopy, node: string, cut: ExportCut): Promise<Amount> {
-  const { source, destination, of, into } = copy;
-  // Two of us would wait for each other with the locks that they have, also with one on each side.
+/** Copies all of a table that was rewritten after the snapshot, replacing any ranges copied so far. */
+async function copyWhole(copy: TableCopy, node: string, cut: ExportCut): Promise<CopySize> {
+  const { source, destination, sourceTable, targetTable } = copy;
+  // Release the locks first. Two sessions that upgrade their locks would deadlock, possibly across the
+  // clusters.
   await source.query('ROLLBACK');
   await destination.query('ROLLBACK');
   await beginLoad(destination, cut);
-  await destination.query(`LOCK TABLE ONLY ${into.name} IN ACCESS EXCLUSIVE MODE`);
-  if (await isWhole(destination, of.name)) return { rows: 0, bytes: 0 };
-  await destination.query(`TRUNCATE ONLY ${into.name}`);
-  await destination.query(`DELETE FROM ${copiedTable} WHERE "table" = $1`, [of.name]);
-  await readAt(source, node, cut);
-  await source.query(`LOCK TABLE ONLY ${of.name} IN ACCESS SHARE MODE`);
-  return transfer(copy, { table: of.name, from: whole });
+  await destination.query(`LOCK TABLE ONLY ${targetTable.name} IN ACCESS EXCLUSIVE MODE`);
+  if (await wasCopiedWhole(destination, sourceTable.name)) return { rows: 0, bytes: 0 };
+  await destination.query(`TRUNCATE ONLY ${targetTable.name}`);
+  await destination.query(`DELETE FROM ${copiedTable} WHERE "table" = $1`, [sourceTable.name]);
+  await beginRead(source, node, cut);
+  await source.query(`LOCK TABLE ONLY ${sourceTable.name} IN ACCESS SHARE MODE`);
+  return transfer(copy, { table: sourceTable.name, from: wholeTable });
 }
 
-async function transfer(copy: TableCopy, range: TableRange): Promise<Amount> {
-  const { source, destination, of, into, moved, ctx } = copy;
-  const rows = await rowsIn(source, { ...range, table: of.name });
-  // Without conversion: both databases have the same encoding.
-  const options = `(FORMAT text, ENCODING ${source.escapeLiteral(of.encoding)})`;
-  const columns = of.columns.join(', ');
+async function transfer(copy: TableCopy, range: TableRange): Promise<CopySize> {
+  const { source, destination, sourceTable, targetTable, moved, ctx } = copy;
+  const rows = await rowsIn(source, { ...range, table: sourceTable.name });
+  // Both databases have the same encoding, so no conversion is needed.
+  const options = `(FORMAT text, ENCODING ${source.escapeLiteral(sourceTable.encoding)})`;
+  const columns = sourceTable.columns.join(', ');
   const out = source.query(
-    copyTo(`COPY (SELECT ${of.columns.map((c) => `t.${c}`).join(', ')} FROM ${rows}) TO STDOUT ${options}`),
+    copyTo(
+      `COPY (SELECT ${sourceTable.columns.map((c) => `t.${c}`).join(', ')} FROM ${rows}) TO STDOUT ${options}`,
+    ),
   );
-  const list = of.columns.length === 0 ? '' : ` (${columns})`;
-  const sink = destination.query(copyFrom(`COPY ${into.name}${list} FROM STDIN ${options}`));
+  const list = sourceTable.columns.length === 0 ? '' : ` (${columns})`;
+  const sink = destination.query(copyFrom(`COPY ${targetTable.name}${list} FROM STDIN ${options}`));
   const meter = new Transform({
     transform(chunk: Buffer, _encoding, next) {
       moved.bytes += chunk.length;
@@ -139,44 +149,45 @@ async function transfer(copy: TableCopy, range: TableRange): Promise<Amount> {
   if (out.rowCount !== sink.rowCount) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `could not copy table ${of.name}: the target stored ${sink.rowCount} of ${counted(out.rowCount, 'row')}`,
+      `could not copy table ${sourceTable.name}: the target stored ${sink.rowCount} of ${counted(out.rowCount, 'row')}`,
       'Check the target table for a trigger or rule that discards rows.',
     );
   }
   await destination.query(
     `INSERT INTO ${copiedTable} ("table", from_page, below_page, rows, bytes) VALUES ($1, $2, $3, $4, $5)`,
-    [of.name, range.from, range.below ?? null, moved.rows, moved.bytes],
+    [sourceTable.name, range.from, range.below ?? null, moved.rows, moved.bytes],
   );
   return { ...moved };
 }
 
-const readAt = (source: Client, node: string, cut: ExportCut): Promise<void> =>
+const beginRead = (source: Client, node: string, cut: ExportCut): Promise<void> =>
   importSnapshot(source, cut.snapshot.id, (cause) => restart(node, cut, cause));
 
-interface Amount {
+interface CopySize {
   readonly rows: number;
   readonly bytes: number;
 }
 
-/** In place of its first page: the table has been copied as a whole. */
-const whole = -1;
+/** The `from_page` value that records a table as copied in one piece. */
+const wholeTable = -1;
 
 /**
- * What is recorded of this range; a range of a table that was copied as a whole has nothing left to copy.
- * @throws SYSTEM_REFUSED when a part of it has been copied as a part of another range
+ * Returns the recorded size of a range, or `undefined` if it has not been copied. The size is zero if the
+ * table was copied in one piece.
+ * @throws SYSTEM_REFUSED if a different, overlapping range was copied
  */
-async function recorded(destination: ClientBase, range: TableRange): Promise<Amount | undefined> {
+async function findCopiedRange(destination: ClientBase, range: TableRange): Promise<CopySize | undefined> {
   const [row] = await queryRows<{ from: string; below: string | null; rows: string; bytes: string }>(
     destination,
     `SELECT from_page AS from, below_page AS below, rows, bytes FROM ${copiedTable}
-      WHERE "table" = $1 AND (from_page = ${whole} OR int8range(from_page, below_page) && int8range($2, $3))
+      WHERE "table" = $1 AND (from_page = ${wholeTable} OR int8range(from_page, below_page) && int8range($2, $3))
       ORDER BY from_page LIMIT 1`,
     [range.table, range.from, range.below ?? null],
   );
   if (!row) return undefined;
-  const amount = { rows: Number(row.rows), bytes: Number(row.bytes) };
-  if (Number(row.from) === whole) return { rows: 0, bytes: 0 };
-  if (Number(row.from) === range.from && (row.below ?? undefined) === range.below?.toString()) return amount;
+  const size = { rows: Number(row.rows), bytes: Number(row.bytes) };
+  if (Number(row.from) === wholeTable) return { rows: 0, bytes: 0 };
+  if (Number(row.from) === range.from && (row.below ?? undefined) === range.below?.toString()) return size;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `cannot copy table ${range.table} from page ${range.from} to ${range.below ?? 'the end'}: an overlapping chunk from page ${row.from} to ${row.below ?? 'the end'} was already copied`,
@@ -184,22 +195,22 @@ async function recorded(destination: ClientBase, range: TableRange): Promise<Amo
   );
 }
 
-const isWhole = (destination: ClientBase, table: string): Promise<boolean> =>
-  finds(destination, `SELECT FROM ${copiedTable} WHERE "table" = $1 AND from_page = ${whole}`, [table]);
+const wasCopiedWhole = (destination: ClientBase, table: string): Promise<boolean> =>
+  finds(destination, `SELECT FROM ${copiedTable} WHERE "table" = $1 AND from_page = ${wholeTable}`, [table]);
 
 interface CopiedTable {
-  /** Schema and name, always quoted. */
+  /** The qualified name, always quoted. */
   readonly name: string;
-  /** Quoted, in order, without generated ones: the receiver computes these itself. */
+  /** The quoted column names in order. Generated columns are omitted, because the target computes them. */
   readonly columns: readonly string[];
-  /** Of the database. */
+  /** The database encoding. */
   readonly encoding: string;
 }
 
 /**
- * A table by the name that the export gives it: anything else does not get into a statement.
+ * Looks up a table. The name must equal the catalog's quoted name, which makes it safe to use in a statement.
  * https://www.postgresql.org/docs/17/catalog-pg-attribute.html
- * @throws SYSTEM_REFUSED when there is no such table
+ * @throws SYSTEM_REFUSED if the table does not exist
  */
 async function requireTable(client: ClientBase, name: string, node: string): Promise<CopiedTable> {
   const [row] = await queryRows<CopiedTable>(

@@ -6,16 +6,22 @@ import { queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, inTurn, makeBookkeeping } from './bookkeeping.js';
 
+/*
+ * Logical replication does not replicate schema changes, so a major upgrade blocks them with the DDL guard, a
+ * set of event triggers. A superuser can bypass the guard with a session setting.
+ */
+
 /**
- * Blocks DDL in the database. Idempotent. Throws SYSTEM_REFUSED if the triggers are missing afterward.
+ * Blocks DDL in the database. Idempotent.
  *
- * Event triggers that are ENABLE ALWAYS, so that `session_replication_role` is no way around them:
- * https://www.postgresql.org/docs/18/event-trigger-definition.html. Temporary objects go on as before (except triggers,
- * rules and policies on them, and CONCURRENTLY), TRUNCATE is no DDL, and REINDEX changes no definition.
+ * The triggers are ENABLE ALWAYS, so `session_replication_role` does not bypass them. TRUNCATE and REINDEX
+ * remain allowed, as is DDL on temporary objects (except triggers, rules, policies and CONCURRENTLY).
+ * https://www.postgresql.org/docs/18/event-trigger-definition.html
  *
- * They do not see: roles, databases, tablespaces, settings (ALTER SYSTEM) and other event triggers, which are shared or
- * not supported; VACUUM FULL and CLUSTER; a superuser with `event_triggers = off` (17); DDL of a transaction that was
- * open when the guard was set. A comparison of definitions finds what these have changed.
+ * Event triggers do not fire for roles, databases, tablespaces, ALTER SYSTEM, other event triggers, VACUUM
+ * FULL or CLUSTER. They also miss transactions that were already open, and superusers who set `event_triggers
+ * = off` (PostgreSQL 17). The schema comparison detects the resulting differences.
+ * @throws SYSTEM_REFUSED if the triggers are missing afterward
  */
 export async function setDdlGuard(
   sessions: Sessions,
@@ -25,19 +31,19 @@ export async function setDdlGuard(
   ctx.signal.throwIfAborted();
   await makeBookkeeping(sessions, cluster);
   await onPrimary(sessions, cluster, async (client) => {
-    if (await isSet(client, ctx.runId)) return;
-    await changing(client, async () => {
-      await drop(client);
+    if (await isInstalled(client, ctx.runId)) return;
+    await changeGuard(client, async () => {
+      await dropTriggers(client);
       for (const { name, event, forbidden } of triggers) {
         await client.query(
-          `CREATE FUNCTION ${functionOf(name)}() RETURNS event_trigger LANGUAGE plpgsql
-                 SET search_path = pg_catalog, pg_temp AS ${escapeLiteral(bodyOf(ctx.runId, forbidden))};
-               CREATE EVENT TRIGGER ${escapeIdentifier(name)} ON ${event} EXECUTE FUNCTION ${functionOf(name)}();
+          `CREATE FUNCTION ${functionName(name)}() RETURNS event_trigger LANGUAGE plpgsql
+                 SET search_path = pg_catalog, pg_temp AS ${escapeLiteral(functionBody(ctx.runId, forbidden))};
+               CREATE EVENT TRIGGER ${escapeIdentifier(name)} ON ${event} EXECUTE FUNCTION ${functionName(name)}();
                ALTER EVENT TRIGGER ${escapeIdentifier(name)} ENABLE ALWAYS`,
         );
       }
     });
-    if (!(await isSet(client, ctx.runId))) throw refused('install');
+    if (!(await isInstalled(client, ctx.runId))) throw guardError('install');
   });
 }
 
@@ -52,15 +58,15 @@ export async function removeDdlGuard(
 ): Promise<void> {
   ctx.signal.throwIfAborted();
   await onPrimary(sessions, cluster, async (client) => {
-    await changing(client, () => drop(client));
-    if ((await guards(client)).length > 0) throw refused('remove');
+    await changeGuard(client, () => dropTriggers(client));
+    if ((await readTriggers(client)).length > 0) throw guardError('remove');
   });
 }
 
-const refused = (what: string): RollgateError =>
+const guardError = (action: string): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
-    `could not ${what} the event trigger ${ddlGuard}, which blocks DDL during the upgrade`,
+    `could not ${action} the event trigger ${ddlGuard}, which blocks DDL during the upgrade`,
     'Check whether another session is changing event triggers in this database, then retry.',
   );
 
@@ -71,33 +77,38 @@ interface Trigger {
   readonly forbidden: string;
 }
 
-const functionOf = (name: string): string => `${bookkeeping}.${escapeIdentifier(name)}`;
+const functionName = (name: string): string => `${bookkeeping}.${escapeIdentifier(name)}`;
 
 /**
- * Before a command nobody knows whether its object is temporary. Those that applications use on temporary objects are
- * let begin and are judged by what they did.
+ * The command tags that applications use on temporary objects. Whether an object is temporary is unknown when
+ * a command starts, so these commands are checked when they end.
  */
-const judgedLater =
+const deferredTags =
   '^((CREATE|ALTER|DROP) (TABLE|INDEX|SEQUENCE|VIEW)|(CREATE|DROP) (FUNCTION|PROCEDURE|TYPE|DOMAIN)|CREATE TABLE AS|SELECT INTO|COMMENT|GRANT|REVOKE)$';
 
-/** These need an object. A session without a temporary one is refused before it waits for a lock, and others behind it. */
+/**
+ * Matches commands on an existing object in a session that has no temporary objects. They are rejected at the
+ * start, before they wait for a lock and block other sessions.
+ */
 const nothingTemporary = `tg_tag ~ '^(ALTER|COMMENT|GRANT|REVOKE)' AND NOT EXISTS (SELECT FROM pg_depend
   WHERE refclassid = 'pg_namespace'::regclass AND refobjid = pg_my_temp_schema())`;
 
+/** Matches whitespace, a semicolon or an SQL comment. */
 const gap = String.raw`(\s|;|--[^\n\r]*[\n\r]|/\*.*\*/)`;
-/** Names, with the character after UESCAPE, but no other string. */
+/** Matches a run of identifiers, including a one-character UESCAPE literal but no other string. */
 const names = String.raw`(${gap}|"[^"]*"|'.'|[^-/'"])*`;
 /**
- * CONCURRENTLY commits on the way and cannot be taken back, so it is refused at once. Such a command cannot be part of a
- * function, of a transaction or of a query with others, so the text of the query begins with it.
+ * Matches CONCURRENTLY commands, which must be rejected at the start because their intermediate commits
+ * cannot be rolled back. They cannot run in a function, a transaction block or a multi-statement query, so
+ * the query text starts with the command.
  */
 const concurrently = String.raw`^${gap}*(CREATE${gap}+(UNIQUE${gap}+)?INDEX|DROP${gap}+INDEX|ALTER${gap}+TABLE\y${names}\yDETACH${gap}+PARTITION\y${names})${gap}*\yCONCURRENTLY\y`;
 
 /**
- * The list of commands tells neither which tables a GRANT was on nor which type a function or another type has brought
- * along. The catalog does: no row of something lasting may be as young as this transaction.
+ * `pg_event_trigger_ddl_commands` reports neither the tables of a GRANT nor implicitly created types. This
+ * condition finds them as catalog rows of permanent objects that are as new as the current transaction.
  */
-const unlisted = `CASE
+const hasUnlistedChanges = `CASE
   WHEN tg_tag IN ('GRANT', 'REVOKE') THEN EXISTS (
     SELECT FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid
      WHERE c.relpersistence <> 't' AND least(age(c.xmin), age(a.xmin)) <= 0)
@@ -111,26 +122,27 @@ const triggers: readonly Trigger[] = [
   {
     name: ddlGuard,
     event: 'ddl_command_start',
-    forbidden: `tg_tag <> 'REINDEX' AND (tg_tag !~ '${judgedLater}' OR ${nothingTemporary}
+    forbidden: `tg_tag <> 'REINDEX' AND (tg_tag !~ '${deferredTags}' OR ${nothingTemporary}
            OR current_query() ~* ${escapeLiteral(concurrently)})`,
   },
   {
     name: `${ddlGuard}_end`,
     event: 'ddl_command_end',
-    // GRANT and REVOKE have their object_type in capitals, and no schema.
-    forbidden: `tg_tag <> 'REINDEX' AND (${unlisted} OR EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
+    // GRANT and REVOKE report an uppercase `object_type` and no schema.
+    forbidden: `tg_tag <> 'REINDEX' AND (${hasUnlistedChanges} OR EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
            WHERE schema_name IS DISTINCT FROM 'pg_temp' AND object_type NOT IN ('TABLE', 'SEQUENCE')))`,
   },
   {
     name: `${ddlGuard}_drop`,
     event: 'sql_drop',
-    // The rule of a temporary view and the cast of a temporary range do not count as temporary.
+    // PostgreSQL does not flag the rule of a temporary view or the cast of a temporary range type as
+    // temporary.
     forbidden: `EXISTS (SELECT FROM pg_event_trigger_dropped_objects()
            WHERE (is_temporary OR address_names[1] ~ '^pg_temp([.]|$)') IS NOT TRUE)`,
   },
 ];
 
-const bodyOf = (runId: string, forbidden: string): string => `
+const functionBody = (runId: string, forbidden: string): string => `
 BEGIN
   IF current_setting('${guardPass}', true) = 'on'
      AND (SELECT rolsuper FROM pg_roles WHERE rolname = session_user) THEN
@@ -145,28 +157,28 @@ BEGIN
   END IF;
 END`;
 
-/** Two at the same time would meet in the catalog. */
-const changing = (client: ClientBase, body: () => Promise<void>): Promise<void> =>
+/** Runs `body` past the guard, and serializes callers because concurrent catalog updates would conflict. */
+const changeGuard = (client: ClientBase, body: () => Promise<void>): Promise<void> =>
   inTurn(client, async () => {
     await client.query(passGuard);
     await body();
   });
 
-async function drop(client: ClientBase): Promise<void> {
-  for (const { name } of await guards(client)) {
+async function dropTriggers(client: ClientBase): Promise<void> {
+  for (const { name } of await readTriggers(client)) {
     await client.query(`DROP EVENT TRIGGER IF EXISTS ${escapeIdentifier(name)}`);
   }
-  for (const { name } of triggers) await client.query(`DROP FUNCTION IF EXISTS ${functionOf(name)}()`);
+  for (const { name } of triggers) await client.query(`DROP FUNCTION IF EXISTS ${functionName(name)}()`);
 }
 
-interface Guard {
+interface InstalledTrigger {
   readonly name: string;
   readonly event: string;
   readonly enabled: string;
   readonly body: string;
 }
 
-const guards = (client: ClientBase): Promise<Guard[]> =>
+const readTriggers = (client: ClientBase): Promise<InstalledTrigger[]> =>
   queryRows(
     client,
     `SELECT t.evtname AS name, t.evtevent AS event, t.evtenabled AS enabled, p.prosrc AS body
@@ -174,11 +186,15 @@ const guards = (client: ClientBase): Promise<Guard[]> =>
     [ddlGuard],
   );
 
-async function isSet(client: ClientBase, runId: string): Promise<boolean> {
-  const there = await guards(client);
+async function isInstalled(client: ClientBase, runId: string): Promise<boolean> {
+  const installed = await readTriggers(client);
   return triggers.every(({ name, event, forbidden }) =>
-    there.some(
-      (g) => g.name === name && g.event === event && g.enabled === 'A' && g.body === bodyOf(runId, forbidden),
+    installed.some(
+      (g) =>
+        g.name === name &&
+        g.event === event &&
+        g.enabled === 'A' &&
+        g.body === functionBody(runId, forbidden),
     ),
   );
 }

@@ -19,13 +19,13 @@ import { isMade, postData, preData } from './schema.js';
 import { leaveStreams, stopStream } from './stream/stream.js';
 
 /**
- * As if there had been no migration: A has nothing of ours and lets in whom it let in before, B has nothing but what
- * it had. A comes first. Where B was accepted without an A that has come back since, only what is of ours on A is removed:
- * it stays closed.
- *
- * @throws PRIMARY_MOVED when B takes the writes; SYSTEM_UNREACHABLE when B does not answer, after A is clean; before
- *   anything is changed when A does not answer, because B may hold the only copy, or when it is closed and B cannot
- *   be asked whether it is open
+ * Implements discarding an upgrade, which returns both clusters to their original state. The source is
+ * unfenced and cleaned first, and then the target is emptied. If the upgrade was finalized while the source
+ * was lost, only rollgate's objects on the source are removed, and the source stays fenced.
+ * @throws PRIMARY_MOVED if the target is accepting writes
+ * @throws SYSTEM_UNREACHABLE before any change if the source is unreachable (the target may have the only
+ * copy), or if it is fenced and the target's state is unknown. Otherwise, an unreachable target is reported
+ * after the source is clean.
  */
 export const createDiscard =
   (sessions: Sessions): MigrationFacet['discard'] =>
@@ -33,7 +33,7 @@ export const createDiscard =
     const source = await primaryIfThere(sessions, pair.source);
     const destination = await primaryIfThere(sessions, pair.destination);
     if (!(destination instanceof RollgateError)) {
-      if (!(source instanceof RollgateError) && (await isLeftBehind(source, destination))) {
+      if (!(source instanceof RollgateError) && (await wasFinalizedWithout(source, destination))) {
         await leaveStreams(sessions, source, ctx);
         await removeOurs(sessions, source, ctx);
         return requireClean(sessions, [pair.source], undefined);
@@ -68,68 +68,69 @@ export const createDiscard =
     await requireClean(sessions, [pair.source, pair.destination], undefined);
   };
 
-/** The writes have gone to B for good, and A knows nothing of it. */
-async function isLeftBehind(source: Server, destination: Server): Promise<boolean> {
+/** Returns whether the upgrade was finalized on the target while the source was unreachable. */
+async function wasFinalizedWithout(source: Server, destination: Server): Promise<boolean> {
   const { fence } = await source.on((client) => readSideState(client, 'source'));
-  // Without a position nobody was ever opened by it.
+  // A fence without a recorded LSN never permitted the target to accept writes.
   return (
     fence?.position !== undefined &&
     (await destination.on((client) => fenceStateOf(client, fence))) === 'ended'
   );
 }
 
-/** Made by the schema steps. */
-const madeFacts = [rolesFact, databaseFact, preData, postData];
+/** The facts that the copy of the roles and the schema records. */
+const schemaFacts = [rolesFact, databaseFact, preData, postData];
 
 /**
- * Take away from B what the migration has made there, rows among it: B was empty when the definitions came, so everything
- * of the user's is of ours; without them it is somebody else's, and stays. Then the database is set as it was, and the
- * roles that we have made go. One transaction.
+ * Removes everything that the upgrade created on the target, in one transaction. The target was verified to
+ * be empty when the schema was copied, so all user objects are dropped if that step completed, and none
+ * otherwise. The database's settings are then restored, and the copied roles are dropped.
  */
 async function emptyDestination(destination: Server, ctx: EffectContext): Promise<void> {
   const session = { name: 'discard', settings: { event_triggers: 'off', lock_timeout: '30s' } };
   await longSession(destination, ctx, session, (client) =>
     inTurn(client, async () => {
       const roles = await readFact<readonly string[]>(client, rolesFact);
-      const made = await isMade(client);
-      if (roles === undefined && !made) return;
+      const hasSchema = await isMade(client);
+      if (roles === undefined && !hasSchema) return;
       await client.query(passGuard);
-      if (made) await dropObjects(client);
+      if (hasSchema) await dropObjects(client);
       await unfenceDatabase(client);
       for (const statement of (await readFact<readonly string[]>(client, databaseFact)) ?? []) {
         await client.query(statement);
       }
       await dropRoles(client, roles ?? []);
-      // After a cut-back it is closed, to its own roles as well.
+      // After a failback, the fence has also disabled the target's preexisting roles.
       const { fence } = await readSideState(client, 'destination');
       await setLogIn(client, fence?.logins ?? [], 'LOGIN');
-      await dropFacts(client, madeFacts);
+      await dropFacts(client, schemaFacts);
     }),
   );
 }
 
 /**
- * Extensions first, whose objects cannot be dropped by themselves; schemas take with them what is in them and what
- * depends on that. The rest is in no schema.
+ * Drops all user objects. Extensions precede schemas, because their members cannot be dropped individually.
+ * Dropping a schema cascades to its contents, and the other object types belong to no schema.
  */
 async function dropObjects(client: ClientBase): Promise<void> {
-  const ofUser = (name: string, catalog: string): string =>
+  const userObjects = (name: string, catalog: string): string =>
     `SELECT ${name} FROM ${catalog} o WHERE ${isUserObject(catalog, 'o.oid')}`;
   const kinds = {
     'EVENT TRIGGER': `SELECT evtname FROM pg_event_trigger WHERE NOT starts_with(evtname, '${ddlGuard}')`,
     PUBLICATION: "SELECT pubname FROM pg_publication WHERE NOT starts_with(pubname, 'rollgate_')",
     EXTENSION: "SELECT extname FROM pg_extension WHERE extname <> 'plpgsql'",
-    'FOREIGN DATA WRAPPER': ofUser('fdwname', 'pg_foreign_data_wrapper'),
+    'FOREIGN DATA WRAPPER': userObjects('fdwname', 'pg_foreign_data_wrapper'),
     SCHEMA: `SELECT nspname FROM pg_namespace n WHERE ${isUserSchema('n.nspname')}`,
-    LANGUAGE: ofUser('lanname', 'pg_language'),
-    'ACCESS METHOD': ofUser('amname', 'pg_am'),
+    LANGUAGE: userObjects('lanname', 'pg_language'),
+    'ACCESS METHOD': userObjects('amname', 'pg_am'),
   };
   for (const [kind, names] of Object.entries(kinds)) {
     for (const name of await columnOf<string>(client, `${names} ORDER BY 1`)) {
       await client.query(`DROP ${kind} IF EXISTS ${escapeIdentifier(name)} CASCADE`);
     }
   }
-  // As initdb makes it: https://www.postgresql.org/docs/18/ddl-schemas.html#DDL-SCHEMAS-PUBLIC
+  // Recreate `public` as `initdb` does.
+  // https://www.postgresql.org/docs/18/ddl-schemas.html#DDL-SCHEMAS-PUBLIC
   await client.query(`
     CREATE SCHEMA public AUTHORIZATION pg_database_owner;
     GRANT USAGE ON SCHEMA public TO PUBLIC;
@@ -137,23 +138,24 @@ async function dropObjects(client: ClientBase): Promise<void> {
 }
 
 /**
- * With every right that they have been given in this database. A database that one of them owns goes back to the
- * superuser that the server was made with, to whom nobody has to be named.
- * https://www.postgresql.org/docs/18/role-removal.html
+ * Drops roles and their privileges in this database. If one of them owns the database, ownership passes to
+ * the bootstrap superuser (OID 10). https://www.postgresql.org/docs/18/role-removal.html
  */
 async function dropRoles(client: ClientBase, roles: readonly string[]): Promise<void> {
-  const there = await columnOf<string>(client, 'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)', [
+  const existing = await columnOf<string>(client, 'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)', [
     roles,
   ]);
-  if (there.length === 0) return;
-  const list = there.map((name) => escapeIdentifier(name)).join(', ');
+  if (existing.length === 0) return;
+  const list = existing.map((name) => escapeIdentifier(name)).join(', ');
   const { rows: owned } = await client.query<{ database: string; first: string }>(
     `SELECT d.datname AS database, pg_get_userbyid(10) AS first FROM pg_database d JOIN pg_roles r ON r.oid = d.datdba
       WHERE d.datname = current_database() AND r.rolname = ANY ($1)`,
     [roles],
   );
-  for (const { database, first } of owned) {
-    await client.query(`ALTER DATABASE ${escapeIdentifier(database)} OWNER TO ${escapeIdentifier(first)}`);
+  for (const { database, first: superuser } of owned) {
+    await client.query(
+      `ALTER DATABASE ${escapeIdentifier(database)} OWNER TO ${escapeIdentifier(superuser)}`,
+    );
   }
   await client.query(`DROP OWNED BY ${list} CASCADE`);
   await client.query(`DROP ROLE ${list}`);

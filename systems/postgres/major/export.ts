@@ -13,81 +13,91 @@ import { longSession } from './long-session.js';
 import { boundKeptWal, type RoomForWal } from './stream/kept-wal.js';
 import { dropSlot, makePublication, readSlot, replicatedTables } from './stream/publication.js';
 
-/** The snapshot of the export is held under this name, and recorded on the source as the fact of this name. */
+/*
+ * Creates the export (`ExportCut`), the starting point of a major upgrade. It consists of a snapshot of the
+ * source for the initial copy, and a replication slot that retains exactly the changes after that snapshot.
+ */
+
+/** The name of the held snapshot, and of the fact on the source that records it. */
 export const exportName = 'export';
-/** Fact on the source: the tables of the export and their sizes at that time. */
+/** The fact on the source that lists the tables and their sizes at the time of the export. */
 const tablesFact = 'exported-tables';
 
 interface ExportDeps {
   readonly sessions: Sessions;
-  readonly room?: RoomForWal;
-  /** How long a slot waits for open write transactions, ms; default 60 s. */
+  readonly walLimit?: RoomForWal;
+  /** How long slot creation waits for open write transactions. Defaults to 60 s. */
   readonly timeoutMs?: number;
 }
 
 /**
- * Publication, slot, held snapshot, in this order, and a record of them. What is there of an attempt that ended
- * before its record is made anew, because nobody knows from where on its slot keeps changes for its snapshot.
+ * Creates the publication, the slot and the held snapshot, in that order, and then records them. A retry
+ * reuses a recorded export. It recreates an unrecorded one, because its slot and snapshot are not known to
+ * match.
  */
 export const createExport =
-  ({ sessions, room, timeoutMs = 60_000 }: ExportDeps): MigrationFacet['exportAt'] =>
+  ({ sessions, walLimit, timeoutMs = 60_000 }: ExportDeps): MigrationFacet['exportAt'] =>
   async ({ source, destination }, ctx) => {
     const server = await primaryOf(sessions, source);
-    return oneAtATime(server, ctx, async () => {
+    return withExportLock(server, ctx, async () => {
       await makePublication(sessions, source, 'forward', ctx);
-      const there = await readExport(server);
-      if (there) {
-        await receiveOnly(sessions, destination, there, ctx);
-        return there;
+      const existing = await readExport(server);
+      if (existing) {
+        await receiveOnly(sessions, destination, existing, ctx);
+        return existing;
       }
       await requireCopy(sessions, destination);
-      // The record first: without it the rest is nothing but residue.
+      // Delete the record first, so that an interruption cannot leave it pointing to a different slot.
       await server.on(async (client) => {
         await dropFacts(client, [exportName, tablesFact]);
         await dropSlot(client, streamName('forward'), ctx);
       });
       await releaseHeld(server, exportName);
-      return withSlotSnapshot(server, streamName('forward'), timeoutMs, ctx, async (made) => {
-        const id = await holdSnapshot(server, exportName, ctx, { import: made.snapshot });
+      return withSlotSnapshot(server, streamName('forward'), timeoutMs, ctx, async (created) => {
+        const id = await holdSnapshot(server, exportName, ctx, { import: created.snapshot });
         const tables = await server.on(replicatedTables);
-        const cut = { position: made.position, snapshot: { id }, at: new Date().toISOString() };
-        // Before the record: once that is there, the destination holds nothing of another export.
+        const cut = { position: created.position, snapshot: { id }, at: new Date().toISOString() };
+        // Reset the target first, so that a recorded export implies that the target has no rows from an
+        // earlier one.
         await receiveOnly(sessions, destination, cut, ctx);
         await server.on(async (client) => {
           await writeFact(client, tablesFact, tables);
           await writeFact(client, exportName, cut);
         });
-        const most = await room?.(server, ctx);
-        if (most !== undefined) await boundKeptWal(server, 'forward', most);
+        const maxBytes = await walLimit?.(server, ctx);
+        if (maxBytes !== undefined) await boundKeptWal(server, 'forward', maxBytes);
         return cut;
       });
     });
   };
 
-/** The recorded export, as long as the source has everything of it. */
+/** Returns the recorded export, or `undefined` if there is none or its slot or snapshot is gone. */
 async function readExport(source: Server): Promise<ExportCut | undefined> {
-  const held = await findHeld(source, exportName);
+  const snapshotId = await findHeld(source, exportName);
   return source.on(async (client) => {
     const cut = await readFact<ExportCut>(client, exportName);
     const slot = await readSlot(client, streamName('forward'));
-    return cut && slot && !slot.lost && held === cut.snapshot.id ? cut : undefined;
+    return cut && slot && !slot.lost && snapshotId === cut.snapshot.id ? cut : undefined;
   });
 }
 
 /**
- * By their sizes at the export, so that a copy is gone on with in the parts that it was begun with.
+ * Returns the table sizes as of the export, so that a resumed copy uses the same page ranges.
  * @throws MIGRATION_RESTART
  */
 export async function exportedTables(source: Server): Promise<readonly TableSize[]> {
-  const found = await source.on((client) => readFact<readonly TableSize[]>(client, tablesFact));
-  if (found === undefined) throw restart(source.node);
-  return found;
+  const tables = await source.on((client) => readFact<readonly TableSize[]>(client, tablesFact));
+  if (tables === undefined) throw restart(source.node);
+  return tables;
 }
 
-/** @throws MIGRATION_RESTART unless the source has everything of this very export still */
+/**
+ * Returns the current export.
+ * @throws MIGRATION_RESTART if it is no longer usable or differs from `cut`
+ */
 export async function requireExport(source: Server, cut?: ExportCut): Promise<ExportCut> {
-  const there = await readExport(source);
-  if (there && (cut === undefined || there.position.text === cut.position.text)) return there;
+  const existing = await readExport(source);
+  if (existing && (cut === undefined || existing.position.text === cut.position.text)) return existing;
   throw restart(source.node, cut);
 }
 
@@ -99,8 +109,8 @@ export const restart = (node: string, cut?: ExportCut, cause?: unknown): Rollgat
     { cause },
   );
 
-/** Of two attempts the later one waits until the session of the earlier one has ended. */
-const oneAtATime = <T>(source: Server, ctx: EffectContext, body: () => Promise<T>): Promise<T> =>
+/** Serializes concurrent attempts with an advisory lock, which is released when its session ends. */
+const withExportLock = <T>(source: Server, ctx: EffectContext, body: () => Promise<T>): Promise<T> =>
   longSession(source, ctx, { name: 'export' }, async (client) => {
     const lock = (): Promise<boolean> => tryAdvisoryLock(client, bookkeeping, exportName);
     if (await waitUntil(lock, { timeoutMs: 30_000, pollMs: 100 }, ctx)) return body();
@@ -112,52 +122,53 @@ const oneAtATime = <T>(source: Server, ctx: EffectContext, body: () => Promise<T
   });
 
 interface SlotSnapshot {
-  /** Every change that is not in the snapshot comes from here on. */
+  /** The LSN from which the slot delivers all changes that the snapshot does not contain. */
   readonly position: Position;
-  /** Id of the exported snapshot. */
+  /** The ID of the exported snapshot. */
   readonly snapshot: string;
 }
 
 const pollMs = 250;
 
 /**
- * Make a logical slot and give `body` the snapshot of the moment from which on it keeps changes; the snapshot is gone
- * when `body` returns. The server waits for every transaction that writes at the moment, at most `timeoutMs`; a slot
- * that could not be made is not there.
+ * Creates a logical slot and passes its snapshot to `body`. The snapshot expires when `body` returns.
+ * Creation waits for all open write transactions, and is canceled after `timeoutMs` without leaving a slot
+ * behind.
  * https://www.postgresql.org/docs/17/protocol-replication.html#PROTOCOL-REPLICATION-CREATE-REPLICATION-SLOT
- * @throws CUT_REFUSED naming the transactions that were in the way; SYSTEM_UNREACHABLE
+ * @throws CUT_REFUSED with the blocking transactions
+ * @throws SYSTEM_UNREACHABLE
  */
 export async function withSlotSnapshot<T>(
   server: Server,
   slot: string,
   timeoutMs: number,
   ctx: EffectContext,
-  body: (made: SlotSnapshot) => Promise<T>,
+  body: (created: SlotSnapshot) => Promise<T>,
 ): Promise<T> {
   const session = { name: 'export', config: { replication: 'database' } };
   return longSession(server, ctx, session, async (client, pid) => {
-    let inTheWay: readonly string[] = [];
-    let late = false;
-    const ends = Date.now() + timeoutMs;
+    let blockers: readonly string[] = [];
+    let timedOut = false;
+    const deadline = Date.now() + timeoutMs;
     const watch = async (): Promise<void> => {
-      inTheWay = await waitedFor(server, pid);
-      if (Date.now() < ends || late) return;
-      late = true;
+      blockers = await listBlockers(server, pid);
+      if (Date.now() < deadline || timedOut) return;
+      timedOut = true;
       await server.on((other) => other.query('SELECT pg_cancel_backend($1)', [pid]));
     };
     const row = await whileWatched(
-      // The older way to say it, which every version takes.
+      // All supported versions accept this older syntax.
       queryRow<{ consistent_point: string; snapshot_name: string }>(
         client,
         `CREATE_REPLICATION_SLOT ${slot} LOGICAL pgoutput EXPORT_SNAPSHOT`,
       ),
       watch,
     ).catch((error: unknown) => {
-      if (!late || !hasSqlState(error, 'query_canceled')) throw error;
-      const who = inTheWay.length === 0 ? 'an unidentified transaction' : inTheWay.join(', ');
+      if (!timedOut || !hasSqlState(error, 'query_canceled')) throw error;
+      const blockedBy = blockers.length === 0 ? 'an unidentified transaction' : blockers.join(', ');
       throw new RollgateError(
         'CUT_REFUSED',
-        `could not create a replication slot on ${server.node} within ${duration(timeoutMs)}: blocked by ${who}`,
+        `could not create a replication slot on ${server.node} within ${duration(timeoutMs)}: blocked by ${blockedBy}`,
         `Finish the long-running transactions or terminate them with pg_terminate_backend(), then retry. Read-only transactions do not block slot creation.`,
         { cause: error },
       );
@@ -166,7 +177,10 @@ export async function withSlotSnapshot<T>(
   });
 }
 
-/** `watch` has ended when this returns; when it fails so does this. */
+/**
+ * Calls `watch` periodically until `work` settles. Fails if `watch` fails, and returns only after it has
+ * stopped.
+ */
 async function whileWatched<T>(work: Promise<T>, watch: () => Promise<void>): Promise<T> {
   const done = new AbortController();
   const watching = (async () => {
@@ -181,8 +195,8 @@ async function whileWatched<T>(work: Promise<T>, watch: () => Promise<void>): Pr
   }
 }
 
-/** Who the backend waits for, the oldest first: pid, application and age of each. */
-const waitedFor = (server: Server, pid: number): Promise<string[]> =>
+/** Describes the sessions and prepared transactions that block a backend. */
+const listBlockers = (server: Server, pid: number): Promise<string[]> =>
   server.on((client) =>
     columnOf(
       client,

@@ -7,23 +7,26 @@ import { hasSqlState, scalar } from '../server/query.js';
 import { answeredWithin, type OpenOptions, withoutTimeouts } from '../server/sessions.js';
 import { holdPrefix } from './bookkeeping.js';
 
+/*
+ * Keeps exported snapshots alive across worker restarts. A holder session exports a snapshot, publishes its
+ * ID in `application_name`, and sleeps in its transaction until it is terminated. The initial copy and
+ * validation import the snapshot with SET TRANSACTION SNAPSHOT.
+ * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-SNAPSHOT-SYNCHRONIZATION
+ */
+
 interface HoldOptions {
-  /** An exported snapshot to hold on to; absent: the moment of the call. */
+  /** The ID of an exported snapshot to hold. By default, a new snapshot is taken. */
   readonly import?: string;
 }
 
-/** How long a server may take until its session holds, ms. */
-const answerMs = 15_000;
+const startTimeoutMs = 15_000;
 
 /**
- * Have the server itself hold a snapshot under a name: a session of ours keeps a transaction open and sleeps in it,
- * so that the snapshot outlives every process of ours. Others read it by `SET TRANSACTION SNAPSHOT` while it is held.
- * Called again it returns the one that is held already, whatever was to be imported.
- * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-SNAPSHOT-SYNCHRONIZATION
- *
- * @param name a plain word of at most 28 characters
- * @returns the id of the exported snapshot
- * @throws CUT_LOST when the snapshot to import is held no more; SYSTEM_UNREACHABLE
+ * Holds a snapshot under a name and returns its ID. If the name is already in use, it returns that snapshot
+ * and ignores `options.import`.
+ * @param name at most 28 letters, digits, periods, hyphens or underscores
+ * @throws CUT_LOST if the snapshot to import no longer exists
+ * @throws SYSTEM_UNREACHABLE
  */
 export async function holdSnapshot(
   server: Server,
@@ -32,7 +35,7 @@ export async function holdSnapshot(
   options: HoldOptions = {},
 ): Promise<string> {
   let asleep = false;
-  // It counts once it is seen to sleep: until then it would end with the process that made it.
+  // Wait until the holder is seen in `pg_sleep`. Before that, it would still end with this process.
   const findOrStart = async (): Promise<string | undefined> => {
     const held = await findHeld(server, name);
     if (held === undefined && !asleep) asleep = await startHolding(server, name, options);
@@ -47,7 +50,10 @@ export async function holdSnapshot(
   );
 }
 
-/** The id of the snapshot that is held under a name; `undefined`: none is. @throws SYSTEM_UNREACHABLE */
+/**
+ * Returns the ID of the snapshot held under a name, or `undefined` if there is none.
+ * @throws SYSTEM_UNREACHABLE
+ */
 export const findHeld = (server: Server, name: string): Promise<string | undefined> =>
   server.on((client) =>
     scalar(
@@ -55,29 +61,30 @@ export const findHeld = (server: Server, name: string): Promise<string | undefin
       `SELECT substr(application_name, length($1) + 1) FROM pg_stat_activity
         WHERE usename = current_user AND datname = current_database() AND starts_with(application_name, $1)
           AND state = 'active' AND wait_event = 'PgSleep' AND backend_xmin IS NOT NULL`,
-      [`${applicationNameOf(name)} `],
+      [`${holderName(name)} `],
     ),
   );
 
 /**
- * End the session that holds a snapshot, also one that is only about to. Idempotent, verified.
- * @throws SYSTEM_REFUSED when it does not end; SYSTEM_UNREACHABLE
+ * Terminates a holder session, even one that is still starting, and waits for it to exit. Idempotent.
+ * @throws SYSTEM_REFUSED if the session does not exit
+ * @throws SYSTEM_UNREACHABLE
  */
 export async function releaseHeld(server: Server, name: string): Promise<void> {
-  const own = applicationNameOf(name);
-  const holding = `usename = current_user AND datname = current_database()
+  const sessionName = holderName(name);
+  const isHolder = `usename = current_user AND datname = current_database()
     AND (application_name = $1 OR starts_with(application_name, $1 || ' '))`;
-  const left = await server.on((client) => endSessions(client, holding, [own], 10_000));
-  if (left.length === 0) return;
+  const survivors = await server.on((client) => endSessions(client, isHolder, [sessionName], 10_000));
+  if (survivors.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `could not terminate the session holding snapshot ${name} on ${server.node} (pid ${left.join(', ')})`,
+    `could not terminate the session holding snapshot ${name} on ${server.node} (pid ${survivors.join(', ')})`,
     `Terminate the session with pg_terminate_backend() on ${server.node}, then retry.`,
   );
 }
 
-/** The server cuts the name off at 63 bytes; a snapshot's id of up to 20 characters is at its end. */
-function applicationNameOf(name: string): string {
+/** `application_name` is limited to 63 bytes, which must also fit a snapshot ID of up to 20 characters. */
+function holderName(name: string): string {
   if (/^[\w.-]{1,28}$/.test(name)) return `${holdPrefix}${name}`;
   throw new RollgateError(
     'INTERNAL',
@@ -87,35 +94,36 @@ function applicationNameOf(name: string): string {
 }
 
 /** No timeout may end a session that holds a snapshot, and it must not notice that its client is gone. */
-const sleeping = { ...withoutTimeouts, client_connection_check_interval: '0', track_activities: 'on' };
+const holderSettings = { ...withoutTimeouts, client_connection_check_interval: '0', track_activities: 'on' };
 
-/** A session that can hold a snapshot under this name. Unless it sleeps, whoever opens it ends it. */
+/** Opens a holder session. The caller must close it unless it calls {@link exportAndSleep}. */
 export const openHolder = (server: Server, name: string, config?: OpenOptions['config']) =>
-  server.open({ name: applicationNameOf(name), settings: sleeping, config });
+  server.open({ name: holderName(name), settings: holderSettings, config });
 
-/** Seconds; more than any migration takes, less than what the server's clock arithmetic can bear. */
-const withoutEnd = 1_000_000_000;
+/** Longer than any upgrade, but small enough not to overflow the server's time arithmetic. */
+const sleepSeconds = 1_000_000_000;
 
 /**
- * Send the session to sleep in its transaction: from then on the server holds its snapshot, until the session is ended
- * by its name. @returns the id of the snapshot
+ * Exports the snapshot of the open transaction, and leaves the session sleeping until
+ * {@link releaseSnapshot}.
+ * @returns the snapshot ID
  */
 export async function sleepHolding(client: Client, name: string): Promise<string> {
   const id = (await scalar<string>(client, 'SELECT pg_export_snapshot()')) ?? '';
-  await client.query(`SET application_name = ${client.escapeLiteral(`${applicationNameOf(name)} ${id}`)}`);
-  client.query(`SELECT pg_sleep(${withoutEnd})`, () => undefined);
-  // It must not keep our process from ending, and the server sleeps on without us. pg's types do not have it.
+  await client.query(`SET application_name = ${client.escapeLiteral(`${holderName(name)} ${id}`)}`);
+  client.query(`SELECT pg_sleep(${sleepSeconds})`, () => undefined);
+  // The connection must not keep this process alive. `@types/pg` omits `unref`.
   (client as Client & { unref(): void }).unref();
   return id;
 }
 
-/** @returns true when the session has been sent to sleep; false when another one is already at it */
+/** Starts a holder session. Returns false if another session has already claimed the name. */
 async function startHolding(server: Server, name: string, options: HoldOptions): Promise<boolean> {
   const { client, end } = await openHolder(server, name);
   let asleep = false;
   try {
-    asleep = await answeredWithin(answerMs, client, async () => {
-      // Held as long as the session: of two attempts at the same time one holds and the other one finds it.
+    asleep = await answeredWithin(startTimeoutMs, client, async () => {
+      // The lock lasts as long as the session, so only one of several concurrent attempts becomes the holder.
       if (!(await tryAdvisoryLock(client, holdPrefix, name))) return false;
       const id = options.import;
       if (id === undefined) await client.query(beginSnapshot);

@@ -36,7 +36,10 @@ import { tableQuestions } from './obstacles/tables.js';
 import { replicatedTables } from './stream/publication.js';
 import { moreSuperusers } from './superusers.js';
 
-/** What both sides are seen to be; nothing is changed. Only their primaries are asked. */
+/**
+ * Implements the read-only preflight inspection of a major upgrade. It runs the checks in obstacles/ on both
+ * primaries, and returns the blockers, notes and table sizes for the plan.
+ */
 export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
   return async (pair, ctx) => {
     const missing = [
@@ -46,7 +49,7 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
     ctx.heartbeat();
     if (missing.length > 0) return nothingMore(missing);
     return withLooks(sessions, pair, async (source, destination) => {
-      const first = [...privileges(source), ...privileges(destination), ...versions(source, destination)];
+      const fatal = [...privileges(source), ...privileges(destination), ...versions(source, destination)];
       const view = {
         versions: { source: source.version, destination: destination.version },
         residue: {
@@ -54,16 +57,16 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
           destination: await residueOf(destination.client),
         },
       };
-      // Nobody but a superuser sees enough for the other answers to mean anything, and older servers lack what is asked.
-      if (first.length > 0) return { ...nothingMore(first), ...view };
+      // The remaining checks need superuser access and the catalogs of a supported version.
+      if (fatal.length > 0) return { ...nothingMore(fatal), ...view };
       const { tables, sequences, obstacles } = await contentOf(source);
       ctx.heartbeat();
       return {
         ...view,
-        obstacles: [...obstacles, ...(await obstaclesOf(sessions, source, destination))],
+        obstacles: [...obstacles, ...(await findObstacles(sessions, source, destination))],
         goneFrom: goneFrom(source),
         notes: [
-          ...(await notesOn(source, destination)),
+          ...(await superuserNotes(source, destination)),
           ...(await receiverNotes(source)),
           ...(await synchronousNotes(source, destination)),
         ],
@@ -77,17 +80,20 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
   };
 }
 
-/** They may read and change everything that comes there. */
-async function notesOn(source: Look, destination: Look): Promise<string[]> {
-  const more = await moreSuperusers(source.client, destination.client);
-  return more.length === 0
+/** Reports the target's additional superusers, because they gain full access to the migrated data. */
+async function superuserNotes(source: Look, destination: Look): Promise<string[]> {
+  const roles = await moreSuperusers(source.client, destination.client);
+  return roles.length === 0
     ? []
     : [
-        `these roles are superusers on ${placeOf(destination)} but not on ${placeOf(source)}: ${more.join(', ')}`,
+        `these roles are superusers on ${placeOf(destination)} but not on ${placeOf(source)}: ${roles.join(', ')}`,
       ];
 }
 
-/** The destination receives the settings of the source, so the source's session predicts the method of both. */
+/**
+ * Describes how each cluster will be fenced. The target receives the source's settings, so the source's
+ * session predicts the method for both.
+ */
 export async function fenceNotes(source: Look, destination: Look): Promise<string[]> {
   const note = ({ cluster }: Look, when: string, method: FenceMethod): string =>
     method === 'login'
@@ -103,6 +109,7 @@ export async function fenceNotes(source: Look, destination: Look): Promise<strin
   ];
 }
 
+/** Returns the result of an inspection that had to stop early. */
 export const nothingMore = (obstacles: readonly Obstacle[]): MigrationView => ({
   versions: { source: 'unknown', destination: 'unknown' },
   obstacles,
@@ -112,7 +119,10 @@ export const nothingMore = (obstacles: readonly Obstacle[]): MigrationView => ({
   observedAt: new Date().toISOString(),
 });
 
-/** @throws SYSTEM_UNREACHABLE when the side does not answer, for any other reason than that its database is missing */
+/**
+ * Returns a blocker if the configured database does not exist.
+ * @throws SYSTEM_UNREACHABLE if the primary is unreachable for any other reason
+ */
 export async function databaseObstacle(
   sessions: Sessions,
   side: Side,
@@ -125,7 +135,7 @@ export async function databaseObstacle(
   return missing;
 }
 
-/** Whatever the copy begins from. Of the destination only its version counts here. */
+/** Returns the source checks that apply to every copy method. They use only the version of `destination`. */
 export const sourceQuestions = (sessions: Sessions, source: Look, destination: Look): Question[] => [
   ...serverQuestions(source),
   lockQuestion(source, source),
@@ -140,45 +150,48 @@ export const sourceQuestions = (sessions: Sessions, source: Look, destination: L
   probeQuestion(sessions, source.cluster, source),
 ];
 
-async function obstaclesOf(sessions: Sessions, source: Look, destination: Look): Promise<Obstacle[]> {
-  const ofSource = [
+async function findObstacles(sessions: Sessions, source: Look, destination: Look): Promise<Obstacle[]> {
+  const onSource = [
     ...sourceQuestions(sessions, source, destination),
     ...localeQuestions(source, destination),
   ];
-  const ofDestination: Question[] = [
+  const onTarget: Question[] = [
     identityQuestion(source, destination),
     ...serverQuestions(destination),
     lockQuestion(destination, source),
     streamQuestion(destination, source),
     ...destinationQuestions(source, destination),
     ...configurationQuestions(source, destination),
-    { what: 'the server settings', ask: () => otherSettingObstacles(source, destination) },
-    { what: 'WAL archiving', ask: () => archiveObstacles(source, destination) },
+    { what: 'the server settings', run: () => otherSettingObstacles(source, destination) },
+    { what: 'WAL archiving', run: () => archiveObstacles(source, destination) },
     ...synchronousQuestions(destination),
     probeQuestion(sessions, source.cluster, destination),
   ];
-  return [...(await askAll(source, ofSource)), ...(await askAll(destination, ofDestination))];
+  return [...(await askAll(source, onSource)), ...(await askAll(destination, onTarget))];
 }
 
-/** What is to be copied. Sizes wait for locks, so not to know them is an answer of its own. */
+/**
+ * Reads the table sizes and the number of sequences. Reading a size can time out on a lock, which becomes a
+ * blocker.
+ */
 export async function contentOf(
-  look: Look,
+  server: Look,
 ): Promise<{ tables: TableSize[]; sequences: number; obstacles: Obstacle[] }> {
   let tables: TableSize[] = [];
   let sequences = 0;
-  const obstacles = await askAll(look, [
+  const obstacles = await askAll(server, [
     {
       what: 'the table sizes',
-      async ask() {
-        tables = await replicatedTables(look.client);
+      async run() {
+        tables = await replicatedTables(server.client);
         return [];
       },
     },
     {
       what: 'the sequences',
-      async ask() {
+      async run() {
         const row = await queryRow<{ count: number }>(
-          look.client,
+          server.client,
           `SELECT count(*)::int AS count FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relkind = 'S' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')}`,
         );

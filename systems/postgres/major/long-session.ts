@@ -5,23 +5,25 @@ import { isUnreachable, type Server } from '../server/primary.js';
 import { finds } from '../server/query.js';
 import { applicationName, keepalives, type OpenOptions, withoutTimeouts } from '../server/sessions.js';
 
-const beatMs = 1000;
-/** How often it is looked whether the server is there, ms; and after how long without an answer it counts as gone. */
-const lookMs = 2000;
-const silentMs = 10_000;
+const heartbeatMs = 1000;
+/** The backend is checked at this interval, and counts as lost after `maxSilenceMs` without a response. */
+const pollMs = 2000;
+const maxSilenceMs = 10_000;
 
 interface LongSessionOptions extends Pick<OpenOptions, 'config' | 'settings'> {
-  /** What it is for, e.g. `copy`: its application_name is `rollgate copy`. */
+  /** The purpose of the session. For example, `copy` gives the `application_name` `rollgate copy`. */
   readonly name: string;
-  /** Reported with each heartbeat. */
+  /** Returns the details for each heartbeat. */
   readonly progress?: () => unknown;
 }
 
 /**
- * Run `body` in a session of its own without bounds in time. It heartbeats meanwhile, ends at once when the effect is
- * aborted or the server answers nobody any more, and the server ends what it runs for us within a second once we are
- * gone, so that nothing of a lost attempt stays locked. 13 cannot: it notices that when it next has something to send.
- * @throws SYSTEM_UNREACHABLE when the session cannot be had or is lost; errors of statements as `pg` raises them
+ * Runs `body` in a dedicated session without timeouts, for work such as a copy or an index build. It sends
+ * heartbeats, and stops when the activity is canceled or the server stops responding. If the worker dies, the
+ * server aborts the statement within a second and releases its locks. PostgreSQL 13 does so only when it next
+ * sends data.
+ * @throws SYSTEM_UNREACHABLE if the session cannot be opened or is lost. Statement errors pass through
+ * unchanged.
  */
 export async function longSession<T>(
   server: Server,
@@ -30,7 +32,7 @@ export async function longSession<T>(
   body: (client: Client, pid: number) => Promise<T>,
 ): Promise<T> {
   ctx.signal.throwIfAborted();
-  const beat = setInterval(() => ctx.heartbeat(progress?.()), beatMs);
+  const heartbeat = setInterval(() => ctx.heartbeat(progress?.()), heartbeatMs);
   const ended = new AbortController();
   try {
     const session = await server.open({
@@ -40,56 +42,57 @@ export async function longSession<T>(
       signal: ctx.signal,
     });
     try {
-      // Noticed at once, also while nothing is asked.
+      // Detect a dropped connection immediately, even between statements.
       const dropped = new Promise<never>((_, reject) => {
         session.client.on('error', reject);
       });
       const { client, pid } = session;
-      return await Promise.race([body(client, pid), watch(server, pid, ended.signal), dropped]);
+      return await Promise.race([body(client, pid), watchBackend(server, pid, ended.signal), dropped]);
     } catch (error) {
       ctx.signal.throwIfAborted();
       const lost = session.lost();
-      // What the server has said is reported, also where it has ended the session after it.
-      if (isLost(error) || (lost && !(error instanceof DatabaseError)))
-        throw gone(server.node, lost ?? error);
+      // Keep a specific server error, such as a full disk, even if the server closed the session afterward.
+      if (isDisconnect(error) || (lost && !(error instanceof DatabaseError)))
+        throw connectionLostError(server.node, lost ?? error);
       throw error;
     } finally {
       ended.abort();
       await session.end();
     }
   } finally {
-    clearInterval(beat);
+    clearInterval(heartbeat);
   }
 }
 
 /**
- * A server that shuts down says so as the answer to a statement: classes 08 and 57P of
+ * Matches connection exceptions (class 08) and shutdowns (57P), which arrive as statement errors.
  * https://www.postgresql.org/docs/17/errcodes-appendix.html
  */
-const isLost = (error: unknown): boolean =>
+const isDisconnect = (error: unknown): boolean =>
   error instanceof DatabaseError && /^(?:08|57P0[1-5])/.test(error.code ?? '');
 
 /**
- * Never resolves. A statement says nothing for hours where there is much to do, so the server is asked on the side
- * whether it still works for us; a network that is away for a moment is waited for.
- * @throws SYSTEM_UNREACHABLE when the session is gone, or the server has been silent for long
+ * Checks from another session that the backend still exists, because a statement can be silent for hours.
+ * Brief network outages are tolerated. Never resolves.
+ * @throws SYSTEM_UNREACHABLE if the backend is gone or the server stays unreachable
  */
-async function watch(server: Server, pid: number, ended: AbortSignal): Promise<never> {
-  let heard = Date.now();
+async function watchBackend(server: Server, pid: number, ended: AbortSignal): Promise<never> {
+  let lastSeenAt = Date.now();
   for (;;) {
-    await sleep(lookMs, ended);
-    const there = await server
-      .on((client) => backendExists(client, pid), { statementTimeoutMs: silentMs / 2 })
+    await sleep(pollMs, ended);
+    const exists = await server
+      .on((client) => backendExists(client, pid), { statementTimeoutMs: maxSilenceMs / 2 })
       .catch((error: unknown) => {
-        if (!isUnreachable(error) || Date.now() - heard >= silentMs) throw error;
+        if (!isUnreachable(error) || Date.now() - lastSeenAt >= maxSilenceMs) throw error;
         return undefined;
       });
-    if (there === false) throw gone(server.node, new Error(`backend process ${pid} no longer exists`));
-    if (there === true) heard = Date.now();
+    if (exists === false)
+      throw connectionLostError(server.node, new Error(`backend process ${pid} no longer exists`));
+    if (exists === true) lastSeenAt = Date.now();
   }
 }
 
-const gone = (node: string, error: unknown): RollgateError =>
+const connectionLostError = (node: string, error: unknown): RollgateError =>
   new RollgateError(
     'SYSTEM_UNREACHABLE',
     `lost the connection to ${node}: ${messageOf(error)}`,

@@ -39,19 +39,23 @@ import { createLocate } from './validation/locate.js';
 import { createHashRange } from './validation/row-hash.js';
 
 /**
- * PostgreSQL 13 and later to the same or a later major version from 16 on, by logical replication and COPY of one database:
- * https://www.postgresql.org/docs/18/logical-replication.html. Needs a superuser on both sides.
+ * Assembles the operations that the major upgrade workflow calls (`MigrationFacet`). They migrate one
+ * database with COPY and logical replication, from PostgreSQL 13 or later to the same or a newer major
+ * version, at least 16. Both clusters require a superuser.
+ * https://www.postgresql.org/docs/18/logical-replication.html
+ * @param host gives access to the hosts. Without it, disk space is not checked and WAL retention is not
+ * limited.
  */
 export function createMigration(sessions: Sessions, host?: HostLookup): MigrationFacet {
   const inspect = createInspect(sessions);
   const copyRange = createCopyRange(sessions);
-  const room = host && roomForWal(host);
-  const stream = createStream(sessions, room);
+  const walLimit = host && roomForWal(host);
+  const stream = createStream(sessions, walLimit);
   return {
     async inspect(pair, ctx) {
       const view = await inspect(pair, ctx);
       const disks = host ? await smallDisks(host, pair, view.tables, ctx) : [];
-      // Without its version nothing else could be asked either.
+      // An unknown version means that the inspection stopped before it could query the source.
       const wal =
         host && view.versions.source !== 'unknown'
           ? await walOfSource(await primaryOf(sessions, pair.source), host, ctx)
@@ -66,33 +70,35 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     obstacles: createObstacles(sessions),
     async prepare(pair, ctx) {
       const { cluster, node, on } = await primaryOf(sessions, pair.destination);
-      // Somebody may have taken long to approve this.
+      // Check again, because the plan may have waited a long time for approval.
       await on(async (client) => (await isMade(client)) || requireEmpty({ client, cluster, node }));
-      // Before the guard is there: a role and its grants are definitions too.
+      // Create the write probe's role before the DDL guard, which would reject its grants.
       await createProbeRole(sessions, pair.source);
       await prepareClusters(sessions, pair, ctx);
     },
-    exportAt: createExport({ sessions, room }),
+    exportAt: createExport({ sessions, walLimit }),
     tables: createTables(sessions),
     createSchema: (pair, ctx) =>
-      onItsDisk(pair, async () => {
+      failOnFullDisk(pair, async () => {
         await createSchema(sessions, pair, ctx);
         await setDdlGuard(sessions, pair.destination, ctx);
       }),
-    finishSchema: (pair, ctx) => onItsDisk(pair, () => finishSchema(sessions, pair, ctx)),
-    copyRange: (pair, cut, range, ctx) => onItsDisk(pair, () => copyRange(pair, cut, range, ctx)),
+    finishSchema: (pair, ctx) => failOnFullDisk(pair, () => finishSchema(sessions, pair, ctx)),
+    copyRange: (pair, cut, range, ctx) => failOnFullDisk(pair, () => copyRange(pair, cut, range, ctx)),
     ...stream,
     async startStream(pair, direction, options, ctx) {
       await stream.startStream(pair, direction, options, ctx);
-      // What reverse replication cannot carry is refused before anybody can do it.
+      // Reverse replication cannot replicate DDL, so block it before clients reach the target.
       if (direction === 'back') await setDdlGuard(sessions, pair.destination, ctx);
     },
     async synchronousRequest(pair, direction, ctx) {
       const { node, on } = await primaryOf(sessions, pair[senderOf(direction)]);
       const setting = 'synchronous_standby_names';
-      const [former = '', self = ''] = await on((client) => currentSettings(client, setting, 'cluster_name'));
+      const [current = '', self = ''] = await on((client) =>
+        currentSettings(client, setting, 'cluster_name'),
+      );
       ctx.signal.throwIfAborted();
-      const rule = synchronousWith(former, self);
+      const rule = synchronousWith(current, self);
       if (rule.kind === 'refused') throw new RollgateError('SYSTEM_REFUSED', rule.reason, rule.remedy);
       return { node, setting, value: rule.value };
     },
@@ -108,8 +114,8 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       // The audit is the one call that repeats for as long as replication runs. The limit matters most when it fails.
       for (const direction of ['forward', 'back'] as const) {
         const sender = await primaryIfThere(sessions, pair[senderOf(direction)]);
-        if (!room || sender instanceof RollgateError) continue;
-        await restoreWalLimit(sender, direction, room, ctx).catch((error: unknown) =>
+        if (!walLimit || sender instanceof RollgateError) continue;
+        await restoreWalLimit(sender, direction, walLimit, ctx).catch((error: unknown) =>
           ctx.warn?.(`could not restore the WAL retention limit on ${sender.node}: ${messageOf(error)}`),
         );
       }
@@ -122,23 +128,26 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
   };
 }
 
-/** The bookkeeping of ours on both sides, and the guard on the source. */
+/**
+ * Creates the bookkeeping schema on both clusters, records the target's superusers and blocks DDL on the
+ * source.
+ */
 export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
   await makeBookkeeping(sessions, pair.source);
-  const former = await onPrimary(sessions, pair.source, isOfFormerKind);
-  await makeBookkeeping(sessions, pair.destination, former);
+  const isLegacy = await onPrimary(sessions, pair.source, isOfFormerKind);
+  await makeBookkeeping(sessions, pair.destination, isLegacy);
   await rememberSuperusers(sessions, pair.destination);
   await setDdlGuard(sessions, pair.source, ctx);
 }
 
 /**
- * Do what writes to the destination alone. Tried again a full disk is as full as before, so it is reported at once. Where
- * the log of changes has no room the server ends all by itself, and says the same with its last words.
+ * Runs a step that writes to the target, and makes a full disk a non-retryable error. A server whose WAL
+ * volume is full reports the same SQLSTATE before it shuts down.
  * https://www.postgresql.org/docs/17/disk-full.html
  * @throws SYSTEM_REFUSED
  */
-async function onItsDisk<T>({ source, destination }: Pair, body: () => Promise<T>): Promise<T> {
+async function failOnFullDisk<T>({ source, destination }: Pair, body: () => Promise<T>): Promise<T> {
   try {
     return await body();
   } catch (error) {

@@ -2,10 +2,15 @@ import type { ClientBase } from 'pg';
 import type { TableRange, TableSize } from '../../../core/index.js';
 import { queryRow, queryRows, scalar } from '../server/query.js';
 
+/*
+ * The initial copy and validation split tables into ranges of heap pages. These helpers measure and read such
+ * ranges.
+ */
+
 /**
- * SQL: the rows `t` of a range of pages. The server reads no page outside of it; without a bound it reads the whole table,
- * which it may do in parallel.
- * @param range its table as SQL has it, and locked by the caller
+ * Returns the SQL after FROM that selects the rows (`t`) of a page range without reading other pages. An
+ * unbounded range is a plain scan, which can run in parallel. The table name must be quoted, and the caller
+ * must lock the table.
  */
 export async function rowsIn(client: ClientBase, { table, from, below }: TableRange): Promise<string> {
   const bounds = [
@@ -20,26 +25,27 @@ export async function rowsIn(client: ClientBase, { table, from, below }: TableRa
     [table],
   );
   if (server.major >= 14) return `ONLY ${table} AS t WHERE ${bounds.join(' AND ')}`;
-  // 13 has no TID range scan, and would read the whole table for each range: it is asked for every place of each page.
-  const places = Array.from({ length: mostRows(server.size) }, (_, i) => `"(p,${i + 1})"`).join(',');
+  // PostgreSQL 13 has no TID range scan. To avoid a full scan for each range, list every possible TID of each
+  // page.
+  const tids = Array.from({ length: maxRowsPerPage(server.size) }, (_, i) => `"(p,${i + 1})"`).join(',');
   return `generate_series(${from}::bigint, ${Math.min(below ?? Infinity, Number(server.pages)) - 1}) AS "rollgate page",
     LATERAL (SELECT * FROM ONLY ${table} AS r
-              WHERE r.ctid = ANY (replace('{${places}}', 'p', "rollgate page"::text)::tid[]) OFFSET 0) AS t`;
+              WHERE r.ctid = ANY (replace('{${tids}}', 'p', "rollgate page"::text)::tid[]) OFFSET 0) AS t`;
 }
 
 /**
- * After 24 bytes of the page's own each row takes a pointer of 4 and a header of 24.
+ * A page has a 24-byte header, and each row needs a 4-byte line pointer and a 24-byte header.
  * https://www.postgresql.org/docs/13/storage-page-layout.html
  */
-const mostRows = (pageSize: number): number => Math.floor((pageSize - 24) / 28);
+const maxRowsPerPage = (pageSize: number): number => Math.floor((pageSize - 24) / 28);
 
 /**
  * Whether a table was truncated, rewritten or created after the transaction's snapshot. `pg_class` shows the file as
  * of the snapshot, while `pg_relation_filenode` returns the current one.
  */
 export async function wasRewritten(client: ClientBase, table: string): Promise<boolean> {
-  const same = 'SELECT relfilenode = pg_relation_filenode(oid) FROM pg_class WHERE oid = to_regclass($1)';
-  return (await scalar<boolean | null>(client, same, [table])) !== true;
+  const query = 'SELECT relfilenode = pg_relation_filenode(oid) FROM pg_class WHERE oid = to_regclass($1)';
+  return (await scalar<boolean | null>(client, query, [table])) !== true;
 }
 
 /**

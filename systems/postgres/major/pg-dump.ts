@@ -12,7 +12,7 @@ import { subscriptionConninfo } from './stream/subscription.js';
 
 const run = promisify(execFile);
 
-/** How libpq is configured by its environment: https://www.postgresql.org/docs/17/libpq-envars.html */
+/** Maps connection parameters to libpq's variables. https://www.postgresql.org/docs/17/libpq-envars.html */
 const variables: Readonly<Record<string, string>> = {
   host: 'PGHOST',
   port: 'PGPORT',
@@ -26,23 +26,23 @@ const variables: Readonly<Record<string, string>> = {
   sslkey: 'PGSSLKEY',
 };
 
-/** What a program needs of our environment; our secrets may be in the rest. */
-const passedOn = ['PATH', 'HOME', 'LANG', 'LC_ALL', 'TMPDIR', 'LD_LIBRARY_PATH', 'PGPASSFILE'];
+/** `pg_dump` inherits only these variables, because the others may contain secrets. */
+const inheritedVariables = ['PATH', 'HOME', 'LANG', 'LC_ALL', 'TMPDIR', 'LD_LIBRARY_PATH', 'PGPASSFILE'];
 
-const beatMs = 1000;
+const heartbeatMs = 1000;
 
-/** Everybody who comes behind a lock that pg_dump waits for would wait as well: it gives up after this time, ms. */
-const lockMs = 2000;
-/** How long it is tried again, ms. */
-const patienceMs = 120_000;
+/** The lock timeout is short, because other sessions can queue behind a waiting `pg_dump`. */
+const lockTimeoutMs = 2000;
+/** How long a dump is retried after lock timeouts. */
+const retryTimeoutMs = 120_000;
 
 export type DumpSection = 'pre-data' | 'post-data';
 
 /**
- * A section of the source's schema as it is at a held snapshot, as SQL: without publications and subscriptions, and
- * without what is ours. The program is `settings.pgDump` of the destination or else of the source, or else `pg_dump`
- * on the PATH of the worker. https://www.postgresql.org/docs/17/app-pgdump.html
- * @throws SYSTEM_REFUSED when the program is absent, of a version that does not fit, or fails
+ * Dumps a section of the source's schema at an exported snapshot, without publications, subscriptions and
+ * rollgate's bookkeeping schema. The binary is the target's `settings.pgDump`, then the source's, then
+ * `pg_dump` on the worker's PATH. https://www.postgresql.org/docs/17/app-pgdump.html
+ * @throws SYSTEM_REFUSED if the binary is missing, has an unsuitable version or fails
  */
 export async function dumpSchema(
   sessions: Sessions,
@@ -52,14 +52,16 @@ export async function dumpSchema(
   ctx: EffectContext,
 ): Promise<string> {
   const { source, destination } = servers;
-  const program = settingsOf(destination.cluster).pgDump ?? settingsOf(source.cluster).pgDump ?? 'pg_dump';
-  const own = Object.fromEntries(
-    passedOn.flatMap((name) => (process.env[name] === undefined ? [] : [[name, process.env[name]]])),
+  const binary = settingsOf(destination.cluster).pgDump ?? settingsOf(source.cluster).pgDump ?? 'pg_dump';
+  const baseEnv = Object.fromEntries(
+    inheritedVariables.flatMap((name) =>
+      process.env[name] === undefined ? [] : [[name, process.env[name]]],
+    ),
   );
-  await requireVersion(servers, program, own, ctx);
+  await requireVersion(servers, binary, baseEnv, ctx);
   const conninfo = parseConninfo(await subscriptionConninfo(sessions, source.cluster, source.node));
   const env = {
-    ...own,
+    ...baseEnv,
     ...Object.fromEntries([...conninfo].map(([key, value]) => [variables[key] ?? '', value])),
     PGAPPNAME: `${applicationName} dump`,
     PGOPTIONS: '-c lc_messages=C',
@@ -69,20 +71,20 @@ export async function dumpSchema(
     `--section=${section}`,
     `--snapshot=${snapshot}`,
     '--encoding=UTF8',
-    // The source quotes what it takes for a keyword, and the destination may know more of them.
+    // The target's version may have keywords that would otherwise be left unquoted.
     '--quote-all-identifiers',
-    `--lock-wait-timeout=${lockMs}`,
+    `--lock-wait-timeout=${lockTimeoutMs}`,
     '--no-publications',
     '--no-subscriptions',
     `--exclude-schema=${bookkeeping}`,
     '--no-password',
   ];
   const dump = await poll(
-    () => execute(program, args, env, ctx).catch((error: unknown) => ({ error })),
+    () => execute(binary, args, env, ctx).catch((error: unknown) => ({ error })),
     (result) =>
       typeof result === 'string' ||
       !messageOf(result.error).includes('canceling statement due to statement timeout'),
-    { timeoutMs: patienceMs, pollMs: lockMs },
+    { timeoutMs: retryTimeoutMs, pollMs: lockTimeoutMs },
     ctx,
   );
   if (typeof dump === 'string') return dump;
@@ -90,56 +92,57 @@ export async function dumpSchema(
 }
 
 async function execute(
-  program: string,
+  binary: string,
   args: readonly string[],
   env: NodeJS.ProcessEnv,
   ctx: EffectContext,
 ): Promise<string> {
-  const beat = setInterval(() => ctx.heartbeat(), beatMs);
+  const heartbeat = setInterval(() => ctx.heartbeat(), heartbeatMs);
   try {
-    const { stdout } = await run(program, args, { env, signal: ctx.signal, maxBuffer: 2 ** 29 - 1 });
+    const { stdout } = await run(binary, args, { env, signal: ctx.signal, maxBuffer: 2 ** 29 - 1 });
     return stdout;
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (errorCode(error) === 'ENOENT') {
       throw new RollgateError(
         'SYSTEM_REFUSED',
-        `could not dump the schema: ${program} was not found on the worker host`,
+        `could not dump the schema: ${binary} was not found on the worker host`,
         'Install the PostgreSQL client tools on the worker host, or set settings.pgDump in the target cluster file to the path of pg_dump.',
         { cause: error },
       );
     }
     const { stderr } = error as { stderr?: string };
-    const said = stderr === undefined || stderr.trim() === '' ? messageOf(error) : stderr.trim();
+    const output = stderr === undefined || stderr.trim() === '' ? messageOf(error) : stderr.trim();
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `${program} failed: ${said.slice(0, 1000)}`,
+      `${binary} failed: ${output.slice(0, 1000)}`,
       'Fix the error that pg_dump reported, then retry.',
       { cause: error },
     );
   } finally {
-    clearInterval(beat);
+    clearInterval(heartbeat);
   }
 }
 
 /**
- * It reads servers up to its own version, and what it writes is made for servers from its own version on. One before 15 does
- * not know that a new schema public has another owner and other privileges since, and would leave these out.
+ * `pg_dump` must be at least as new as the source and no newer than the target. It must also be version 15 or
+ * later, because older ones omit the owner and privileges of the `public` schema, whose defaults changed in
+ * 15.
  */
 async function requireVersion(
   { source, destination }: Servers,
-  program: string,
+  binary: string,
   env: NodeJS.ProcessEnv,
   ctx: EffectContext,
 ): Promise<void> {
-  const said = (await execute(program, ['--version'], env, ctx)).trim();
-  const found = /\(PostgreSQL\) (\d+)/.exec(said)?.[1];
-  const least = Math.max(15, await source.on(majorVersion));
-  const most = await destination.on(majorVersion);
-  if (found !== undefined && Number(found) >= least && Number(found) <= most) return;
+  const output = (await execute(binary, ['--version'], env, ctx)).trim();
+  const major = /\(PostgreSQL\) (\d+)/.exec(output)?.[1];
+  const min = Math.max(15, await source.on(majorVersion));
+  const max = await destination.on(majorVersion);
+  if (major !== undefined && Number(major) >= min && Number(major) <= max) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `${program} reports "${said}", but version ${least === most ? least : `${least} to ${most}`} is required`,
-    `Install the PostgreSQL ${most} client tools on the worker host, or set settings.pgDump in the target cluster file to the path of pg_dump ${most}.`,
+    `${binary} reports "${output}", but version ${min === max ? min : `${min} to ${max}`} is required`,
+    `Install the PostgreSQL ${max} client tools on the worker host, or set settings.pgDump in the target cluster file to the path of pg_dump ${max}.`,
   );
 }

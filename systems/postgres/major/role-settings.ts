@@ -5,13 +5,21 @@ import { readFact, writeFact } from './bookkeeping.js';
 import { withoutFenceSettings } from './cutover/database-fence.js';
 import { parameterAcl } from './definitions/definition.js';
 
-/** Fact on the destination: statements that restore its database and its existing roles in a rollback. */
+/*
+ * Copies what a schema dump omits to the target of a major upgrade: role and database settings, the
+ * database's properties, and privileges on parameters and tablespaces. Throughout, `known` is the set of
+ * roles that exist on the target once roles.ts has copied them.
+ */
+
+/**
+ * The fact on the target with the statements that restore its database and its existing roles in a rollback.
+ */
 export const databaseFact = 'database-before';
 
-/** Fact on the destination: how many connections its database is to take. */
+/** The fact on the target that holds the source database's connection limit until the copy is complete. */
 const limitFact = 'connection-limit';
 
-/** When all rows have been copied. Idempotent. */
+/** Applies the source database's connection limit to the target after the initial copy. Idempotent. */
 export async function limitConnections(client: ClientBase): Promise<void> {
   const { name } = await readDatabase(client);
   const limit = (await readFact<number>(client, limitFact)) ?? -1;
@@ -19,7 +27,7 @@ export async function limitConnections(client: ClientBase): Promise<void> {
 }
 
 interface SourceSettings {
-  readonly settings: readonly SettingsOf[];
+  readonly settings: readonly ScopedSettings[];
   readonly database: DatabaseProperties;
   readonly grants: readonly ServerGrant[];
 }
@@ -29,9 +37,9 @@ async function missingGrants(
   source: SourceSettings,
   known: ReadonlySet<string>,
 ): Promise<ServerGrant[]> {
-  const there = new Set((await readServerGrants(client)).map((grant) => JSON.stringify(grant)));
+  const existing = new Set((await readServerGrants(client)).map((grant) => JSON.stringify(grant)));
   return source.grants.filter(
-    (grant) => (grant.to === null || known.has(grant.to)) && !there.has(JSON.stringify(grant)),
+    (grant) => (grant.to === null || known.has(grant.to)) && !existing.has(JSON.stringify(grant)),
   );
 }
 
@@ -52,7 +60,9 @@ export async function settingsUndo(
   ];
 }
 
-/** Apply the source's settings and privileges of the database, and of the roles in `names`, to the destination. */
+/**
+ * Applies the source's settings and privileges for the database, and for the roles in `names`, to the target.
+ */
 export async function copySettings(
   client: ClientBase,
   source: SourceSettings,
@@ -63,7 +73,7 @@ export async function copySettings(
   const grants = await missingGrants(client, source, known);
   await writeFact(client, limitFact, source.database.connections);
   const statements = [
-    // Those who copy the rows are no superusers.
+    // Defer the connection limit, which would also apply to the unprivileged roles that copy the rows.
     ...databaseStatements({ ...source.database, connections: -1 }, name, known),
     ...settingStatements(source.settings, name, names),
     ...grants.map(grantStatement),
@@ -82,18 +92,18 @@ export async function copySettings(
   }
 }
 
-/** A right on something of the whole server that is no database. */
+/** A privilege on a configuration parameter or tablespace. */
 interface ServerGrant {
-  /** `PARAMETER work_mem` or `TABLESPACE fast`, quoted. */
+  /** The quoted object, such as `PARAMETER work_mem` or `TABLESPACE fast`. */
   readonly on: string;
   readonly privilege: string;
-  /** `null`: everybody. */
+  /** The grantee, or `null` for PUBLIC. */
   readonly to: string | null;
   readonly grantable: boolean;
 }
 
 /**
- * Those on configuration parameters, and on the tablespaces that the database uses.
+ * Reads the grants on parameters and on the tablespaces that the database uses.
  * https://www.postgresql.org/docs/18/catalog-pg-parameter-acl.html
  */
 export const readServerGrants = async (client: ClientBase): Promise<ServerGrant[]> =>
@@ -115,18 +125,18 @@ const grantStatement = (grant: ServerGrant): string =>
 
 const grantee = ({ to }: ServerGrant): string => (to === null ? 'PUBLIC' : escapeIdentifier(to));
 
-/** `ALTER ROLE … SET` or `ALTER DATABASE … SET`. */
-interface SettingsOf {
-  /** `null`: of every role. */
+/** The settings that ALTER ROLE … SET or ALTER DATABASE … SET has stored for one scope. */
+interface ScopedSettings {
+  /** The role, or `null` for all roles. */
   readonly role: string | null;
-  /** In the migrated database only; otherwise in every one. */
+  /** Whether the settings apply only to the migrated database. */
   readonly inDatabase: boolean;
-  /** `name=value` each. */
+  /** Entries of the form `name=value`. */
   readonly settings: readonly string[];
 }
 
 /** https://www.postgresql.org/docs/17/catalog-pg-db-role-setting.html */
-export const readSettings = (client: ClientBase): Promise<SettingsOf[]> =>
+export const readSettings = (client: ClientBase): Promise<ScopedSettings[]> =>
   queryRows(
     client,
     `SELECT r.rolname AS role, s.setdatabase <> 0 AS "inDatabase", ${withoutFenceSettings('s.setconfig')} AS settings
@@ -136,11 +146,9 @@ export const readSettings = (client: ClientBase): Promise<SettingsOf[]> =>
       ORDER BY r.rolname COLLATE "C" NULLS FIRST, s.setdatabase`,
   );
 
-/**
- * Statements that make the settings of `roles`, and those for every role, the given ones and no others.
- */
+/** Returns the statements that replace the settings of `roles`, and those for all roles, with `settings`. */
 function settingStatements(
-  settings: readonly SettingsOf[],
+  settings: readonly ScopedSettings[],
   database: string,
   roles: ReadonlySet<string>,
 ): string[] {
@@ -148,7 +156,7 @@ function settingStatements(
     [false, true].map((inDatabase) => ({ role, inDatabase })),
   );
   return targets.flatMap(({ role, inDatabase }) => {
-    const target = targetOf(role, inDatabase, database);
+    const target = alterPrefix(role, inDatabase, database);
     const wanted = settings.filter((s) => s.role === role && s.inDatabase === inDatabase);
     return [
       `${target} RESET ALL`,
@@ -157,17 +165,17 @@ function settingStatements(
   });
 }
 
-function targetOf(role: string | null, inDatabase: boolean, database: string): string {
+function alterPrefix(role: string | null, inDatabase: boolean, database: string): string {
   if (role === null && inDatabase) return `ALTER DATABASE ${escapeIdentifier(database)}`;
   const name = role === null ? 'ALL' : escapeIdentifier(role);
   return `ALTER ROLE ${name}${inDatabase ? ` IN DATABASE ${escapeIdentifier(database)}` : ''}`;
 }
 
 /**
- * Settings that are lists of names are stored as they are read, each name quoted where it must be; as one literal such
- * a list would be one name. These are all of them, an extension cannot have one.
+ * The settings that are stored as lists of quoted names. Each name must be passed as a separate literal, or
+ * the list would become a single name. Extensions cannot define such settings.
  */
-const lists = new Set([
+const listSettings = new Set([
   'local_preload_libraries',
   'search_path',
   'session_preload_libraries',
@@ -177,14 +185,14 @@ const lists = new Set([
 ]);
 
 function assignment(setting: string): string {
-  const at = setting.indexOf('=');
-  const [name, value] = [setting.slice(0, at), setting.slice(at + 1)];
-  const values = lists.has(name.toLowerCase()) ? namesOf(value) : [value];
+  const separator = setting.indexOf('=');
+  const [name, value] = [setting.slice(0, separator), setting.slice(separator + 1)];
+  const values = listSettings.has(name.toLowerCase()) ? splitIdentifiers(value) : [value];
   return `${escapeIdentifier(name)} TO ${values.length === 0 ? "''" : values.map(escapeLiteral).join(', ')}`;
 }
 
-/** `a, "b c"` → a and b c. */
-function namesOf(list: string): string[] {
+/** Splits an identifier list. For example, `a, "b c"` becomes `['a', 'b c']`. */
+function splitIdentifiers(list: string): string[] {
   const names: string[] = [];
   const name = /\s*(?:"((?:[^"]|"")*)"|([^\s",]+))\s*(,|$)/y;
   while (list.slice(name.lastIndex).trim() !== '') {
@@ -195,14 +203,14 @@ function namesOf(list: string): string[] {
   return names;
 }
 
-/** What of a database no dump of its schema carries. */
+/** The properties of a database that a schema dump omits. */
 interface DatabaseProperties {
   readonly name: string;
-  /** `null`: the superuser that the cluster was made with. */
+  /** The owner, or `null` for the bootstrap superuser (OID 10). */
   readonly owner: string | null;
   readonly connections: number;
   readonly comment: string | null;
-  /** `null`: the rights that a new database has. */
+  /** The privileges, or `null` for the defaults. */
   readonly grants: readonly Omit<ServerGrant, 'on'>[] | null;
 }
 
@@ -221,7 +229,9 @@ export const readDatabase = (client: ClientBase): Promise<DatabaseProperties> =>
        FROM pg_database d LEFT JOIN pg_roles o ON o.oid = d.datdba WHERE d.datname = current_database()`,
   );
 
-/** Statements that give the database `name` these properties; what names a role that is not `known` is left out. */
+/**
+ * Returns the statements that apply properties to the database `name`, skipping roles that are not `known`.
+ */
 function databaseStatements(
   { owner, connections, comment, grants }: DatabaseProperties,
   name: string,

@@ -16,7 +16,7 @@ import {
   settingsUndo,
 } from './role-settings.js';
 
-/** Fact on the destination: the names of the roles there that we have made, to be dropped if it is discarded. */
+/** The fact on the target that lists the roles that rollgate created, which a rollback drops. */
 export const rolesFact = 'roles';
 
 interface Role {
@@ -36,11 +36,13 @@ interface Role {
 }
 
 /**
- * Copy the roles of the source with their verifiers, memberships and settings, and the properties of its database, in one
- * transaction on the destination. Application roles cannot log in there until the cutover; the fact `logins` lists those that will.
+ * Copies the source's roles, with their password hashes, memberships and settings, and the properties of its
+ * database, in one transaction on the target. Application roles cannot log in there until the cutover; the
+ * fact `logins` lists those that will. Idempotent.
  *
- * Provisioning tools often create the same roles on both clusters. The plan has compared their attributes, and they get the rest here.
- * Those that the destination needs for its own operation keep `LOGIN`, and the database fence stops them. Idempotent.
+ * Provisioning tools often create the same roles on both clusters. The plan has compared the attributes of
+ * these shared roles, and their other properties are copied here. Those that the target needs for its own
+ * operation keep `LOGIN`, and the database fence stops them.
  * https://www.postgresql.org/docs/17/catalog-pg-authid.html
  */
 export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
@@ -54,16 +56,16 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
   }));
   const { node, on } = await primaryOf(sessions, pair.destination);
   const copy = (client: ClientBase) => async (): Promise<void> => {
-    // A verifier is a secret.
+    // The statements contain password hashes.
     await client.query(unlogged);
-    const there = new Map((await readRoles(client)).map((role) => [role.name, role]));
-    const made = new Set((await readFact<string[]>(client, rolesFact)) ?? []);
-    const created = source.roles.filter(({ name }) => made.has(name) || !there.has(name));
+    const onTarget = new Map((await readRoles(client)).map((role) => [role.name, role]));
+    const recorded = new Set((await readFact<string[]>(client, rolesFact)) ?? []);
+    const created = source.roles.filter(({ name }) => recorded.has(name) || !onTarget.has(name));
     const shared = source.roles.filter((role) => !created.includes(role));
-    const existing = shared.flatMap(({ name }) => there.get(name) ?? []);
-    const fenced = [...created, ...shared.filter((role) => !isOperational(there.get(role.name) ?? role))];
+    const existing = shared.flatMap(({ name }) => onTarget.get(name) ?? []);
+    const fenced = [...created, ...shared.filter((role) => !isOperational(onTarget.get(role.name) ?? role))];
     const names = namesOf(source.roles);
-    const known = new Set([...names, ...there.keys()]);
+    const known = new Set([...names, ...onTarget.keys()]);
     if ((await readFact(client, databaseFact)) === undefined) {
       await writeFact(client, databaseFact, [
         ...(await settingsUndo(client, source, namesOf(shared), known)),
@@ -72,10 +74,10 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     }
     const users = [settingsOf(pair.source).user, settingsOf(pair.destination).user];
     for (const statement of [
-      ...created.flatMap((role) => roleStatements(role, there.get(role.name))),
+      ...created.flatMap((role) => roleStatements(role, onTarget.get(role.name))),
       ...shared
         .filter(({ name }) => !users.includes(name))
-        .flatMap((role) => sharedRoleStatements(role, there.get(role.name) ?? role)),
+        .flatMap((role) => sharedRoleStatements(role, onTarget.get(role.name) ?? role)),
       ...membershipStatements(source.memberships, names, known),
     ]) {
       await client.query(statement);
@@ -86,7 +88,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     );
     await copySettings(client, { ...source, settings: [...source.settings, ...kept] }, names, known);
     await fenceIdleDatabase(client, pair.destination);
-    await writeFact(client, rolesFact, [...new Set([...made, ...namesOf(created)])]);
+    await writeFact(client, rolesFact, [...new Set([...recorded, ...namesOf(created)])]);
     await writeFact(client, loginsFact, [...namesOf(fenced.filter((role) => role.login))]);
   };
   await on((client) => inTurn(client, copy(client)), { statementTimeoutMs: 60_000, fresh: true });
@@ -94,7 +96,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
 }
 
 function readRoles(client: ClientBase): Promise<Role[]> {
-  // Roles named pg_… come with the server.
+  // Roles whose names start with pg_ are predefined.
   return queryRows(
     client,
     `SELECT rolname AS name, rolsuper AS superuser, rolinherit AS inherit, rolcreaterole AS createrole,
@@ -105,9 +107,9 @@ function readRoles(client: ClientBase): Promise<Role[]> {
   );
 }
 
-function roleStatements(role: Role, now: Role | undefined): string[] {
+function roleStatements(role: Role, existing: Role | undefined): string[] {
   const name = escapeIdentifier(role.name);
-  const flag = (on: boolean, word: string): string => (on ? word : `NO${word}`);
+  const flag = (enabled: boolean, keyword: string): string => (enabled ? keyword : `NO${keyword}`);
   const options = [
     'NOLOGIN',
     flag(role.superuser, 'SUPERUSER'),
@@ -117,20 +119,20 @@ function roleStatements(role: Role, now: Role | undefined): string[] {
     flag(role.replication, 'REPLICATION'),
     flag(role.bypassrls, 'BYPASSRLS'),
     `CONNECTION LIMIT ${role.connections}`,
-    passwordOf(role),
-    // There is no way to take a bound in time away but to set one that never comes.
-    ...(role.until === (now?.until ?? null)
+    passwordClause(role),
+    // An expiration date cannot be removed, only set to infinity.
+    ...(role.until === (existing?.until ?? null)
       ? []
       : [`VALID UNTIL ${escapeLiteral(role.until ?? 'infinity')}`]),
   ];
-  return [`${now ? 'ALTER' : 'CREATE'} ROLE ${name} WITH ${options.join(' ')}`, commentOn(role)];
+  return [`${existing ? 'ALTER' : 'CREATE'} ROLE ${name} WITH ${options.join(' ')}`, commentOn(role)];
 }
 
 /** The standbys of the destination keep their own passwords. */
 const sharedRoleStatements = (role: Role, existing: Role): string[] => [
   ...(existing.replication || existing.rewind
     ? []
-    : [`ALTER ROLE ${escapeIdentifier(role.name)} ${passwordOf(role)}`]),
+    : [`ALTER ROLE ${escapeIdentifier(role.name)} ${passwordClause(role)}`]),
   ...(isOperational(existing) ? [] : [`ALTER ROLE ${escapeIdentifier(role.name)} NOLOGIN`]),
   commentOn(role),
 ];
@@ -160,7 +162,7 @@ const isOperational = ({ superuser, replication, rewind }: Role): boolean =>
 
 const namesOf = (roles: readonly Role[]): Set<string> => new Set(roles.map((role) => role.name));
 
-const passwordOf = ({ verifier }: Role): string => `PASSWORD ${nullableLiteral(verifier)}`;
+const passwordClause = ({ verifier }: Role): string => `PASSWORD ${nullableLiteral(verifier)}`;
 
 const commentOn = ({ name, comment }: Role): string =>
   `COMMENT ON ROLE ${escapeIdentifier(name)} IS ${nullableLiteral(comment)}`;
@@ -168,10 +170,12 @@ const commentOn = ({ name, comment }: Role): string =>
 interface Membership {
   readonly role: string;
   readonly member: string;
-  /** `null`: the superuser that the cluster was made with, whatever it is called. */
+  /**
+   * The grantor, or `null` for the bootstrap superuser (OID 10), whose name can differ between the clusters.
+   */
   readonly grantor: string | null;
   readonly admin: boolean;
-  /** Before 16 as the member's own INHERIT says. */
+  /** Before PostgreSQL 16, this is the member's INHERIT attribute. */
   readonly inherit: boolean;
   readonly set: boolean;
 }
@@ -189,17 +193,17 @@ const readMemberships = (client: ClientBase): Promise<Membership[]> =>
   );
 
 /**
- * Grants of the memberships of `own` roles, in an order in which each grantor has been given the right to grant
- * before. https://www.postgresql.org/docs/17/sql-grant.html
+ * Returns the GRANT statements for the memberships of the `copied` roles, ordered so that each grantor
+ * receives the ADMIN option before using it. https://www.postgresql.org/docs/17/sql-grant.html
  */
 function membershipStatements(
   memberships: readonly Membership[],
-  own: ReadonlySet<string>,
+  copied: ReadonlySet<string>,
   known: ReadonlySet<string>,
 ): string[] {
   const isKnown = (name: string): boolean => known.has(name) || name.startsWith('pg_');
   let waiting = memberships.filter(
-    (m) => (own.has(m.role) || own.has(m.member)) && isKnown(m.role) && isKnown(m.member),
+    (m) => (copied.has(m.role) || copied.has(m.member)) && isKnown(m.role) && isKnown(m.member),
   );
   const ordered: Membership[] = [];
   while (waiting.length > 0) {
@@ -207,16 +211,17 @@ function membershipStatements(
       ({ role, grantor }) =>
         grantor === null || ordered.some((m) => m.admin && m.role === role && m.member === grantor),
     );
-    // Before 16 the grantor needed no right of its own, and need not be there: it is granted by us then.
+    // Before PostgreSQL 16, a grantor did not need the ADMIN option, or even have to exist. Omit such
+    // grantors.
     const next = ready.length > 0 ? ready : waiting.map((m) => ({ ...m, grantor: null }));
     ordered.push(...next);
     waiting = ready.length > 0 ? waiting.filter((m) => !ready.includes(m)) : [];
   }
-  return ordered.map(grant);
+  return ordered.map(grantStatement);
 }
 
-function grant({ role, member, grantor, admin, inherit, set }: Membership): string {
+function grantStatement({ role, member, grantor, admin, inherit, set }: Membership): string {
   const options = [`ADMIN ${admin}`, `INHERIT ${inherit}`, `SET ${set}`];
-  const by = grantor === null ? '' : ` GRANTED BY ${escapeIdentifier(grantor)}`;
-  return `GRANT ${escapeIdentifier(role)} TO ${escapeIdentifier(member)} WITH ${options.join(', ')}${by}`;
+  const grantedBy = grantor === null ? '' : ` GRANTED BY ${escapeIdentifier(grantor)}`;
+  return `GRANT ${escapeIdentifier(role)} TO ${escapeIdentifier(member)} WITH ${options.join(', ')}${grantedBy}`;
 }

@@ -4,16 +4,16 @@ import { passGuard } from '../server/objects.js';
 import { columnOf } from '../server/query.js';
 import { dropFacts, readFact, relationName, userTables, writeFact } from './bookkeeping.js';
 
-/** Fact on a side that is closed: tables whose owner is held by their row security again once it opens. */
+/** The fact on a fenced cluster that lists the tables whose FORCE ROW LEVEL SECURITY is suspended. */
 const unforcedFact = 'unforced';
 
-/** Quoted names of them. */
+/** Returns the quoted names of the tables whose FORCE ROW LEVEL SECURITY is suspended. */
 export const unforcedTables = async (client: ClientBase): Promise<readonly string[]> =>
   (await readFact<readonly string[]>(client, unforcedFact)) ?? [];
 
 /**
- * Rows are copied and applied by the owner of their table, whom `FORCE ROW LEVEL SECURITY` would stop: every commit that
- * waits for them would hang. So on a side that nobody but us can reach it is off; in the transaction of the caller.
+ * Suspends FORCE ROW LEVEL SECURITY on a fenced cluster, in the caller's transaction. Rows are copied and
+ * replicated as the table owner, so forced policies would stop replication and hang synchronous commits.
  * https://www.postgresql.org/docs/18/logical-replication-security.html
  */
 export async function unforce(client: ClientBase): Promise<void> {
@@ -23,26 +23,27 @@ export async function unforce(client: ClientBase): Promise<void> {
   );
   if (forced.length === 0) return;
   await client.query(passGuard);
-  await endVacuum(client, forced);
+  await terminateAutovacuum(client, forced);
   await client.query(forced.map((table) => `ALTER TABLE ${table} NO FORCE ROW LEVEL SECURITY`).join('; '));
   await writeFact(client, unforcedFact, [...new Set([...(await unforcedTables(client)), ...forced])]);
 }
 
-/** Before anybody is let in; in the transaction of the caller. */
+/** Restores FORCE ROW LEVEL SECURITY in the caller's transaction. Call it before clients are admitted. */
 export async function forceAgain(client: ClientBase): Promise<void> {
   const tables = await unforcedTables(client);
   if (tables.length === 0) return;
   await client.query(passGuard);
-  await endVacuum(client, tables);
+  await terminateAutovacuum(client, tables);
   await client.query(tables.map((t) => `ALTER TABLE IF EXISTS ${t} FORCE ROW LEVEL SECURITY`).join('; '));
   await dropFacts(client, [unforcedFact]);
 }
 
 /**
- * An automatic ANALYZE runs functions of the table's owner, which may go on after a request to cancel: while nobody is let
- * in, nothing waits for one. https://www.postgresql.org/docs/18/routine-vacuuming.html#AUTOVACUUM
+ * Terminates autovacuum on the tables, so that ALTER TABLE does not wait while writes are blocked. Canceling
+ * is not enough, because ANALYZE runs the owner's functions, which can ignore it.
+ * https://www.postgresql.org/docs/18/routine-vacuuming.html#AUTOVACUUM
  */
-const endVacuum = (client: ClientBase, tables: readonly string[]) =>
+const terminateAutovacuum = (client: ClientBase, tables: readonly string[]) =>
   endSessions(
     client,
     `a.backend_type = 'autovacuum worker' AND a.datname = current_database() AND EXISTS (

@@ -18,23 +18,35 @@ import { limitConnections } from './role-settings.js';
 import { copyRoles } from './roles.js';
 import { unforce } from './row-security.js';
 
-/** Facts on the destination: the definitions are there; what is still to be run after the rows, and what of it has been. */
+/*
+ * Restores the source's schema on the target of a major upgrade in two phases: tables and types before the
+ * initial copy, and indexes and constraints after it. The second half of the file splits `pg_dump` output
+ * into statements.
+ */
+
+/**
+ * The bookkeeping facts on the target. `pre-data` marks the first phase as complete. `post-data` holds the
+ * statements of the second phase, and `post-data/<index>` marks each as complete.
+ */
 export const preData = 'pre-data';
 export const postData = 'post-data';
 
-/** Triggers of the user on DDL are not for ours; the setting is there since 17. */
+/**
+ * Keeps the user's event triggers from firing for the restore. The setting exists in PostgreSQL 17 and later.
+ */
 const settings = { event_triggers: 'off' };
 
 /**
- * Everything that is to be there before the rows, in one transaction. What comes after them is read at the same
- * snapshot and kept, so that it is one schema, and the source is not asked again.
- * @throws MIGRATION_RESTART when the source does not hold the export; SYSTEM_REFUSED
+ * Copies the roles, then restores the pre-data section in one transaction. The post-data section is dumped at
+ * the same snapshot and saved, so that both are consistent and the source is not needed again.
+ * @throws MIGRATION_RESTART if the source has lost the exported snapshot
+ * @throws SYSTEM_REFUSED
  */
 export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   const destination = await primaryOf(sessions, pair.destination);
   if (await destination.on(isMade)) {
-    // For an export that is made anew: no guard sees a change of a role. What else is defined stays as it was, and is
-    // compared before the cutover.
+    // When the copy restarts, refresh the roles, whose changes the DDL guard cannot block. The rest of the
+    // schema is unchanged, and is compared before the cutover.
     await copyRoles(sessions, pair, ctx);
     return;
   }
@@ -47,13 +59,13 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
     schemaStatements(await dumpSchema(sessions, { source, destination }, snapshot.id, section, ctx)).flatMap(
       withoutColumnVersion,
     );
-  // Each new database has it, and a dump does not say where it was dropped.
+  // Every new database has the `public` schema, and a dump does not record that it was dropped.
   const hasPublic = await source.on((client) =>
     finds(client, "SELECT FROM pg_namespace WHERE nspname = 'public'"),
   );
   const [definitions, rest] = [await dump('pre-data'), await dump('post-data')];
-  const before = [...definitions, ...rest.filter(asksEveryRow)];
-  const after = rest.filter((statement) => !asksEveryRow(statement));
+  const before = [...definitions, ...rest.filter(isValidatedCheck)];
+  const after = rest.filter((statement) => !isValidatedCheck(statement));
   await copyRoles(sessions, pair, ctx);
 
   const progress = { statement: 0, of: before.length };
@@ -63,21 +75,22 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
       if (await isMade(client)) return;
       await requireEmpty({ client, cluster: pair.destination, node: destination.node });
       if (!hasPublic) await client.query('DROP SCHEMA IF EXISTS public');
-      for (const statement of before.filter(isUsers)) {
+      for (const statement of before.filter(isUserStatement)) {
         await apply(client, statement, destination.node);
         progress.statement += 1;
       }
       await unforce(client);
       await fenceIdleDatabase(client, pair.destination);
       await writeFact(client, preData, { at: new Date().toISOString() });
-      await writeFact(client, postData, after.filter(isUsers));
+      await writeFact(client, postData, after.filter(isUserStatement));
     }),
   );
 }
 
 /**
- * Since the minor releases of November 2026 a server keeps `pg_attver` among the options of each column, for itself. An
- * earlier pg_dump takes it for the user's, and an earlier server refuses it. https://www.postgresql.org/docs/15/catalog-pg-attribute.html
+ * Removes the internal column option `pg_attver`, which servers maintain since the minor releases of November
+ * 2026. An older `pg_dump` includes it as a user option, and an older server rejects it.
+ * https://www.postgresql.org/docs/15/catalog-pg-attribute.html
  */
 export function withoutColumnVersion(statement: SchemaStatement): SchemaStatement[] {
   const [, head, list = ''] = /^(ALTER .* ALTER COLUMN .* SET) \(([^()"']*)\)$/s.exec(statement.sql) ?? [];
@@ -86,15 +99,24 @@ export function withoutColumnVersion(statement: SchemaStatement): SchemaStatemen
   return kept.length === 0 ? [] : [{ ...statement, sql: `${head} (${kept.join(', ')})` }];
 }
 
-/** Making such a check runs it for every row, by our rights: so it is made while there are no rows. */
-const asksEveryRow = ({ entry = '', sql }: SchemaStatement): boolean =>
+/**
+ * Adding a validated check constraint would run it as a superuser for every row, so it is added before the
+ * copy.
+ */
+const isValidatedCheck = ({ entry = '', sql }: SchemaStatement): boolean =>
   entry.startsWith('CHECK CONSTRAINT ') && !/ NOT VALID;?$/.test(sql);
 
-/** Everything of the user's on the destination is of ours from then on. */
+/**
+ * Returns whether the first phase is complete, after which every user object on the target belongs to the
+ * upgrade.
+ */
 export const isMade = async (client: ClientBase): Promise<boolean> =>
   (await readFact(client, preData)) !== undefined;
 
-/** Statement by statement, each in one transaction with the record that it has been run; then statistics. */
+/**
+ * Restores the post-data section and runs ANALYZE. Each statement commits with its progress record, so a
+ * retry resumes.
+ */
 export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   const destination = await primaryOf(sessions, pair.destination);
   const { node } = destination;
@@ -115,7 +137,7 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
       progress.statement = index + 1;
       progress.entry = statement.entry ?? '';
       if (statement.setsUp) await apply(client, statement, node);
-      else await once(client, `${postData}/${index}`, () => apply(client, statement, node));
+      else await runOnce(client, `${postData}/${index}`, () => apply(client, statement, node));
     }
     await limitConnections(client);
     if ((await readFact(client, analyzedFact)) !== undefined) return;
@@ -125,11 +147,11 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
   });
 }
 
-/** Another attempt that is still at it is waited for, and has then done it. */
-const once = (client: Client, fact: string, effect: () => Promise<void>): Promise<void> =>
+/** Runs `effect` unless `fact` records it as complete. It first waits for any concurrent attempt. */
+const runOnce = (client: Client, fact: string, effect: () => Promise<void>): Promise<void> =>
   inTurn(client, async () => {
     if ((await readFact(client, fact)) !== undefined) return;
-    // Before 17 our own session cannot switch event triggers off.
+    // Before PostgreSQL 17, the session cannot disable event triggers, so it must bypass the DDL guard.
     await client.query(passGuard);
     await effect();
     await writeFact(client, fact, { at: new Date().toISOString() });
@@ -139,7 +161,7 @@ async function apply(client: Client, { sql, entry }: SchemaStatement, node: stri
   try {
     await client.query(sql);
   } catch (error) {
-    // Class 08 and 57: the server, not the statement.
+    // SQLSTATE classes 08 and 57 indicate a problem with the server, not with the statement.
     if (!(error instanceof DatabaseError) || /^(?:08|57)/.test(error.code ?? '')) throw error;
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -150,25 +172,25 @@ async function apply(client: Client, { sql, entry }: SchemaStatement, node: stri
   }
 }
 
-/** The guard is ours, and watches the source alone. */
-const isUsers = ({ entry, setsUp }: SchemaStatement): boolean =>
+/** Excludes the event triggers of the source's DDL guard, which appear in the dump. */
+const isUserStatement = ({ entry, setsUp }: SchemaStatement): boolean =>
   setsUp || !/^(?:COMMENT )?EVENT TRIGGER /.test(entry ?? '') || !(entry ?? '').includes(` ${ddlGuard}`);
 
-/** One statement of a schema dump, with the entry of the dump that it belongs to. */
 interface SchemaStatement {
   readonly sql: string;
-  /** E.g. `INDEX orders_pkey (public)`; absent before the first entry. */
+  /**
+   * The dump entry that contains the statement, such as `INDEX orders_pkey (public)`. The preamble has none.
+   */
   readonly entry?: string;
-  /** It sets the session up for what follows, so it runs each time, outside of any transaction. */
+  /** Whether the statement configures the session. It then runs in every attempt and is not recorded. */
   readonly setsUp: boolean;
 }
 
 /**
- * The statements of a plain dump as pg_dump writes it, in order, without psql's own commands (`\restrict`).
- * Ends of statements are found as psql finds them: a semicolon outside of quotes, comments, parentheses and the bodies
- * of functions in standard SQL (BEGIN ATOMIC).
+ * Splits a plain-text dump into statements, and omits psql meta-commands such as `\restrict`. As in psql, a
+ * statement ends at a semicolon outside quotes, comments, parentheses and BEGIN ATOMIC bodies.
  * https://www.postgresql.org/docs/17/sql-syntax-lexical.html
- * @throws SyntaxError when the text ends inside of a statement
+ * @throws SyntaxError if the dump ends inside a statement
  */
 export function schemaStatements(dump: string): SchemaStatement[] {
   const statements: SchemaStatement[] = [];
@@ -179,9 +201,9 @@ export function schemaStatements(dump: string): SchemaStatement[] {
   let blocks = 0;
   let last = '';
 
-  for (const token of tokens(dump)) {
+  for (const token of tokenize(dump)) {
     if (token.kind === 'comment') {
-      if (start === undefined) entry = entryOf(token.text) ?? entry;
+      if (start === undefined) entry = parseEntryHeader(token.text) ?? entry;
       continue;
     }
     if (token.kind === 'end' && parentheses === 0 && blocks === 0) {
@@ -199,8 +221,8 @@ export function schemaStatements(dump: string): SchemaStatement[] {
     if (token.kind !== 'word' || parentheses > 0) continue;
     const word = token.text.toLowerCase();
     if (words.length < 4) words.push(word);
-    if (!makesRoutine(words)) continue;
-    // As names `begin` and `atomic` need no quotes; the others do.
+    if (!createsRoutine(words)) continue;
+    // `begin` and `atomic` are valid unquoted names, so only the pair counts. `case` and `end` are reserved.
     if (word === 'atomic' && last === 'begin' && blocks === 0) blocks = 1;
     last = word;
     if (word === 'case' && blocks > 0) blocks += 1;
@@ -214,11 +236,11 @@ export function schemaStatements(dump: string): SchemaStatement[] {
 
 const setsUp = (sql: string): boolean => /^(?:SET\s|SELECT\s+pg_catalog\.set_config\s*\()/i.test(sql);
 
-const makesRoutine = (words: readonly string[]): boolean =>
+const createsRoutine = (words: readonly string[]): boolean =>
   /^create (?:or replace )?(?:function|procedure)\b/.test(words.join(' '));
 
-/** pg_dump puts this before each entry; names in it have no line ends. */
-function entryOf(comment: string): string | undefined {
+/** Parses the comment that `pg_dump` writes before each entry. Names in it never contain line breaks. */
+function parseEntryHeader(comment: string): string | undefined {
   const match = /^-- (?:Data for )?Name: (.*); Type: ([^;]*); Schema: (.*); Owner: /.exec(comment);
   if (!match) return undefined;
   const [, name = '', type = '', schema = ''] = match;
@@ -231,10 +253,10 @@ interface Token {
   readonly text: string;
 }
 
-/** In the order in which they must be tried. A dump has standard_conforming_strings on. */
+/** The token patterns, in order of precedence. A dump always has `standard_conforming_strings` on. */
 const lexicon: readonly (readonly [Token['kind'] | 'skip', RegExp])[] = [
   ['skip', /\s+/y],
-  // A command of psql, at the beginning of a line only.
+  // A psql meta-command, which must start a line.
   ['skip', /(?<=^|\n)\\[^\n]*/y],
   ['comment', /--[^\n]*/y],
   ['other', /[eE]'(?:[^'\\]|''|\\[\s\S])*'/y],
@@ -242,14 +264,14 @@ const lexicon: readonly (readonly [Token['kind'] | 'skip', RegExp])[] = [
   ['other', /(?:[uU]&)?"(?:[^"]|"")*"/y],
   ['other', /\$([A-Za-z_\u0080-\uffff][A-Za-z_0-9\u0080-\uffff]*)?\$[\s\S]*?\$\1\$/y],
   ['word', /[A-Za-z_\u0080-\uffff][A-Za-z_0-9$\u0080-\uffff]*/y],
-  // So that a parameter ($1) or a number is not taken for the beginning of something else.
+  // Consume parameters ($1) and numbers whole, so that no part is mistaken for the start of another token.
   ['other', /[0-9$][A-Za-z_0-9$.]*/y],
   ['end', /;/y],
   ['open', /\(/y],
   ['close', /\)/y],
 ];
 
-function* tokens(text: string): Generator<Token> {
+function* tokenize(text: string): Generator<Token> {
   let at = 0;
   while (at < text.length) {
     if (text.startsWith('/*', at)) {
@@ -265,8 +287,8 @@ function* tokens(text: string): Generator<Token> {
 function match(text: string, at: number): readonly [Token['kind'] | 'skip', number] {
   for (const [kind, pattern] of lexicon) {
     pattern.lastIndex = at;
-    const found = pattern.exec(text);
-    if (found) return [kind, found[0].length];
+    const result = pattern.exec(text);
+    if (result) return [kind, result[0].length];
   }
   const character = text[at] ?? '';
   if (`'"`.includes(character)) {
@@ -275,15 +297,15 @@ function match(text: string, at: number): readonly [Token['kind'] | 'skip', numb
   return ['other', 1];
 }
 
-/** They nest, other than those of C. */
+/** Returns the offset after a block comment. SQL block comments can be nested. */
 function endOfBlockComment(text: string, from: number): number {
-  const edge = /\/\*|\*\//g;
-  edge.lastIndex = from;
+  const delimiter = /\/\*|\*\//g;
+  delimiter.lastIndex = from;
   for (let depth = 0; ;) {
-    const found = edge.exec(text);
-    if (!found)
+    const result = delimiter.exec(text);
+    if (!result)
       throw new SyntaxError(`unterminated comment in the schema dump: ${text.slice(from, from + 80)}`);
-    depth += found[0] === '/*' ? 1 : -1;
-    if (depth === 0) return edge.lastIndex;
+    depth += result[0] === '/*' ? 1 : -1;
+    if (depth === 0) return delimiter.lastIndex;
   }
 }

@@ -9,6 +9,11 @@ import {
 import { primaryOf, type Server } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 
+/*
+ * Locates the primaries of the two clusters in a major upgrade. The code calls the target cluster
+ * `destination`.
+ */
+
 /** The primaries of the source and target clusters. */
 export type Servers = Readonly<Record<Side, Server>>;
 

@@ -5,29 +5,36 @@ import { columnOf, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { readFact, writeFact } from './bookkeeping.js';
 
-/** Fact on the destination: who was a superuser there before anything of the source came. */
+/*
+ * Tracks the superusers on the target of a major upgrade, to detect a privilege escalation before the
+ * cutover.
+ */
+
+/** The bookkeeping fact that lists the target's superusers from before anything was copied. */
 const superusersFact = 'superusers';
 
-/** Quoted where it must be. */
-const superusers = (client: ClientBase): Promise<string[]> =>
+/** Returns the names of all superusers, quoted if necessary. */
+const readSuperusers = (client: ClientBase): Promise<string[]> =>
   columnOf(client, 'SELECT quote_ident(rolname) FROM pg_roles WHERE rolsuper ORDER BY 1');
 
-/** Idempotent. */
+/** Records the target's superusers, unless they are already recorded. */
 export const rememberSuperusers = (sessions: Sessions, destination: ClusterSpec): Promise<void> =>
   onPrimary(sessions, destination, (client) =>
     transaction(client, async () => {
       if ((await readFact(client, superusersFact)) !== undefined) return;
-      await writeFact(client, superusersFact, await superusers(client));
+      await writeFact(client, superusersFact, await readSuperusers(client));
     }),
   );
 
-/** Superusers of the destination that are none on the source. */
+/** Returns the roles that are superusers on the target but not on the source. */
 export async function moreSuperusers(source: ClientBase, destination: ClientBase): Promise<string[]> {
-  const here = await superusers(source);
-  return (await superusers(destination)).filter((role) => !here.includes(role));
+  const onSource = await readSuperusers(source);
+  return (await readSuperusers(destination)).filter((role) => !onSource.includes(role));
 }
 
-/** Those of them that have become it since the migration began; without a record of who was one, all. */
+/**
+ * Returns the target-only superusers that appeared during the upgrade, or all of them if none were recorded.
+ */
 export async function newSuperusers(source: ClientBase, destination: ClientBase): Promise<string[]> {
   const before = (await readFact<readonly string[]>(destination, superusersFact)) ?? [];
   return (await moreSuperusers(source, destination)).filter((role) => !before.includes(role));

@@ -7,7 +7,11 @@ import { exportedTables } from './export.js';
 import { queryTableSizes } from './pages.js';
 import { publishedTables } from './validation/row-hash.js';
 
-/** By what the stream carries, which is what both sides have; before it flows by what was exported. */
+/**
+ * Implements `MigrationFacet.tables`, which lists the tables to copy or validate with their sizes on one
+ * cluster. With a replication direction, they are the published tables. Before replication starts, they are
+ * the tables of the exported snapshot.
+ */
 export const createTables =
   (sessions: Sessions): MigrationFacet['tables'] =>
   async (pair, side, direction) => {

@@ -196,7 +196,7 @@ it('SYSTEM_REFUSED: 13 says why it cannot subscribe, though its errors have no c
       const wanted = {
         name: 'rollgate_back',
         conninfo: await subscriptionConninfo(sessions, cluster, 'new-1'),
-        waits: false,
+        flushesEach: false,
       };
       await sessions.on(pair.source, 'pg-1', (client) =>
         createSubscription(client, 'pg-1', wanted, { version: 18, publications: ['rollgate_back'] }),

@@ -5,16 +5,22 @@ import { columnOf, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '../..
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 
+/*
+ * Controls client access during the cutover of a major upgrade. Fencing a cluster uses these functions to
+ * block writers with table locks, revoke `LOGIN` and terminate sessions. Activating a cluster uses them to
+ * grant `LOGIN` again.
+ */
+
 /**
- * SQL: sessions `a` by which Patroni looks after its server, as `patroni/postgresql/connection.py` names them. Without them it
- * would restart the server, or let another one lead.
+ * An SQL condition that matches Patroni's sessions (`a`), as named in `patroni/postgresql/connection.py`.
+ * Without these sessions, Patroni would restart the server or fail over.
  */
 export const ofPatroni = "a.application_name IN ('Patroni', 'Patroni heartbeat', 'Patroni restapi')";
 
 /**
- * SQL: sessions of clients, `a` of pg_stat_activity, that are neither rollgate's nor Patroni's by the same role. The probe of
- * rollgate is a client like any other. A walsender that is connected to a database takes SQL too; those of physical standbys do not, and the
- * one of our own stream reads for the receiver.
+ * An SQL condition that matches client sessions in `pg_stat_activity a`. The write probe and logical WAL
+ * senders, which can run SQL, count as clients. Physical WAL senders, the upgrade's replication, and the
+ * sessions that rollgate or Patroni opens with rollgate's role do not.
  * https://www.postgresql.org/docs/17/monitoring-stats.html#MONITORING-PG-STAT-ACTIVITY-VIEW
  */
 export const isClientSession = `
@@ -25,7 +31,10 @@ export const isClientSession = `
   AND NOT EXISTS (SELECT FROM pg_replication_slots s
                    WHERE s.active_pid = a.pid AND s.slot_name IN ('rollgate_forward', 'rollgate_back'))`;
 
-/** SQL: a backend locks its database before it reads the database's settings, and until it appears in pg_stat_activity. */
+/**
+ * Selects the logins in progress. A backend locks its database from before it reads the database's settings
+ * until it appears in `pg_stat_activity`.
+ */
 const loggingIn = "SELECT pid FROM pg_locks WHERE locktype = 'object' AND classid = 'pg_database'::regclass";
 
 const describeSession = `format('%s (pid %s, %s)', coalesce(a.usename, 'an unknown role'), a.pid,
@@ -55,28 +64,33 @@ export async function endEarlierClients(
     columnOf(client, terminate, [rows[0]?.at, rows[0]?.pids, scope === 'server']);
   // Query twice: a login that completes between the reads of the two views appears in neither.
   const confirmed = async (): Promise<string[]> => {
-    const left = await remaining();
-    return left.length > 0 ? left : remaining();
+    const survivors = await remaining();
+    return survivors.length > 0 ? survivors : remaining();
   };
   return pollUntilEmpty(confirmed, { timeoutMs, pollMs: 2 }, ctx);
 }
 
-/** The same for a database that has just been fenced and is not expected to have clients. @throws SYSTEM_REFUSED */
+/**
+ * Terminates the client sessions of a database that was just fenced and should have none.
+ * @throws SYSTEM_REFUSED
+ */
 export async function endDatabaseClients(
   client: ClientBase,
   node: string,
   ctx: EffectContext,
 ): Promise<void> {
-  const left = await endEarlierClients(client, 'database', 30_000, ctx);
-  if (left.length === 0) return;
+  const survivors = await endEarlierClients(client, 'database', 30_000, ctx);
+  if (survivors.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `could not fence ${node}, because these sessions did not terminate: ${left.join(', ')}`,
+    `could not fence ${node}, because these sessions did not terminate: ${survivors.join(', ')}`,
     'Stop these clients, then retry.',
   );
 }
 
-/** At most ten sessions of roles that have no `LOGIN`. The database fence and its audit cover the other roles. */
+/**
+ * Lists up to ten sessions of roles without `LOGIN`. The database fence and its audit cover the other roles.
+ */
 export const sessionsWithoutLogin = (client: ClientBase): Promise<string[]> =>
   columnOf(
     client,
@@ -85,8 +99,8 @@ export const sessionsWithoutLogin = (client: ClientBase): Promise<string[]> =>
   );
 
 /**
- * SQL: role `r` is there for pg_rewind, which makes a replica of a former primary: nobody else has been given the right to this
- * function, in whichever database. https://www.postgresql.org/docs/18/app-pgrewind.html
+ * An SQL condition that matches roles (`r`) set up for `pg_rewind`. They are recognized by a grant on
+ * `pg_read_binary_file` in any database. https://www.postgresql.org/docs/18/app-pgrewind.html
  */
 export const isForRewind = `(NOT r.rolsuper AND EXISTS (
   SELECT FROM pg_shdepend d
@@ -94,9 +108,10 @@ export const isForRewind = `(NOT r.rolsuper AND EXISTS (
      AND d.objid = 'pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean)'::regprocedure))`;
 
 /**
- * Roles that physical standbys stream with now and that cannot write a table of this database, nor become one that can: closed, a standby
- * could not come back after a restart, and commits that wait for it would hang. Patroni makes standbys anew at any time, so there
- * it is each role that may be for that.
+ * Returns the roles that keep `LOGIN` on a fenced cluster because physical standbys use them. Otherwise, a
+ * restarted standby could not reconnect and synchronous commits would hang. Patroni can rebuild a standby at
+ * any time, so under Patroni every replication or rewind role qualifies. A role that can write to the
+ * database, directly or through a membership, never qualifies.
  */
 export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<string[]> =>
   columnOf(
@@ -115,7 +130,7 @@ export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<
                            OR has_any_column_privilege(g.oid, c.oid, 'INSERT, UPDATE') END)`,
   );
 
-/** Every role that may log in, other than ours and those of `except`. */
+/** Returns the roles that have `LOGIN`, other than rollgate's role and those in `except`. */
 export const mayLogIn = (client: ClientBase, except: readonly string[]): Promise<string[]> =>
   columnOf(
     client,
@@ -125,7 +140,7 @@ export const mayLogIn = (client: ClientBase, except: readonly string[]): Promise
   );
 
 /**
- * `NOLOGIN` or `LOGIN` for every role of `roles` that is still there, and nothing else of them.
+ * Sets `LOGIN` or `NOLOGIN` on those of `roles` that still exist.
  * https://www.postgresql.org/docs/17/sql-alterrole.html
  */
 export async function setLogIn(
@@ -144,14 +159,14 @@ export async function setLogIn(
   );
 }
 
-/** Whom a side let in when it was closed, and whom not, of its clients: a server's own roles are its own matter. */
+/** The application roles that could and could not log in just before a cluster was fenced. */
 export interface Clients {
   readonly allowed: readonly string[];
   readonly refused: readonly string[];
 }
 
-/** SQL: roles that are neither for standbys nor superusers; names that begin with pg_ come with the server. */
-const ofClients = "NOT rolsuper AND NOT rolreplication AND rolname !~ '^pg_' AND rolname <> current_user";
+/** An SQL condition that excludes superusers, replication roles, predefined roles and rollgate's role. */
+const isClientRole = "NOT rolsuper AND NOT rolreplication AND rolname !~ '^pg_' AND rolname <> current_user";
 
 export async function clientsOf(
   client: ClientBase,
@@ -159,7 +174,7 @@ export async function clientsOf(
 ): Promise<Clients> {
   const roles = await columnOf<string>(
     client,
-    `SELECT rolname::text FROM pg_roles WHERE ${ofClients} AND rolname <> ALL ($1)`,
+    `SELECT rolname::text FROM pg_roles WHERE ${isClientRole} AND rolname <> ALL ($1)`,
     [stay],
   );
   return {
@@ -169,26 +184,31 @@ export async function clientsOf(
 }
 
 /**
- * Who may log in on the side that opens: whom it knew as such, but of the clients as it was on the side that was
- * closed. Whose right was given or taken there since has or has not it here.
+ * Returns the roles that get `LOGIN` on the cluster being activated. Its `saved` list is updated from the
+ * fenced cluster, where `LOGIN` may have been granted or revoked since the list was saved.
  */
 export async function letIn(
   client: ClientBase,
-  known: readonly string[],
+  saved: readonly string[],
   { allowed, refused }: Clients,
 ): Promise<string[]> {
-  const there = await columnOf<string>(
+  const existing = await columnOf<string>(
     client,
-    `SELECT rolname::text FROM pg_roles WHERE ${ofClients} AND rolname = ANY ($1)`,
+    `SELECT rolname::text FROM pg_roles WHERE ${isClientRole} AND rolname = ANY ($1)`,
     [allowed],
   );
-  return [...new Set([...known, ...there])].filter((role) => !refused.includes(role));
+  return [...new Set([...saved, ...existing])].filter((role) => !refused.includes(role));
 }
 
-/** A transaction of this age would make everybody who comes behind our lock wait for it, ms. */
+/**
+ * Locks are not requested while a write transaction is older than this, because all writers would queue
+ * behind it.
+ */
 const oldWriterMs = 20;
 
-/** What the server waits beyond our own bound before it acts in our place, ms. */
+/**
+ * The margin by which server-side timeouts exceed the worker's, so that they fire only if the worker is gone.
+ */
 export const graceMs = 200;
 
 /** An SQL condition: row `l` of `pg_locks` has a mode that conflicts with a SHARE lock. */
@@ -196,31 +216,30 @@ export const blocksShareLock = `l.mode IN ('RowExclusiveLock', 'ShareUpdateExclu
   'ExclusiveLock', 'AccessExclusiveLock')`;
 
 /**
- * Let the transactions that write now end, and those that come wait: SHARE locks on every table. Nobody waits
- * behind a transaction that takes long: such a one is waited for beforehand.
- * https://www.postgresql.org/docs/17/explicit-locking.html#LOCKING-TABLES
- *
+ * Takes a SHARE lock on every table, which lets running write transactions finish and blocks new ones. It
+ * first waits for long transactions, so that no writer queues behind them. The locking transaction stays
+ * open. https://www.postgresql.org/docs/17/explicit-locking.html#LOCKING-TABLES
  * @param tables quoted names
- * @returns when writers began to wait, ms since the epoch; the transaction with the locks is open
- * @throws FENCE_LATE when the locks cannot be had until `end`
+ * @returns the time at which writes were first blocked, in milliseconds since the epoch
+ * @throws FENCE_LATE if the locks are not granted by `limits.deadline`
  */
 export async function lockOut(
   client: ClientBase,
   tables: readonly string[],
-  limits: { pauseMs: number; end: number },
+  limits: { pauseMs: number; deadline: number },
   ctx: EffectContext,
 ): Promise<number> {
-  const wait = Math.max(10, Math.min(100, Math.floor(limits.pauseMs / 4)));
+  const timeoutMs = Math.max(10, Math.min(100, Math.floor(limits.pauseMs / 4)));
   const list = tables.map((table) => `ONLY ${table}`).join(', ');
   let requestedAt = 0;
   const tryLock = async (): Promise<boolean> => {
-    await waitForOldWriters(client, tables, limits.end, ctx);
-    // Also when nobody is in the way: we may have been frozen meanwhile.
-    if (Date.now() >= limits.end) throw tooLong('timed out waiting for table locks');
+    await waitForOldWriters(client, tables, limits.deadline, ctx);
+    // Check the deadline even if no writer was found, because this process may have been suspended.
+    if (Date.now() >= limits.deadline) throw lockTimeoutError('timed out waiting for table locks');
     await client.query(
-      // Should we be cut off with the locks, the server lets go of them by itself.
+      // If the worker loses its connection, the idle timeout releases the locks.
       `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${Math.ceil(limits.pauseMs) + graceMs};
-       SET LOCAL lock_timeout = ${wait}; SET LOCAL statement_timeout = ${wait}`,
+       SET LOCAL lock_timeout = ${timeoutMs}; SET LOCAL statement_timeout = ${timeoutMs}`,
     );
     requestedAt = Date.now();
     try {
@@ -233,26 +252,29 @@ export async function lockOut(
       throw error;
     }
   };
-  await waitUntil(tryLock, { pollMs: wait }, ctx);
+  await waitUntil(tryLock, { pollMs: timeoutMs }, ctx);
   return requestedAt;
 }
 
-/** @throws FENCE_LATE */
+/**
+ * Waits until no long transaction would block a SHARE lock on the tables.
+ * @throws FENCE_LATE at the deadline
+ */
 export async function waitForOldWriters(
   client: ClientBase,
   tables: readonly string[],
-  end: number,
+  deadline: number,
   ctx: EffectContext,
 ): Promise<void> {
-  const timeoutMs = end - Date.now();
-  const who = await pollUntilEmpty(() => oldWriters(client, tables), { timeoutMs, pollMs: 5 }, ctx);
-  if (who.length > 0) throw tooLong(`table locks are held by ${who.join(', ')}`);
+  const timeoutMs = deadline - Date.now();
+  const writers = await pollUntilEmpty(() => oldWriters(client, tables), { timeoutMs, pollMs: 5 }, ctx);
+  if (writers.length > 0) throw lockTimeoutError(`table locks are held by ${writers.join(', ')}`);
 }
 
 /**
- * Who holds a lock that ours would wait for, for longer than a moment. Autovacuum gives way, as it does by itself to
- * whoever has waited for deadlock_timeout; one against wraparound does not. It runs functions of the table's owner, which
- * may go on after a request to cancel, but not after one to end.
+ * Lists the long transactions that would block a SHARE lock, and terminates the autovacuum workers among
+ * them, except anti-wraparound ones. PostgreSQL itself cancels them only after `deadlock_timeout`, and a
+ * function of the table owner can ignore a cancellation.
  * https://www.postgresql.org/docs/17/routine-vacuuming.html#AUTOVACUUM
  */
 async function oldWriters(client: ClientBase, tables: readonly string[]): Promise<string[]> {
@@ -273,9 +295,9 @@ async function oldWriters(client: ClientBase, tables: readonly string[]): Promis
   return rows.map((row) => row.who);
 }
 
-const tooLong = (seen: string): RollgateError =>
+const lockTimeoutError = (reason: string): RollgateError =>
   new RollgateError(
     'FENCE_LATE',
-    `could not switch writes to the other cluster: ${seen}`,
+    `could not switch writes to the other cluster: ${reason}`,
     'The active cluster is still accepting writes. Wait for long-running transactions to finish or terminate them, then retry.',
   );

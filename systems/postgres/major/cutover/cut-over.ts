@@ -49,59 +49,74 @@ import {
 import { standbysBehind } from './standbys.js';
 import { openWriters, strayWrites } from './stray-writes.js';
 
+/*
+ * The second half of a switch between the clusters of a major upgrade. After fence.ts has fenced the sender
+ * (the cluster that had the writes), this module activates the receiver. The direction is `forward` for a
+ * cutover and `back` for a failback.
+ */
+
 interface CutOverOptions {
-  /** What has been done by then; for tests, which break off there. */
+  /** Called after each step, so that tests can interrupt the cutover there. */
   readonly onStep?: (step: 'closed' | 'muted' | 'verified' | 'opened') => Promise<void>;
-  /** How long it is looked for writes past the fence, ms: nobody can write meanwhile. */
-  readonly lookMs?: number;
-  /** How long standbys that may come to lead are waited for, ms. */
+  /** The timeout of each check for writes that bypassed the fence. Writes are blocked during the check. */
+  readonly decodeMs?: number;
+  /** How long to wait for the sender's standbys, which Patroni could promote, to receive its WAL. */
   readonly standbysMs?: number;
 }
 
 /**
- * Mute the closed side, then open the receiving one: sequences go on where the closed side has left them, and in the same
- * commit roles may log in and its publication gets its operations.
- * It takes away the permit that the fence has left there, so that it happens once, and not after an `unfence`.
- * Called again it finds the side open.
+ * Enables writes on the receiver. A repeated call returns the recorded result.
  *
- * @throws FENCE_VOID when the sender is not closed as the fence says, or somebody wrote past it; SYSTEM_REFUSED;
- *   SYSTEM_UNREACHABLE, after which it is not known whether the side is open
+ * 1. Verify that the sender is still fenced and that no write has bypassed the fence.
+ * 2. Mute the sender's publication, so that it does not send replicated rows back, and check for writes
+ *    again.
+ * 3. In one transaction on the receiver, consume the permit that the fence left there, advance the sequences,
+ *    enable logins and unmute the publication. The permit can be used only once, and `unfence` revokes it.
+ *
+ * @throws FENCE_VOID if the fence was changed or bypassed
+ * @throws SYSTEM_REFUSED
+ * @throws SYSTEM_UNREACHABLE, in which case the receiver may or may not be accepting writes
  */
 export async function cutOver(
   sessions: Sessions,
   pair: Pair,
   direction: Direction,
-  held: SideFence,
+  expected: SideFence,
   validation: PassedValidation,
   ctx: EffectContext,
-  { onStep = () => Promise.resolve(), lookMs, standbysMs }: CutOverOptions = {},
+  { onStep = () => Promise.resolve(), decodeMs, standbysMs }: CutOverOptions = {},
 ): Promise<Opening> {
-  const identity: FenceIdentity = { position: held.position.text, from: held.from };
+  const identity: FenceIdentity = { position: expected.position.text, from: expected.from };
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
   const side = receiverOf(direction);
-  const state = receiver.on((client) => readSideState(client, side));
-  const closed = sender.on(async (client) => {
-    const seen = await requireClosed(client, sender.node, direction, held, lookMs);
-    return { ...seen, sequences: await readSequences(client), clients: await clientsOf(client, seen.fence) };
+  const receiverCheck = receiver.on((client) => readSideState(client, side));
+  const senderCheck = sender.on(async (client) => {
+    const verified = await requireFenced(client, sender.node, direction, expected, decodeMs);
+    return {
+      ...verified,
+      sequences: await readSequences(client),
+      clients: await clientsOf(client, verified.fence),
+    };
   });
-  await Promise.allSettled([state, closed]);
+  await Promise.allSettled([receiverCheck, senderCheck]);
   const { node } = receiver;
-  // First: once the receiver is open, the closed side is written to by the stream back.
-  const before = await state;
+  // Check the receiver first. If it is already active, replication writes to the sender and fails the fence
+  // check.
+  const before = await receiverCheck;
   if (before.open) {
     await receiver.on(endReadOnlySessions);
-    return openedBy(before, identity, node);
+    return recordedOpening(before, identity, node);
   }
-  const { fence, last, sequences, clients } = await closed;
+  const { fence, last, sequences, clients } = await senderCheck;
   await onStep('closed');
   await sender.on(async (client) => {
-    const muted = await readyToReceive(client, sender.node, direction, fence, last);
+    const muted = await prepareToReceive(client, sender.node, direction, fence, last);
     if (!muted) return;
     await onStep('muted');
     const timeoutMs = standbysMs ?? Math.max(5000, fence.checkMs ?? 0);
-    const behind = await standbysBehind(client, sender, direction, timeoutMs, ctx);
-    if (behind !== undefined) throw voidFence(behind);
-    await requireNoStrays(client, sender.node, direction, muted, held, lookMs);
+    const lagReason = await standbysBehind(client, sender, direction, timeoutMs, ctx);
+    if (lagReason !== undefined) throw fenceVoidError(lagReason);
+    await requireNoStrays(client, sender.node, direction, muted, expected, decodeMs);
   });
   await onStep('verified');
   const opened: Omit<OpenedFact, 'at'> = {
@@ -110,83 +125,88 @@ export async function cutOver(
     fence: identity,
     validation: validation.id,
   };
-  await receiver.on((client) => open(client, node, direction, opened, { sequences, clients }, fence));
+  await receiver.on((client) => enableWrites(client, node, direction, opened, { sequences, clients }, fence));
   const at = new Date();
   await onStep('opened');
   await Promise.all([requireOpen(receiver, direction), receiver.on(endReadOnlySessions)]);
-  return openingOf({ ...opened, at: at.toISOString() }, node);
+  return toOpening({ ...opened, at: at.toISOString() }, node);
 }
 
-async function requireClosed(
+async function requireFenced(
   client: ClientBase,
   node: string,
   direction: Direction,
-  held: SideFence,
-  lookMs: number | undefined,
+  expected: SideFence,
+  decodeMs: number | undefined,
 ): Promise<{ fence: FenceFact; last: string | null }> {
   const { fence } = await readSideState(client, senderOf(direction));
-  if (fence?.position?.text !== held.position.text || fence.from !== held.from) {
-    throw voidFence(
-      `expected ${node} to be fenced at LSN ${held.position.text} since ${held.from}, but it ${fence ? `has a different fence (LSN ${fence.position?.text ?? 'not yet recorded'}, since ${fence.from})` : 'is not fenced'}`,
+  if (fence?.position?.text !== expected.position.text || fence.from !== expected.from) {
+    throw fenceVoidError(
+      `expected ${node} to be fenced at LSN ${expected.position.text} since ${expected.from}, but it ${fence ? `has a different fence (LSN ${fence.position?.text ?? 'not yet recorded'}, since ${fence.from})` : 'is not fenced'}`,
     );
   }
-  const open = await mayLogIn(client, fence.stay);
-  if (open.length > 0)
-    throw voidFence(`roles can still log in on the fenced node ${node} (${open.join(', ')})`);
-  const there = await sessionsWithoutLogin(client);
-  if (there.length > 0)
-    throw voidFence(`clients are still connected to the fenced node ${node}: ${there.join(', ')}`);
-  const objects = (await scalar<number>(client, 'SELECT count(*)::int FROM pg_largeobject_metadata')) ?? 0;
+  const logins = await mayLogIn(client, fence.stay);
+  if (logins.length > 0)
+    throw fenceVoidError(`roles can still log in on the fenced node ${node} (${logins.join(', ')})`);
+  const connected = await sessionsWithoutLogin(client);
+  if (connected.length > 0)
+    throw fenceVoidError(`clients are still connected to the fenced node ${node}: ${connected.join(', ')}`);
+  const largeObjects =
+    (await scalar<number>(client, 'SELECT count(*)::int FROM pg_largeobject_metadata')) ?? 0;
   // A failback must remain possible. The run reports the destination's large objects afterwards, and keeps them.
-  if (direction === 'forward' && objects > 0) {
+  if (direction === 'forward' && largeObjects > 0) {
     throw new RollgateError(
       'FENCE_VOID',
-      `cutover canceled: found ${counted(objects, 'new large object')} on ${node}, and large objects are not replicated`,
+      `cutover canceled: found ${counted(largeObjects, 'new large object')} on ${node}, and large objects are not replicated`,
       `Clients were not switched to the target. ${largeObjectsRemedy}`,
     );
   }
-  // Before it is mute: what is found now has been sent, and does no harm.
-  const last = await requireNoStrays(client, node, direction, fence, held, lookMs);
-  if ((await fenceRepair(client)) !== undefined) throw voidFence(`the database fence on ${node} was lifted`);
+  // Check before muting. Writes found at this point were still replicated, so none is lost.
+  const last = await requireNoStrays(client, node, direction, fence, expected, decodeMs);
+  if ((await fenceRepair(client)) !== undefined)
+    throw fenceVoidError(`the database fence on ${node} was lifted`);
   return { fence, last };
 }
 
-/** @returns see {@link FenceFact.last} */
+/**
+ * Verifies that no write has bypassed the fence.
+ * @returns the new value for {@link FenceFact.last}
+ */
 async function requireNoStrays(
   client: ClientBase,
   node: string,
   direction: Direction,
   fence: FenceFact,
   { position }: SideFence,
-  lookMs = Math.max(1000, fence.checkMs ?? 0),
+  decodeMs = Math.max(1000, fence.checkMs ?? 0),
 ): Promise<string | null> {
-  // In this order: one that commits in between is seen by the second look.
+  // Check open transactions before the WAL, so that one that commits in between is found by the second check.
   const writers = await openWriters(client);
   if (writers.length > 0)
-    throw voidFence(`the fenced node ${node} has open write transactions: ${writers.join(', ')}`);
-  const strays = await strayWrites(client, direction, fence, { behind: position.text, lookMs });
-  // An error would be tried again for minutes, and clients wait.
+    throw fenceVoidError(`the fenced node ${node} has open write transactions: ${writers.join(', ')}`);
+  const strays = await strayWrites(client, direction, fence, { afterLsn: position.text, decodeMs });
+  // Cancel the cutover instead of throwing a retryable error, which would keep writes blocked for minutes.
   if (strays.kind === 'no-slot') {
-    throw voidFence(
+    throw fenceVoidError(
       `could not check ${node} for writes that bypassed the fence, because the replication slot for this check was dropped or lost in a failover`,
     );
   }
   if (strays.kind === 'too-slow') {
-    throw voidFence(
-      `could not check ${node} within ${lookMs} ms for writes that bypassed the fence, probably because a long-running transaction left too much WAL to decode`,
+    throw fenceVoidError(
+      `could not check ${node} within ${decodeMs} ms for writes that bypassed the fence, probably because a long-running transaction left too much WAL to decode`,
     );
   }
   if (strays.changes === 0) return strays.last;
-  throw voidFence(
+  throw fenceVoidError(
     `${counted(strays.changes, 'change')} bypassed the fence on ${node} after LSN ${position.text} (changed tables: ${listed(strays.tables)})`,
   );
 }
 
 /**
- * Closed, it applies what the other side sends from the first write on, and must not send that back.
- * @returns its fence; `undefined` in a migration of the former kind, which is not muted
+ * Prepares the fenced sender to apply the other cluster's changes without sending them back.
+ * @returns the updated fence, or `undefined` in a legacy upgrade, which does not mute publications
  */
-const readyToReceive = (
+const prepareToReceive = (
   client: ClientBase,
   node: string,
   direction: Direction,
@@ -198,13 +218,13 @@ const readyToReceive = (
     if (fence.marker !== undefined) {
       await commitDurably(client);
       muted = await muteSender(client, direction, fence, last);
-      if (!muted) throw voidFence(`the fence on ${node} was lifted or replaced during the cutover`);
+      if (!muted) throw fenceVoidError(`the fence on ${node} was lifted or replaced during the cutover`);
     }
     await unforce(client);
     return muted;
   });
 
-async function open(
+async function enableWrites(
   client: ClientBase,
   node: string,
   direction: Direction,
@@ -220,12 +240,13 @@ async function open(
       [permitFact(side), JSON.stringify(opened.fence)],
     );
     if (rowCount !== 1)
-      throw voidFence(
+      throw fenceVoidError(
         `this attempt (fence at LSN ${opened.fence.position}) was canceled or superseded, and is no longer authorized to enable writes on ${node}`,
       );
-    // Rows are applied without a flush. What a crash has undone of them would come again, and be sent back by an open side.
+    // Rows are applied with asynchronous commit. Any that a crash has lost would be replicated again, and an
+    // active cluster would send them back.
     if (marker !== undefined && !(await hasMarker(client, markerTable(direction), marker)))
-      throw voidFence(
+      throw fenceVoidError(
         `${node} is missing the last write replicated before the fence at LSN ${opened.fence.position}, possibly because the node crashed`,
       );
     await writeSequences(client, sequences);
@@ -247,15 +268,19 @@ async function open(
   });
 }
 
-function openedBy({ opened }: SideState, identity: FenceIdentity, node: string): Opening {
+/**
+ * Returns the result of an earlier activation.
+ * @throws FENCE_VOID if it belongs to a different fence
+ */
+function recordedOpening({ opened }: SideState, identity: FenceIdentity, node: string): Opening {
   if (opened?.fence.position === identity.position && opened.fence.from === identity.from)
-    return openingOf(opened, node);
-  throw voidFence(
+    return toOpening(opened, node);
+  throw fenceVoidError(
     `${node} is already accepting writes, ${opened ? `after a different cutover at LSN ${opened.fence.position}` : 'although no cutover is recorded'}`,
   );
 }
 
-const openingOf = ({ direction, sequences, at, fence }: OpenedFact, node: string): Opening => ({
+const toOpening = ({ direction, sequences, at, fence }: OpenedFact, node: string): Opening => ({
   direction,
   node,
   sequences,
@@ -273,43 +298,43 @@ async function requireOpen({ node, on }: Server, direction: Direction): Promise<
   );
 }
 
-const voidFence = (seen: string): RollgateError =>
+const fenceVoidError = (reason: string): RollgateError =>
   new RollgateError(
     'FENCE_VOID',
-    `could not switch writes to the other cluster: ${seen}`,
+    `could not switch writes to the other cluster: ${reason}`,
     'This attempt did not switch clients to the other cluster, and rollgate will lift the fence that blocks their writes. Fix the cause and stop any client that bypassed the fence, then retry.',
   );
 
 /**
- * Whether each side lets clients in: what is written down, as far as the roles are so. A side without our
- * bookkeeping, before and after a migration, is open when a role other than ours may log in.
+ * Reports whether each cluster accepts clients, based on the recorded state and the actual roles. A cluster
+ * without the bookkeeping schema accepts clients if its database is not fenced and a client role can log in.
  */
 export async function openSides(sessions: Sessions, pair: Pair): Promise<Record<Side, Observed<boolean>>> {
   const [source, destination] = await Promise.all([
-    openSide(sessions, pair, 'source'),
-    openSide(sessions, pair, 'destination'),
+    observeOpen(sessions, pair, 'source'),
+    observeOpen(sessions, pair, 'destination'),
   ]);
   return { source, destination };
 }
 
-async function openSide(sessions: Sessions, pair: Pair, side: Side): Promise<Observed<boolean>> {
-  const at = await primaryIfThere(sessions, pair[side]);
-  if (at instanceof RollgateError) return unknown(at.message);
-  return at.on(async (client) => {
-    const others = await mayLogIn(client, await standbyRoles(client, at.cluster));
+async function observeOpen(sessions: Sessions, pair: Pair, side: Side): Promise<Observed<boolean>> {
+  const primary = await primaryIfThere(sessions, pair[side]);
+  if (primary instanceof RollgateError) return unknown(primary.message);
+  return primary.on(async (client) => {
+    const logins = await mayLogIn(client, await standbyRoles(client, primary.cluster));
     if (!(await hasBookkeeping(client)))
-      return known(others.length > 0 && !(await finds(client, `SELECT WHERE ${isFenced}`)));
+      return known(logins.length > 0 && !(await finds(client, `SELECT WHERE ${isFenced}`)));
     const { fence, open } = await readSideState(client, side);
     if (open) return known(true);
     // The database fence also stops a role to which configuration management has granted LOGIN again.
     if ((await recordedFenceMethod(client)) !== undefined && (await fenceRepair(client)) === undefined)
       return known(false);
-    const remembered = fence?.logins ?? (await readFact<readonly string[]>(client, loginsFact)) ?? [];
+    const saved = fence?.logins ?? (await readFact<readonly string[]>(client, loginsFact)) ?? [];
     const leaking = fence
-      ? others.filter((role) => !fence.stay.includes(role))
-      : others.filter((role) => remembered.includes(role));
+      ? logins.filter((role) => !fence.stay.includes(role))
+      : logins.filter((role) => saved.includes(role));
     return leaking.length === 0
       ? known(false)
-      : unknown(`${at.node} is fenced, but these roles can still log in: ${leaking.join(', ')}`);
+      : unknown(`${primary.node} is fenced, but these roles can still log in: ${leaking.join(', ')}`);
   });
 }

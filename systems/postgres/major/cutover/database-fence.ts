@@ -31,18 +31,21 @@ const loginEntry = `'local_preload_libraries="${library}"'`;
 const readOnlyMark = `${fencedSetting}_read_only`;
 const readOnlyEntry = `'${readOnlyMark}=on'`;
 
-/** SQL: the entries of a `setconfig` array that are not part of the fence. */
+/** Returns an SQL expression for the entries of a `setconfig` array that are not part of the fence. */
 export const withoutFenceSettings = (config: string): string => `ARRAY(
   SELECT entry FROM unnest(${config}) entry
    WHERE entry <> ${loginEntry} AND NOT starts_with(entry, '${fencedSetting}')
      AND NOT (starts_with(entry, 'default_transaction_read_only=') AND ${readOnlyEntry} = ANY (${config})))`;
 
-/** SQL: the database has a fence of either method. */
+/** An SQL condition that is true if the database is fenced by either method. */
 export const isFenced = `EXISTS (SELECT FROM ${databaseSettings} entry
   WHERE entry = ${loginEntry} OR starts_with(entry, '${fencedSetting}='))`;
 
-/** SQL: the login method would overwrite a setting of the user's, or be overridden by it. */
-const hasOwnLibraries = `EXISTS (SELECT FROM pg_db_role_setting s, unnest(s.setconfig) entry
+/**
+ * An SQL condition that is true if the `login` method would overwrite a user's setting, or be overridden by
+ * it.
+ */
+const hasUserLibraries = `EXISTS (SELECT FROM pg_db_role_setting s, unnest(s.setconfig) entry
   WHERE s.setdatabase IN (0, ${currentDatabaseOid})
     AND starts_with(entry, 'local_preload_libraries=') AND entry <> ${loginEntry})`;
 
@@ -69,7 +72,7 @@ export async function chooseFenceMethod(
     subscriber % 10_000 < (sendsOptionsFrom[Math.floor(subscriber / 10_000)] ?? 0);
   const needsTriggers = await finds(
     client,
-    `SELECT WHERE ${hasOwnLibraries} OR $1 AND current_setting('server_version_num')::int < 150000
+    `SELECT WHERE ${hasUserLibraries} OR $1 AND current_setting('server_version_num')::int < 150000
         OR $2 AND (current_database() = 'postgres'
                    OR EXISTS (SELECT FROM pg_stat_activity a WHERE a.datname = current_database() AND ${ofPatroni}))`,
     [dropsOptions, isManaged(cluster)],

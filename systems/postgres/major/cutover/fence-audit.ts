@@ -15,6 +15,12 @@ import { findForeignWrites, findUnpublishedData, isAudited, resolvedFact } from 
 import { readSideState } from './side-state.js';
 import { openWriters } from './stray-writes.js';
 
+/*
+ * Checks that the inactive (fenced) cluster of a major upgrade has accepted no client writes, which would
+ * never reach the active cluster. The audit runs periodically during replication, and again before
+ * finalization or a rollback would abandon such writes.
+ */
+
 /** Lets a repeated finalization continue after its first attempt has dropped the slot. An operator sets it to waive the comparison. */
 const verifiedFact = 'fence-verified';
 
@@ -23,7 +29,10 @@ const session = { name: 'fence audit', settings: { synchronous_commit: 'local', 
 /** Limits the list of tables in the state of a run. */
 const maxTables = 100;
 
-/** See `MigrationFacet.auditFence`. */
+/**
+ * Implements `MigrationFacet.auditFence`. Returns `undefined` if the cluster is not currently subject to the
+ * audit.
+ */
 export async function auditFence(
   sessions: Sessions,
   pair: Pair,
@@ -49,7 +58,7 @@ async function audit(
   side: Side,
   ctx: EffectContext,
 ): Promise<FenceAudit> {
-  const place = `the fenced ${sideName(side)} (${server.node})`;
+  const label = `the fenced ${sideName(side)} (${server.node})`;
   const bypassed = (tables: string[], message: string, steps: string): FenceAudit => ({
     side,
     kind: 'bypassed',
@@ -57,16 +66,16 @@ async function audit(
     message,
     remedy: `${steps} Then run: rollgate retry ${pair.source.name}. ${howToConnect(server)}`,
   });
-  const wrote = (tables: string[]): string =>
-    `${place} accepted writes that are missing on the ${sideName(otherSide(side))} (changed tables: ${listed(tables)})`;
+  const describeWrites = (tables: string[]): string =>
+    `${label} accepted writes that are missing on the ${sideName(otherSide(side))} (changed tables: ${listed(tables)})`;
   const { tables, isComplete } = await findForeignWrites(client, side, ctx);
   if (tables.length > 0) {
-    return bypassed(tables, wrote(tables), repairSteps(pair, side));
+    return bypassed(tables, describeWrites(tables), repairSteps(pair, side));
   }
   const unpublished = side === 'source' ? await findUnpublishedData(client) : [];
   if (unpublished.length > 0) {
     const steps = `The listed tables or large objects were created after the cutover. Save them with pg_dump so that you can restore them on the target after finalization. As soon as they are saved, drop them on ${server.node}.`;
-    return bypassed(unpublished, wrote(unpublished), steps);
+    return bypassed(unpublished, describeWrites(unpublished), steps);
   }
   const repair = await fenceRepair(client);
   if (repair !== undefined) {
@@ -81,9 +90,9 @@ async function audit(
     return {
       side,
       kind: 'intact',
-      message: `found no client writes that need repair in the WAL of ${place}`,
+      message: `found no client writes that need repair in the WAL of ${label}`,
     };
-  const message = `could not check ${place} for client writes: the fence or the replication slot ${lookSlot} is missing or unusable`;
+  const message = `could not check ${label} for client writes: the fence or the replication slot ${lookSlot} is missing or unusable`;
   return { side, kind: 'unverified', message };
 }
 
@@ -97,12 +106,12 @@ const repairSteps = ({ source }: Pair, side: Side): string =>
 export const requireDiscardable = (destination: Server, pair: Pair, ctx: EffectContext): Promise<void> =>
   longSession(destination, ctx, session, async (client) => {
     if (!(await hasBookkeeping(client))) return;
-    const found = await audit(client, destination, pair, 'destination', ctx);
-    if (found.kind === 'bypassed' && found.tables.length > 0)
+    const result = await audit(client, destination, pair, 'destination', ctx);
+    if (result.kind === 'bypassed' && result.tables.length > 0)
       throw new RollgateError(
         'FENCE_BYPASSED',
-        found.message,
-        `The data on the target was not deleted. ${found.remedy}`,
+        result.message,
+        `The data on the target was not deleted. ${result.remedy}`,
       );
   });
 
@@ -127,8 +136,8 @@ export const requireNoFencedWrites = (
     const writers = await pollUntilEmpty(() => openWriters(client), { timeoutMs: 2000, pollMs: 50 }, ctx);
     // A session that has passed the fence could otherwise write after the last audit.
     if (writers.length === 0) await endDatabaseClients(client, source.node, ctx);
-    const found = await audit(client, source, pair, 'source', ctx);
-    if (found.kind === 'bypassed') throw new RollgateError('FENCE_BYPASSED', found.message, found.remedy);
+    const result = await audit(client, source, pair, 'source', ctx);
+    if (result.kind === 'bypassed') throw new RollgateError('FENCE_BYPASSED', result.message, result.remedy);
     if (writers.length > 0) {
       throw new RollgateError(
         'FENCE_BYPASSED',
@@ -138,12 +147,12 @@ export const requireNoFencedWrites = (
     }
     const wasRepaired = (await readFact(client, resolvedFact)) !== undefined;
     const isVerified = options.compared === true || (await readFact(client, verifiedFact)) !== undefined;
-    if ((wasRepaired || found.kind === 'unverified') && !isVerified) {
+    if ((wasRepaired || result.kind === 'unverified') && !isVerified) {
       throw new RollgateError(
         'FENCE_UNVERIFIED',
-        found.kind === 'intact'
+        result.kind === 'intact'
           ? `writes that bypassed the fence on the source (${source.node}) are marked as repaired, but the repair has not been verified`
-          : found.message,
+          : result.message,
         `${repairSteps(pair, 'source')} Then run: rollgate retry ${source.cluster.name}. If the clusters can no longer be compared, for example after a failover, see "rollgate explain FENCE_UNVERIFIED". ${howToConnect(source)}`,
       );
     }

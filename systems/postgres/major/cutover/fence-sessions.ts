@@ -25,42 +25,52 @@ import { createFenceTriggers } from './fence-triggers.js';
 import { unmuteSender } from './mute-sender.js';
 import { type FenceFact, fenceFact, type Party, permitFact, readParty, readSideState } from './side-state.js';
 
-/** Everything about a fence that takes time and can be had before anybody waits. */
+/*
+ * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
+ * watchdog, happens here, before writes are blocked. The sender is the cluster to be fenced, and the receiver
+ * will take over its writes.
+ */
+
+/** The sessions and catalog data of one fencing attempt. */
 export interface Ready {
   readonly sender: Server;
   readonly receiver: Server;
-  /** On the sender: what closes it. */
+  /** The session on the sender that applies the fence. */
   readonly control: ClientBase;
-  /** On the sender: what holds the locks. */
+  /** The session on the sender that holds the table locks. */
   readonly locker: ClientBase;
-  readonly across: ClientBase;
-  /** Distinguishes this call from others that have closed the same side, or still try to. */
+  /** The session on the receiver. */
+  readonly peer: ClientBase;
+  /** A unique ID that distinguishes this attempt from earlier and concurrent ones. */
   readonly attempt: string;
-  readonly holders: { readonly sender: Holder; readonly receiver: Holder };
+  readonly holders: { readonly sender: SnapshotHolder; readonly receiver: SnapshotHolder };
   readonly tables: readonly string[];
-  /** The table of the markers of this direction. */
+  /** The marker table for this direction. */
   readonly markers: string;
-  /** Roles that are not closed, beside ours. */
+  /** The standby roles that keep `LOGIN`, in addition to rollgate's role. */
   readonly stay: readonly string[];
   readonly method: FenceMethod;
+  /** The name under which both clusters hold their snapshots for the final validation. */
   readonly cutName: string;
-  /** The sender has been closed by a call that did not end. */
-  readonly closed: FenceFact | undefined;
-  /** Who the receiver is, for whoever finds the fence later. */
-  readonly party: Party;
-  /** End every session; locks are let go by it. Idempotent. */
-  leave(): Promise<void>;
+  /** The fence that an interrupted attempt has left on the sender, if any. */
+  readonly priorFence: FenceFact | undefined;
+  /** The identity of the receiver, which is recorded with the fence. */
+  readonly receiverIdentity: Party;
+  /** Closes the sessions, which releases the table locks. Idempotent. */
+  close(): Promise<void>;
   /**
-   * The same when something has gone wrong: what the sender does for this call is over when this returns, also a commit
-   * that was under way. @throws SYSTEM_UNREACHABLE
+   * Closes the sessions after a failure, and waits for their backends on the sender to exit, so that no
+   * commit is still in flight.
+   * @throws SYSTEM_UNREACHABLE
    */
-  giveUp(): Promise<void>;
+  abort(): Promise<void>;
 }
 
 /**
- * Every session is opened before the fence, because opening one costs more than anything that is done in it. What an
- * earlier call has left is taken away, except that the sender stays closed when it is.
- * @throws PRIMARY_MOVED when the receiver takes the writes already; EFFECT_OVERTAKEN; SYSTEM_REFUSED; SYSTEM_UNREACHABLE
+ * Opens all sessions in advance, because connecting takes longer than any step of the fence. It removes the
+ * permit and snapshots of an earlier attempt, but leaves that attempt's fence in place.
+ * @throws PRIMARY_MOVED if the receiver is already accepting writes
+ * @throws EFFECT_OVERTAKEN, SYSTEM_REFUSED, SYSTEM_UNREACHABLE
  */
 export async function openFenceSessions(
   sessions: Sessions,
@@ -71,14 +81,14 @@ export async function openFenceSessions(
 ): Promise<Ready> {
   const statementTimeoutMs = Math.max(1000, limits.maxWritePauseMs);
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
-  const closed = await requireCloseable(sender, receiver, direction);
+  const priorFence = await requireFenceable(sender, receiver, direction);
   const cutName = `fence-${direction}`;
   const [tables, stay, markers] = await sender.on(async (client) => [
     await publishedTables(client, streamName(direction)),
     await standbyRoles(client, sender.cluster),
     await markersOf(client, direction),
   ]);
-  const party = await receiver.on(readParty);
+  const receiverIdentity = await receiver.on(readParty);
   if (tables.length === 0) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -91,41 +101,41 @@ export async function openFenceSessions(
     releaseHeld(sender, cutName),
     releaseHeld(receiver, cutName),
   ]);
-  if (closed?.position) {
-    // Until now a cutover that is still under way could use its permit.
-    await requireCloseable(sender, receiver, direction);
+  if (priorFence?.position) {
+    // Check again, because a concurrent cutover could have used the permit until it was dropped above.
+    await requireFenceable(sender, receiver, direction);
     await sender.on((client) => unmuteSender(client, direction));
   }
 
-  const subscriber = await receiver.on(versionNumber);
+  const receiverVersion = await receiver.on(versionNumber);
   const method = await sender.on(
     async (client) =>
-      (await recordedFenceMethod(client)) ?? chooseFenceMethod(client, sender.cluster, subscriber),
+      (await recordedFenceMethod(client)) ?? chooseFenceMethod(client, sender.cluster, receiverVersion),
   );
   if (method === 'triggers') await createFenceTriggers(sender, limits.timeoutMs, ctx);
 
   const opened: { end(): Promise<void> }[] = [];
-  const keep = async <T extends { end(): Promise<void> }>(making: Promise<T>): Promise<T> => {
-    const made = await making;
-    opened.push(made);
-    return made;
+  const track = async <T extends { end(): Promise<void> }>(opening: Promise<T>): Promise<T> => {
+    const session = await opening;
+    opened.push(session);
+    return session;
   };
-  let left: Promise<unknown> | undefined;
-  const leave = async (): Promise<void> => {
-    left ??= Promise.allSettled(opened.map((session) => session.end()));
-    await left;
+  let closing: Promise<unknown> | undefined;
+  const close = async (): Promise<void> => {
+    closing ??= Promise.allSettled(opened.map((session) => session.end()));
+    await closing;
   };
   const config = { statement_timeout: statementTimeoutMs, query_timeout: statementTimeoutMs + 1000 };
-  const open = (on: Server) => keep(on.open({ name: ofEffect(fenceSessionName, ctx), config }));
+  const open = (server: Server) => track(server.open({ name: ofEffect(fenceSessionName, ctx), config }));
   const attempt = randomUUID();
-  const making = [
+  const opening = [
     open(sender),
     open(sender),
     open(receiver),
-    keep(holderOn(sender, cutName, statementTimeoutMs)),
-    keep(holderOn(receiver, cutName, statementTimeoutMs)),
-    // It goes on with what it does when we are gone, and when a newer effect has begun.
-    keep(
+    track(prepareHolder(sender, cutName, statementTimeoutMs)),
+    track(prepareHolder(receiver, cutName, statementTimeoutMs)),
+    // The watchdog session must outlive this worker, and a newer activity must not terminate it.
+    track(
       sender.open({
         name: fenceSessionName,
         config,
@@ -134,67 +144,71 @@ export async function openFenceSessions(
     ),
   ] as const;
   try {
-    const [control, locker, across, heldThere, heldAcross, watch] = await Promise.all(making);
-    // A newer effect ends the sessions that it finds. Those that we open later would stay, had we been frozen before.
+    const [control, locker, peer, senderHolder, receiverHolder, watchdog] = await Promise.all(opening);
+    // A newer activity terminates only the sessions that exist when it starts. A fresh connection checks the
+    // fencing token again, in case this process was superseded before it opened its sessions.
     await sender.on((client) => client.query('SELECT'), { fresh: true });
-    const pids = [control.pid, locker.pid, watch.pid];
+    const pids = [control.pid, locker.pid, watchdog.pid];
     const lifetimeMs = limits.timeoutMs + limits.maxWritePauseMs + 10 * graceMs;
-    opensByItself(watch.client, { side: senderOf(direction), attempt }, lifetimeMs);
+    startUnfenceWatchdog(watchdog.client, { side: senderOf(direction), attempt }, lifetimeMs);
     return {
       sender,
       receiver,
-      party,
+      receiverIdentity,
       tables,
       markers,
       stay,
       method,
       cutName,
-      closed,
+      priorFence,
       attempt,
-      async leave() {
-        // It does not notice that we are gone; where this fails it ends by itself.
-        await end(control.client, [watch.pid], 0).catch(() => undefined);
-        await leave();
+      async close() {
+        // The watchdog ignores a disconnect, so terminate it. If that fails, it exits when its lifetime ends.
+        await terminate(control.client, [watchdog.pid], 0).catch(() => undefined);
+        await close();
       },
-      async giveUp() {
-        const leaving = leave();
-        await sender.on((client) => end(client, pids, 1000)).finally(() => leaving);
+      async abort() {
+        const pendingClose = close();
+        await sender.on((client) => terminate(client, pids, 1000)).finally(() => pendingClose);
       },
       control: control.client,
       locker: locker.client,
-      across: across.client,
-      holders: { sender: heldThere, receiver: heldAcross },
+      peer: peer.client,
+      holders: { sender: senderHolder, receiver: receiverHolder },
     };
   } catch (error) {
-    await Promise.allSettled(making);
-    await leave();
+    await Promise.allSettled(opening);
+    await close();
     throw error;
   }
 }
 
-/** Sessions of ours, whose numbers nobody else has as long as they may be there. */
-async function end(client: ClientBase, pids: readonly number[], waitMs: number): Promise<void> {
-  const ours = 'pid = ANY ($1) AND starts_with(application_name, $2) AND usename = current_user';
-  await endSessions(client, ours, [pids, fenceSessionName], waitMs);
+/**
+ * Terminates fence sessions by PID. Matching the name and role too protects sessions that have reused a PID.
+ */
+async function terminate(client: ClientBase, pids: readonly number[], waitMs: number): Promise<void> {
+  const condition = 'pid = ANY ($1) AND starts_with(application_name, $2) AND usename = current_user';
+  await endSessions(client, condition, [pids, fenceSessionName], waitMs);
 }
 
-async function requireCloseable(
+/** Verifies that the sender may be fenced, and returns its existing fence, if any. */
+async function requireFenceable(
   sender: Server,
   receiver: Server,
   direction: Direction,
 ): Promise<FenceFact | undefined> {
-  const [here, there] = await Promise.all([
+  const [senderState, receiverState] = await Promise.all([
     sender.on((client) => readSideState(client, senderOf(direction))),
     receiver.on((client) => readSideState(client, receiverOf(direction))),
   ]);
-  if (there.open) {
+  if (receiverState.open) {
     throw new RollgateError(
       'PRIMARY_MOVED',
       `did not fence ${sender.node}, because ${receiver.node} is already accepting writes`,
       'No action is needed. The run checks both clusters again automatically.',
     );
   }
-  if (here.open || here.fence) return here.fence;
+  if (senderState.open || senderState.fence) return senderState.fence;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `cannot fence ${sender.node}, because it has never accepted client writes`,
@@ -202,17 +216,24 @@ async function requireCloseable(
   );
 }
 
-/** A session that is ready to hold a snapshot, see held-snapshot.ts; opened beforehand, so that it costs a moment. */
-interface Holder {
-  /** Take the snapshot of now and have the server hold it. @returns its id */
+/** A session opened in advance to hold a snapshot. See held-snapshot.ts. */
+interface SnapshotHolder {
+  /** Takes a snapshot, makes the server hold it and returns its ID. */
   take(): Promise<string>;
-  /** Seen by another session of that server within the time: it holds, and goes on when we are gone. */
+  /**
+   * Waits until `client`, another session on that server, sees that the snapshot is held independently of the
+   * worker.
+   */
   confirm(client: ClientBase, timeoutMs: number, ctx: EffectContext): Promise<boolean>;
-  /** Let go of the session, and of what it holds when it has not been taken for good. */
+  /** Closes the session, unless it holds a snapshot. */
   end(): Promise<void>;
 }
 
-async function holderOn(server: Server, name: string, statementTimeoutMs: number): Promise<Holder> {
+async function prepareHolder(
+  server: Server,
+  name: string,
+  statementTimeoutMs: number,
+): Promise<SnapshotHolder> {
   const { client, pid, end } = await openHolder(server, name, { query_timeout: statementTimeoutMs + 1000 });
   let holds = false;
   return {
@@ -224,10 +245,10 @@ async function holderOn(server: Server, name: string, statementTimeoutMs: number
     },
     confirm(observer, timeoutMs, ctx) {
       const sleeping = `SELECT FROM pg_stat_activity WHERE pid = $1 AND wait_event = 'PgSleep' AND backend_xmin IS NOT NULL`;
-      // On a busy server it may take a moment until it sleeps.
+      // On a busy server, the session may not have reached `pg_sleep` yet.
       return waitUntil(() => finds(observer, sleeping, [pid]), { timeoutMs, pollMs: 1 }, ctx);
     },
-    // Who holds is ended by name.
+    // A session that holds a snapshot is terminated later, by `releaseSnapshot`.
     end: () => (holds ? Promise.resolve() : end()),
   };
 }
@@ -242,33 +263,31 @@ export function requireHeld(held: boolean, node: string): void {
   );
 }
 
-/** How often the server looks, s. */
-const look = 0.05;
+const watchdogPollSeconds = 0.05;
 
 /**
- * Have the sending server itself open its roles again when a fence is not made in time and nobody is there to undo it:
- * our process has died, or the network between us is away. A session of ours looks after the fact of that attempt, with
- * the server's own clock; it acts as long as no position is written there, so never when the other side may be open,
- * nor when this one is mute. It is to be sent before anything is closed, and goes on without us.
+ * Starts a watchdog on the sender that lifts an incomplete fence if the worker dies or loses its connection.
+ * It must start before the fence is applied. It acts when the fence's deadline has passed on the server's
+ * clock, and only while the fence has no recorded LSN. It therefore never acts once the receiver may be
+ * active or the sender is muted.
  *
- * Each look is a transaction of its own, so that it locks nothing in between:
+ * Each poll is a separate transaction, so no lock is held between polls.
  * https://www.postgresql.org/docs/17/plpgsql-transactions.html
- *
- * @param withinMs when it stops to look; by then the attempt is over
+ * @param lifetimeMs how long the watchdog runs, which must exceed the duration of the attempt
  */
-function opensByItself(
+function startUnfenceWatchdog(
   client: Client,
   { side, attempt }: { side: Side; attempt: string },
-  withinMs: number,
+  lifetimeMs: number,
 ): void {
   const text = `DO $watch$
     DECLARE
-      ends timestamptz := clock_timestamp() + interval '${Math.ceil(withinMs)} ms';
+      ends timestamptz := clock_timestamp() + interval '${Math.ceil(lifetimeMs)} ms';
       closed jsonb;
       one text;
     BEGIN
       WHILE clock_timestamp() < ends LOOP
-        PERFORM pg_catalog.pg_sleep(${look});
+        PERFORM pg_catalog.pg_sleep(${watchdogPollSeconds});
         DELETE FROM ${factTable}
          WHERE name = ${client.escapeLiteral(fenceFact(side))} AND value ->> 'attempt' = ${client.escapeLiteral(attempt)}
            AND value -> 'position' IS NULL
@@ -287,6 +306,6 @@ function opensByItself(
         COMMIT;
       END LOOP;
     END $watch$`;
-  // Its end means nothing: what is so stands in the fact.
+  // The result is ignored, because the fence fact records the outcome.
   client.query(text, () => undefined);
 }

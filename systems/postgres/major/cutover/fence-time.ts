@@ -3,7 +3,10 @@ import type { ClientBase } from 'pg';
 /** The number of sequential round trips between the table locks and the end of `fence`, rounded up. */
 const roundTrips = 30;
 
-/** The shortest write pause that the response times of these servers allow, ms. */
+/**
+ * Estimates the shortest write pause that a cutover can achieve, from the round-trip time of the slowest
+ * server.
+ */
 export async function shortestWritePauseMs(...clients: readonly ClientBase[]): Promise<number> {
   return Math.ceil(roundTrips * Math.max(...(await Promise.all(clients.map(roundTripMs)))));
 }

@@ -7,21 +7,26 @@ import { isOfExtension, isUserSchema, mark, relationName } from '../bookkeeping.
 import { longSession } from '../long-session.js';
 
 /*
- * The triggers of the fence method `triggers`, see database-fence.ts. They do nothing until the database has the setting
- * `rollgate.fenced`, so they can be created before the write pause. Their function has its own schema, which stays on a retired source.
+ * Manages the table triggers that reject writes on the inactive cluster of a major upgrade (the method
+ * `triggers` in database-fence.ts). They do nothing until the database has the setting `rollgate.fenced`, so
+ * they can be created before the write pause. Their function has its own schema, which stays on a retired
+ * source.
  */
 
-/** SQL: a set-returning expression with the `name=value` entries of ALTER DATABASE ... SET. */
+/** A set-returning SQL expression for the `name=value` entries of ALTER DATABASE ... SET. */
 export const databaseSettings = `unnest((SELECT s.setconfig FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase
   WHERE s.setrole = 0 AND d.datname = current_database()))`;
 
 const trigger = 'rollgate_fence';
 const routine = `${fenceSchema}.reject_write()`;
 
-/** SQL: row `t` of pg_trigger belongs to the fence. */
+/** An SQL condition that matches the fence's triggers in `pg_trigger t`. */
 export const isFenceTrigger = `t.tgfoid IS NOT DISTINCT FROM (SELECT to_regprocedure('${routine}')::oid)`;
 
-/** PL/pgSQL. Apply workers fire statement triggers only for TRUNCATE, which must pass. */
+/**
+ * PL/pgSQL that creates the trigger function. Apply workers fire statement triggers only for TRUNCATE, which
+ * must pass.
+ */
 const createFunction = `
   IF to_regprocedure('${routine}') IS NULL THEN
     CREATE SCHEMA ${fenceSchema};
@@ -39,7 +44,7 @@ const createFunction = `
       END $body$;
   END IF;`;
 
-/** SQL: the tables without an enabled trigger, each with the statement that provides it. */
+/** Selects the tables without an enabled fence trigger, each with the statement that provides it. */
 export const unfencedTables = `
   SELECT ${relationName} AS name,
          format(CASE WHEN t.oid IS NULL THEN 'CREATE TRIGGER ${trigger} BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %1$s EXECUTE FUNCTION ${routine}; ' ELSE '' END

@@ -19,28 +19,45 @@ import { standbysBehind } from './standbys.js';
 import { idIfLast, keepForLook } from './stray-writes.js';
 import { unfence } from './unfence.js';
 
-/** What has been done by then; for tests, which break off there. */
+/*
+ * The first half of a switch between the clusters of a major upgrade. It fences the sender (the cluster that
+ * has the writes) and waits for the receiver to catch up. Afterward, cut-over.ts activates the receiver, or
+ * unfence.ts reverts the fence.
+ */
+
+/**
+ * The completed steps, in order: tables locked, logins disabled, sessions terminated, last write applied, and
+ * receiver permitted to take over. Tests interrupt the fence at each step.
+ */
 export type FenceStep = 'locked' | 'closed' | 'gone' | 'applied' | 'permitted';
 
 export interface FenceOptions {
-  /** From the first writer that waits to the end of the call, ms; a call that goes on after a crash has it anew. */
+  /**
+   * The time limit from the first blocked write until the call returns. It restarts in a retry after a crash.
+   */
   readonly maxWritePauseMs: number;
-  /** Before anybody waits: until nobody writes for long and the receiver is close behind, ms. */
+  /** The time limit for long transactions to finish and the lag to shrink, before any write is blocked. */
   readonly timeoutMs: number;
-  /** See {@link MigrationFacet.fence}. */
+  /** Pauses the clients in the connection poolers. See {@link MigrationFacet.fence}. */
   readonly hold?: ((primary: string) => Promise<void>) | undefined;
   readonly onStep?: (step: FenceStep) => Promise<void>;
 }
 
 /**
- * Close the sending side. Writers wait behind locks, so that none is cut off within a transaction; then every role
- * but ours loses its right to log in, superusers among them, and every session ends. Only a role that physical
- * standbys stream with and that cannot write stays. Roles are of the whole server, and so are the clients that are
- * cut off. https://www.postgresql.org/docs/17/role-attributes.html
+ * Fences the sender, and reverts the fence after any failure.
  *
- * The same commit activates the database fence, which stops the roles that keep `LOGIN`. After any failure the fence is reverted.
+ * 1. Wait until the replication lag is low, then lock all tables, so that no writer is cut off
+ *    mid-transaction.
+ * 2. Revoke `LOGIN` from all roles, including superusers, except rollgate's role and read-only standby roles.
+ *    The same commit activates the database fence, which stops the roles that keep `LOGIN`.
+ * 3. Terminate the client sessions. Roles are server-wide, so this affects every database.
+ * 4. Write a marker row, wait until the receiver has applied it, and hold a snapshot of each cluster for
+ *    validation.
+ * 5. Record the final LSN on the sender, then store a permit on the receiver that allows its activation.
  *
- * @throws GATE_HELD when the receiver has failed over, or lacks what was never sent; FENCE_LATE, PRIMARY_MOVED, SYSTEM_REFUSED, SYSTEM_UNREACHABLE
+ * https://www.postgresql.org/docs/17/role-attributes.html
+ * @throws GATE_HELD if the receiver has failed over, or is missing changes that were never sent
+ * @throws FENCE_LATE, PRIMARY_MOVED, SYSTEM_REFUSED, SYSTEM_UNREACHABLE
  */
 export async function fence(
   sessions: Sessions,
@@ -49,44 +66,45 @@ export async function fence(
   options: FenceOptions,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const end = Date.now() + options.timeoutMs;
-  const ready = await openFenceSessions(sessions, pair, direction, options, ctx);
-  let reached: FenceStep | undefined = ready.closed && 'closed';
+  const deadline = Date.now() + options.timeoutMs;
+  const prepared = await openFenceSessions(sessions, pair, direction, options, ctx);
+  let reached: FenceStep | undefined = prepared.priorFence && 'closed';
   const onStep = async (step: FenceStep): Promise<void> => {
     reached = step;
     await options.onStep?.(step);
   };
   try {
-    await requireSameReceiver(ready, direction);
-    await requireAllSent(ready.control, ready.sender.node, direction);
-    const checkMs = await prepare(ready, direction, options.maxWritePauseMs, end, ctx);
-    const lockedBy = ready.closed || !options.hold ? end : await holdClients(ready, options, end, ctx);
-    return await close(ready, direction, { ...options, onStep, checkMs }, lockedBy, ctx);
+    await requireSameReceiver(prepared, direction);
+    await requireAllSent(prepared.control, prepared.sender.node, direction);
+    const checkMs = await prepare(prepared, direction, options.maxWritePauseMs, deadline, ctx);
+    const lockDeadline =
+      prepared.priorFence || !options.hold ? deadline : await pauseClients(prepared, options, deadline, ctx);
+    return await applyFence(prepared, direction, { ...options, onStep, checkMs }, lockDeadline, ctx);
   } catch (error) {
-    // Whatever it was: clients must not wait for somebody to look.
-    await ready
-      .giveUp()
+    // Revert after any error, so that clients do not have to wait for an operator.
+    await prepared
+      .abort()
       .then(() => unfence(sessions, pair, direction, ctx))
-      .catch((undone: unknown) => {
-        throw notReverted(ready.sender.node, error, undone, reached);
+      .catch((undoError: unknown) => {
+        throw revertFailedError(prepared.sender.node, error, undoError, reached);
       });
     // A retryable error would interrupt the clients again without an operator's decision.
-    if (reached !== undefined && isUnreachable(error)) throw late(error.message);
-    throw await judged(error, [ready.sender, ready.receiver]);
+    if (reached !== undefined && isUnreachable(error)) throw lateError(error.message);
+    throw await classifyError(error, [prepared.sender, prepared.receiver]);
   } finally {
-    await ready.leave();
+    await prepared.close();
   }
 }
 
 /**
- * Whoever asked before may have waited since. Asked in the session that sees the last write arrive: a failover after this
- * ends it.
+ * Verifies that the receiver has not failed over, since earlier checks may be stale. It uses the session that
+ * later waits for the last write, so a subsequent failover also fails the fence.
  * @throws GATE_HELD
  */
-async function requireSameReceiver({ across, receiver }: Ready, direction: Direction): Promise<void> {
+async function requireSameReceiver({ peer, receiver }: Ready, direction: Direction): Promise<void> {
   const { cluster, node } = receiver;
   const name = streamName(direction);
-  if (!(await isReplaced(across, node, name))) return;
+  if (!(await isReplaced(peer, node, name))) return;
   throw new RollgateError(
     'GATE_HELD',
     `${cluster.name} failed over to ${node} after subscription ${name} was created, so ${node} may be missing changes that the previous primary acknowledged`,
@@ -100,28 +118,28 @@ async function requireSameReceiver({ across, receiver }: Ready, direction: Direc
  * @throws FENCE_LATE
  */
 async function prepare(
-  ready: Ready,
+  prepared: Ready,
   direction: Direction,
   pauseMs: number,
-  end: number,
+  deadline: number,
   ctx: EffectContext,
 ): Promise<number> {
-  const { sender, markers, closed } = ready;
+  const { sender, markers, priorFence } = prepared;
   const trialMs = Math.max(2500, pauseMs);
   for (;;) {
-    if (!closed) {
-      await requireFastEnough(ready, pauseMs);
-      await waitUntilNear(ready, direction, pauseMs, end, ctx);
-      await requireStandbys(ready, direction, Math.max(0, end - Date.now()), ctx);
+    if (!priorFence) {
+      await requireFastEnough(prepared, pauseMs);
+      await waitForLowLag(prepared, direction, pauseMs, deadline, ctx);
+      await requireStandbys(prepared, direction, Math.max(0, deadline - Date.now()), ctx);
     }
     if (markers === formerMarkerTable) return pauseMs;
     const decodeMs = await sender.on((client) => keepForLook(client, sender.node, direction, trialMs), {
       statementTimeoutMs: Math.max(10_000, trialMs),
     });
-    if (decodeMs < trialMs || closed) return Math.ceil(Math.max(pauseMs, 4 * decodeMs));
+    if (decodeMs < trialMs || priorFence) return Math.ceil(Math.max(pauseMs, 4 * decodeMs));
     ctx.heartbeat();
-    if (Date.now() + trialMs >= end) {
-      throw late(
+    if (Date.now() + trialMs >= deadline) {
+      throw lateError(
         `a trial run of the WAL check that detects writes bypassing the fence on ${sender.node} took more than ${trialMs} ms, because of a long-running transaction or a high write rate`,
       );
     }
@@ -129,97 +147,111 @@ async function prepare(
 }
 
 /** @throws FENCE_LATE before any client waits */
-async function requireFastEnough({ control, across }: Ready, pauseMs: number): Promise<void> {
-  const neededMs = await shortestWritePauseMs(control, across);
+async function requireFastEnough({ control, peer }: Ready, pauseMs: number): Promise<void> {
+  const neededMs = await shortestWritePauseMs(control, peer);
   if (neededMs > pauseMs)
-    throw late(
+    throw lateError(
       `at the current server response times, writes would pause for ${neededMs} ms, but the limit is ${pauseMs} ms`,
     );
 }
 
-/** The receiver's way through what is under way is part of the pause: it begins when that is short. */
-async function waitUntilNear(
-  { control, across, sender, receiver, markers }: Ready,
+/**
+ * Waits until a marker row replicates within a quarter of the allowed pause, because catching up is part of
+ * the pause.
+ */
+async function waitForLowLag(
+  { control, peer, sender, receiver, markers }: Ready,
   direction: Direction,
   pauseMs: number,
-  end: number,
+  deadline: number,
   ctx: EffectContext,
 ): Promise<void> {
   for (;;) {
     const name = newMarker(`near-${direction}`);
-    const began = Date.now();
+    const startedAt = Date.now();
     await writeMarker(control, markers, name);
-    const seen = await seesMarker(across, markers, name, Math.max(0, end - Date.now()), ctx);
-    if (seen && Date.now() - began <= pauseMs / 4) return;
-    if (Date.now() < end) continue;
-    throw late(
-      `replication lag is too high (a test write on ${sender.node} ${seen ? `took ${Date.now() - began} ms to reach ${receiver.node}` : `did not reach ${receiver.node} in time`})`,
+    const arrived = await seesMarker(peer, markers, name, Math.max(0, deadline - Date.now()), ctx);
+    if (arrived && Date.now() - startedAt <= pauseMs / 4) return;
+    if (Date.now() < deadline) continue;
+    throw lateError(
+      `replication lag is too high (a test write on ${sender.node} ${arrived ? `took ${Date.now() - startedAt} ms to reach ${receiver.node}` : `did not reach ${receiver.node} in time`})`,
     );
   }
 }
 
-/** @returns until when the locks must be had: who is held waits no longer than other writers */
-async function holdClients(
+/**
+ * Pauses the clients in the connection poolers.
+ * @returns the deadline for the table locks, which keeps paused clients from waiting longer than other
+ * writers
+ */
+async function pauseClients(
   { locker, tables, sender }: Ready,
   { maxWritePauseMs, hold }: FenceOptions,
-  end: number,
+  deadline: number,
   ctx: EffectContext,
 ): Promise<number> {
-  await waitForOldWriters(locker, tables, end, ctx);
+  await waitForOldWriters(locker, tables, deadline, ctx);
   await hold?.(sender.node);
-  if (Date.now() >= end) throw late('timeouts.switchover expired while pausing clients');
-  return Math.min(end, Date.now() + maxWritePauseMs);
+  if (Date.now() >= deadline) throw lateError('timeouts.switchover expired while pausing clients');
+  return Math.min(deadline, Date.now() + maxWritePauseMs);
 }
 
-async function close(
-  ready: Ready,
+/** Runs the steps of {@link fence} during which writes are blocked. */
+async function applyFence(
+  prepared: Ready,
   direction: Direction,
   { maxWritePauseMs: pauseMs, onStep, checkMs }: FenceOptions & Pick<FenceFact, 'checkMs'>,
-  end: number,
+  deadline: number,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const { control, across, holders, sender, receiver, markers, cutName } = ready;
-  const began = ready.closed ? Date.now() : await lockOut(ready.locker, ready.tables, { pauseMs, end }, ctx);
-  const left = (): number => {
-    if (Date.now() > began + pauseMs)
-      throw late(`writes were paused for ${Date.now() - began} ms, but the limit is ${pauseMs} ms`);
-    return began + pauseMs - Date.now();
+  const { control, peer, holders, sender, receiver, markers, cutName } = prepared;
+  const startedAt = prepared.priorFence
+    ? Date.now()
+    : await lockOut(prepared.locker, prepared.tables, { pauseMs, deadline }, ctx);
+  const remainingMs = (): number => {
+    if (Date.now() > startedAt + pauseMs)
+      throw lateError(`writes were paused for ${Date.now() - startedAt} ms, but the limit is ${pauseMs} ms`);
+    return startedAt + pauseMs - Date.now();
   };
-  // A side that falls silent is not waited for any longer than writers wait.
-  const of = <T>({ node }: Server, ask: () => Promise<T>): Promise<T> => inTime(node, left(), ask);
+  // Limit each step to the remaining pause, in case a server stops responding.
+  const step = <T>({ node }: Server, action: () => Promise<T>): Promise<T> =>
+    withinPause(node, remainingMs(), action);
   await onStep?.('locked');
-  const fact = await of(sender, () => closeRoles(ready, direction, new Date(began).toISOString(), left()));
+  const fact = await step(sender, () =>
+    disableLogins(prepared, direction, new Date(startedAt).toISOString(), remainingMs()),
+  );
   await onStep?.('closed');
-  const remaining = await of(sender, () => endEarlierClients(control, 'server', left(), ctx));
+  const remaining = await step(sender, () => endEarlierClients(control, 'server', remainingMs(), ctx));
   if (remaining.length > 0)
-    throw late(`sessions on ${sender.node} did not terminate in time: ${remaining.join(', ')}`);
+    throw lateError(`sessions on ${sender.node} did not terminate in time: ${remaining.join(', ')}`);
   await onStep?.('gone');
 
   const marker = newMarker(cutName);
-  const [position, senderId] = await of(sender, () =>
+  const [position, senderId] = await step(sender, () =>
     Promise.all([writeMarker(control, markers, marker), holders.sender.take()]),
   );
-  if (!(await of(receiver, () => seesMarker(across, markers, marker, left(), ctx))))
-    throw late(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
-  const receiverId = await of(receiver, () => holders.receiver.take());
+  if (!(await step(receiver, () => seesMarker(peer, markers, marker, remainingMs(), ctx))))
+    throw lateError(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
+  const receiverId = await step(receiver, () => holders.receiver.take());
   await onStep?.('applied');
 
-  // Up to here nobody can open the receiver; from the record on, only a question to it shows whether somebody has.
+  // Until the LSN is recorded, the receiver cannot be activated. Afterward, `unfence` must consult the
+  // receiver.
   const reached = { position, checkMs, ...(markers !== formerMarkerTable && { marker }) };
-  await of(sender, () => recordPosition(control, direction, fact, reached));
-  await of(sender, () => requireStandbys(ready, direction, left(), ctx));
-  const [held, heldAcross] = await Promise.all([
-    of(sender, () => holders.sender.confirm(control, left(), ctx)),
-    of(receiver, async () => {
+  await step(sender, () => recordPosition(control, direction, fact, reached));
+  await step(sender, () => requireStandbys(prepared, direction, remainingMs(), ctx));
+  const [senderHeld, receiverHeld] = await Promise.all([
+    step(sender, () => holders.sender.confirm(control, remainingMs(), ctx)),
+    step(receiver, async () => {
       const identity: FenceIdentity = { position: position.text, from: fact.from };
-      await writeFact(across, permitFact(receiverOf(direction)), identity);
-      return holders.receiver.confirm(across, left(), ctx);
+      await writeFact(peer, permitFact(receiverOf(direction)), identity);
+      return holders.receiver.confirm(peer, remainingMs(), ctx);
     }),
   ]);
-  requireHeld(held, sender.node);
-  requireHeld(heldAcross, receiver.node);
+  requireHeld(senderHeld, sender.node);
+  requireHeld(receiverHeld, receiver.node);
   await onStep?.('permitted');
-  left();
+  remainingMs();
   const at = new Date().toISOString();
   const snapshots = { sender: { id: senderId }, receiver: { id: receiverId } };
   return sideFenceFrom({
@@ -244,56 +276,63 @@ async function close(
 }
 
 /**
- * In one transaction with the fact of it; who was let in again meanwhile is closed and remembered too. Only where the
- * side is still as this call has found it: a fence that somebody else has made since, and rests on, must stay.
+ * Revokes `LOGIN`, fences the database and records the fence in one transaction. A resumed fence also covers
+ * roles that have regained `LOGIN`.
+ * @throws FENCE_VOID if another attempt has changed the fence, and may rely on it
  */
-async function closeRoles(
-  { control, closed, stay, attempt, party, method }: Ready,
+async function disableLogins(
+  { control, priorFence, stay, attempt, receiverIdentity, method }: Ready,
   direction: Direction,
   from: string,
   leftMs: number,
 ): Promise<FenceFact> {
   return transaction(control, async () => {
     const logins = await mayLogIn(control, stay);
-    const untilThen = 'SELECT extract(epoch FROM clock_timestamp())::float8 + $1 / 1000.0';
-    const until = (await scalar<number>(control, untilThen, [leftMs + graceMs])) ?? 0;
+    const deadlineQuery = 'SELECT extract(epoch FROM clock_timestamp())::float8 + $1 / 1000.0';
+    const until = (await scalar<number>(control, deadlineQuery, [leftMs + graceMs])) ?? 0;
     const fact: FenceFact = {
-      logins: [...new Set([...(closed?.logins ?? []), ...logins])].sort(),
+      logins: [...new Set([...(priorFence?.logins ?? []), ...logins])].sort(),
       stay,
-      from: closed?.from ?? from,
-      receiver: party,
+      from: priorFence?.from ?? from,
+      receiver: receiverIdentity,
       attempt,
       until,
     };
     const name = fenceFact(senderOf(direction));
-    const { rowCount } = closed
+    const { rowCount } = priorFence
       ? await control.query(
           `UPDATE ${factTable} SET value = $2 WHERE name = $1 AND value ->> 'attempt' = $3 AND value -> 'muted' IS NULL`,
-          [name, JSON.stringify(fact), closed.attempt],
+          [name, JSON.stringify(fact), priorFence.attempt],
         )
       : await control.query(
           `INSERT INTO ${factTable} (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`,
           [name, JSON.stringify(fact)],
         );
-    if (rowCount !== 1) throw undone();
+    if (rowCount !== 1) throw fenceChangedError();
     await setLogIn(control, logins, 'NOLOGIN');
     await fenceDatabase(control, method);
     return fact;
   });
 }
 
-/** @throws FENCE_LATE */
+/**
+ * Waits until the standbys that Patroni could promote have the sender's WAL.
+ * @throws FENCE_LATE
+ */
 async function requireStandbys(
   { control, sender }: Ready,
   direction: Direction,
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<void> {
-  const behind = await standbysBehind(control, sender, direction, timeoutMs, ctx);
-  if (behind !== undefined) throw late(behind);
+  const lagReason = await standbysBehind(control, sender, direction, timeoutMs, ctx);
+  if (lagReason !== undefined) throw lateError(lagReason);
 }
 
-/** The last write of ours on the closed side: by its transaction any later one of somebody else is noticed. */
+/**
+ * Records the final LSN. This is the fence's last write on the sender, so a later transaction ID reveals
+ * other writers.
+ */
 async function recordPosition(
   control: ClientBase,
   direction: Direction,
@@ -301,42 +340,43 @@ async function recordPosition(
   reached: Pick<FenceFact, 'position' | 'marker' | 'checkMs'>,
 ): Promise<void> {
   await transaction(control, async () => {
-    // Only while it is this fence's: one that was undone meanwhile must not come back.
+    // Match the attempt, so that a fence that was lifted or replaced is not updated.
     const { rowCount } = await control.query(
       `UPDATE ${factTable}
           SET value = value || $3::jsonb || jsonb_build_object('last', ${idIfLast})
         WHERE name = $1 AND value ->> 'attempt' = $2`,
       [fenceFact(senderOf(direction)), fact.attempt, JSON.stringify(reached)],
     );
-    if (rowCount !== 1) throw undone();
+    if (rowCount !== 1) throw fenceChangedError();
   });
 }
 
 /**
- * A side that cannot be reached is waited for by a repetition, which closes nothing before both answer. One that
- * answers, and only was too slow, would have clients cut off again and again.
+ * Decides whether a connection error stays retryable. If a server is down, a retry is harmless, because it
+ * fences nothing until both respond. If both were merely slow, retries would interrupt clients repeatedly, so
+ * the error becomes FENCE_LATE.
  */
-async function judged(error: unknown, sides: readonly Server[]): Promise<unknown> {
+async function classifyError(error: unknown, servers: readonly Server[]): Promise<unknown> {
   if (!isUnreachable(error)) return error;
   try {
-    for (const { on } of sides) await on((client) => client.query('SELECT'), { fresh: true });
+    for (const { on } of servers) await on((client) => client.query('SELECT'), { fresh: true });
   } catch {
     return error;
   }
-  return late(error.message);
+  return lateError(error.message);
 }
 
-const undone = (): RollgateError =>
+const fenceChangedError = (): RollgateError =>
   new RollgateError(
     'FENCE_VOID',
     'could not switch writes to the other cluster: another process created or lifted the fence at the same time',
     'Another worker may be running this upgrade. Check rollgate status, then retry.',
   );
 
-/** @throws SYSTEM_UNREACHABLE, which has the call repeated: that begins by seeing whether both sides answer */
-async function inTime<T>(node: string, timeoutMs: number, ask: () => Promise<T>): Promise<T> {
-  const over = new AbortController();
-  const silent = delay(timeoutMs + graceMs / 4, undefined, { signal: over.signal }).then(() => {
+/** @throws SYSTEM_UNREACHABLE if `action` does not finish in time */
+async function withinPause<T>(node: string, timeoutMs: number, action: () => Promise<T>): Promise<T> {
+  const timer = new AbortController();
+  const timeout = delay(timeoutMs + graceMs / 4, undefined, { signal: timer.signal }).then(() => {
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
       `${node} did not respond within the remaining ${timeoutMs} ms of the write pause`,
@@ -344,29 +384,29 @@ async function inTime<T>(node: string, timeoutMs: number, ask: () => Promise<T>)
     );
   });
   try {
-    return await Promise.race([ask(), silent]);
+    return await Promise.race([action(), timeout]);
   } finally {
-    over.abort();
+    timer.abort();
   }
 }
 
 /** After lost contact, a retry would interrupt the clients again. The workflow's compensation lifts the fence instead. */
-const notReverted = (
+const revertFailedError = (
   node: string,
   error: unknown,
-  undone: unknown,
+  undoError: unknown,
   reached: FenceStep | undefined,
 ): RollgateError =>
   new RollgateError(
-    reached !== undefined && isUnreachable(undone) ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
-    `fencing failed (${messageOf(error)}), and ${node} could not be unfenced immediately: ${messageOf(undone)}`,
+    reached !== undefined && isUnreachable(undoError) ? 'FENCE_LATE' : 'SYSTEM_UNREACHABLE',
+    `fencing failed (${messageOf(error)}), and ${node} could not be unfenced immediately: ${messageOf(undoError)}`,
     'Check both clusters and the network between them and the workers. Then check rollgate status, and retry.',
     { cause: error },
   );
 
-const late = (seen: string): RollgateError =>
+const lateError = (reason: string): RollgateError =>
   new RollgateError(
     'FENCE_LATE',
-    `could not switch writes to the other cluster: ${seen}`,
+    `could not switch writes to the other cluster: ${reason}`,
     'The active cluster is still accepting writes. Retry when write traffic is lower, or allow a longer pause with cutover.maxWritePause.',
   );

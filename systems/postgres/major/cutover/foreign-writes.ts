@@ -16,7 +16,9 @@ import { changedRelations, flush } from './stray-writes.js';
  * rollgate's subscription, and only then advances the slot. A crash therefore repeats a finding but cannot lose one.
  */
 
-/** Prefix of one fact for each changed table, with the LSN of the latest commit that changed it. */
+/**
+ * The name prefix of the bookkeeping facts that record each changed table, with the LSN of its latest change.
+ */
 const findingFact = 'fenced-write/';
 /** The LSN up to which an operator has dealt with the findings. It also covers the operator's own repairs. */
 export const resolvedFact = 'fenced-writes-resolved';
@@ -26,7 +28,10 @@ const batchBytes = 256 * 2 ** 20;
 
 const incoming = (side: Side): Direction => (side === 'source' ? 'back' : 'forward');
 
-/** The LSN from which local writes are not replicated; `undefined` if they are. A new destination is fenced from the start. */
+/**
+ * Returns the LSN from which local writes are not replicated, or `undefined` if they are. A new target is
+ * fenced from the start.
+ */
 async function fencedSince(client: ClientBase, side: Side): Promise<string | undefined> {
   const { open, fence } = await readSideState(client, side);
   return open || fence ? fence?.muted : '0/0';
@@ -56,15 +61,18 @@ export async function findForeignWrites(
   const tables = await columnOf<string>(
     client,
     `SELECT substr(name, length($1) + 1) FROM ${factTable}
-      WHERE CASE WHEN starts_with(name, $1) THEN ${lsnIn('value')} END
-            > greatest($2::pg_lsn, (SELECT ${lsnIn('value')} FROM ${factTable} WHERE name = $3))
+      WHERE CASE WHEN starts_with(name, $1) THEN ${jsonToLsn('value')} END
+            > greatest($2::pg_lsn, (SELECT ${jsonToLsn('value')} FROM ${factTable} WHERE name = $3))
       ORDER BY 1`,
     [findingFact, since, resolvedFact],
   );
   return { tables, isComplete };
 }
 
-/** Data on the source that decoding does not show. A cutover requires that there is none, so it was written behind the fence. */
+/**
+ * Lists the large objects and unpublished tables on the source, which decoding does not show. A cutover
+ * requires that there are none, so they bypassed the fence.
+ */
 export const findUnpublishedData = (source: ClientBase): Promise<string[]> =>
   columnOf(
     source,
@@ -76,7 +84,7 @@ export const findUnpublishedData = (source: ClientBase): Promise<string[]> =>
     [lookPublication('forward')],
   );
 
-const lsnIn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;
+const jsonToLsn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;
 
 /** @returns whether the slot has reached the WAL offset `end` */
 async function auditBatch(client: ClientBase, side: Side, since: string, end: number): Promise<boolean> {
@@ -89,7 +97,7 @@ async function auditBatch(client: ClientBase, side: Side, since: string, end: nu
     for (const row of rows) {
       await client.query(
         `INSERT INTO ${factTable} AS fact VALUES ($1, to_jsonb($2::text)), ($3, '"0/0"')
-           ON CONFLICT (name) DO UPDATE SET value = excluded.value WHERE ${lsnIn('fact.value')} < ${lsnIn('excluded.value')}`,
+           ON CONFLICT (name) DO UPDATE SET value = excluded.value WHERE ${jsonToLsn('fact.value')} < ${jsonToLsn('excluded.value')}`,
         [`${findingFact}${row.name}`, row.lsn, resolvedFact],
       );
     }
@@ -106,7 +114,8 @@ async function auditBatch(client: ClientBase, side: Side, since: string, end: nu
 }
 
 /**
- * A replicated transaction has an Origin message that names the subscription.
+ * Selects the tables changed between the LSNs $1 and $2 by anything but the subscription. A replicated
+ * transaction has an Origin (`O`) message with the subscription's origin name at byte 10.
  * https://www.postgresql.org/docs/18/protocol-logicalrep-message-formats.html
  */
 const locallyChangedTables = (stream: Direction): string => `

@@ -8,14 +8,16 @@ import { fenceFact, type FenceFact, readSideState } from './side-state.js';
 import { strayWrites } from './stray-writes.js';
 
 /*
- * The sender is mute exactly while its fence says `muted`: both change in one commit, under the lock of that row. Only a fence with
- * a position is ever muted, so whoever opens a side that has none, its own server too, finds the publication as it must be.
+ * Mutes and unmutes the publication of a fenced cluster (the sender) during a cutover. A muted publication
+ * publishes no operations; see stream/muting.ts. The publication and the `muted` field of the fence record
+ * change in one commit, under that record's row lock. Only a fence with a recorded LSN is ever muted, so code
+ * that lifts a fence without one, including the watchdog, need not unmute.
  */
 
 /**
- * In the transaction of the caller, before anything else is written in it. Idempotent.
- * @param last the last transaction up to which nobody was seen to write, see {@link FenceFact.last}
- * @returns the fence as it is now; `undefined`: it is that one no more, and nothing was changed
+ * Mutes the sender. It must be the first write in the caller's transaction. Idempotent.
+ * @param last the transaction ID up to which no client write was found; see {@link FenceFact.last}
+ * @returns the updated fence, or `undefined`, without muting, if the fence was lifted or replaced
  */
 export async function muteSender(
   client: ClientBase,
@@ -35,49 +37,51 @@ export async function muteSender(
   return fence;
 }
 
-/** Fact on a sender: what was written there while it was mute. The other side lacks it for good. */
+/** The fact on a sender that records writes made while it was muted. They will never be replicated. */
 const unsentFact = (direction: Direction): string => `unsent/${direction}`;
 
-interface Unsent {
-  /** `null`: it could not be seen whether there are any. */
+interface UnsentChanges {
+  /** The number of changes, or `null` if the WAL could not be checked. */
   readonly changes: number | null;
-  /** ISO 8601. */
+  /** An ISO 8601 timestamp. */
   readonly at: string;
 }
 
-/** How long it is looked for what a mute side has not sent, ms: clients wait. */
-const lookMs = 3000;
+/** The timeout of the check for unsent changes. It is short because writes are blocked. */
+const decodeMs = 3000;
 
 /**
- * Have a closed sender send again, in one commit with what `also` does. The other side must have lost its permit before. What was
- * written while it was mute is put down, see {@link requireAllSent}. Nothing is done on a side that is open.
+ * Unmutes a fenced sender and runs `beforeCommit` in the same transaction. Writes made while it was muted are
+ * recorded for {@link requireAllSent}. The caller must first revoke the receiver's permit to accept writes.
+ * Does nothing if the sender is not fenced.
  */
 export async function unmuteSender(
   client: ClientBase,
   direction: Direction,
-  also: (fence: FenceFact) => Promise<void> = () => Promise.resolve(),
+  beforeCommit: (fence: FenceFact) => Promise<void> = () => Promise.resolve(),
 ): Promise<void> {
   const name = fenceFact(senderOf(direction));
   for (;;) {
     const { fence } = await readSideState(client, senderOf(direction));
     if (!fence) return;
-    const changes = await unsentChanges(client, direction, fence);
+    const changes = await countUnsentChanges(client, direction, fence);
     const done = await transaction(client, async () => {
-      // A cutover that is still under way may have muted it since; from here on it waits.
-      const now = await scalar<FenceFact>(
+      // Start over if a concurrent cutover has muted the sender in the meantime. The row lock blocks it from
+      // here on.
+      const current = await scalar<FenceFact>(
         client,
         `UPDATE ${factTable} SET value = value - 'muted'
           WHERE name = $1 AND value ->> 'muted' IS NOT DISTINCT FROM $2 RETURNING value`,
         [name, fence.muted ?? null],
       );
-      if (!now) return false;
+      if (!current) return false;
       if (changes !== 0) {
         await writeFact(client, unsentFact(direction), {
           changes,
           at: new Date().toISOString(),
-        } satisfies Unsent);
+        } satisfies UnsentChanges);
       }
-      await also(now);
+      await beforeCommit(current);
       if (fence.muted !== undefined) await unmute(client, direction);
       return true;
     });
@@ -85,32 +89,33 @@ export async function unmuteSender(
   }
 }
 
-async function unsentChanges(
+async function countUnsentChanges(
   client: ClientBase,
   direction: Direction,
   fence: FenceFact,
-): Promise<Unsent['changes']> {
+): Promise<UnsentChanges['changes']> {
   if (fence.muted === undefined) return 0;
-  // What these have written so far would not be sent either.
+  // Changes that open transactions have already made would not be sent either.
   await endTransactions(client);
-  const strays = await strayWrites(client, direction, fence, { behind: fence.muted, lookMs });
+  const strays = await strayWrites(client, direction, fence, { afterLsn: fence.muted, decodeMs });
   return strays.kind === 'counted' ? strays.changes : null;
 }
 
 /**
- * A marker that arrives shows that the receiver has everything before it only if nothing was left out.
+ * Verifies that the sender has published every change. Only then does the arrival of a marker row prove that
+ * the receiver is up to date.
  * @throws GATE_HELD
  */
 export async function requireAllSent(client: ClientBase, node: string, direction: Direction): Promise<void> {
   if (await isOpenAndMute(client, direction)) {
     throw new RollgateError('GATE_HELD', openAndMute(node, direction), lostChangesRemedy(direction));
   }
-  const unsent = await readFact<Unsent>(client, unsentFact(direction));
+  const unsent = await readFact<UnsentChanges>(client, unsentFact(direction));
   if (unsent === undefined) return;
-  const what = unsent.changes === null ? 'changes may have' : counted(unsent.changes, 'change');
+  const subject = unsent.changes === null ? 'changes may have' : counted(unsent.changes, 'change');
   throw new RollgateError(
     'GATE_HELD',
-    `${what} bypassed the fence on ${node} while its publication was disabled, and will not be replicated (recorded at ${unsent.at})`,
+    `${subject} bypassed the fence on ${node} while its publication was disabled, and will not be replicated (recorded at ${unsent.at})`,
     `${node} is still accepting writes. Compare the clusters with rollgate major validate, and fix any mismatched rows. When the clusters match, run DELETE FROM ${factTable} WHERE name = '${unsentFact(direction)}'; on ${node}, then retry.`,
   );
 }

@@ -19,13 +19,16 @@ import { readSideState } from './side-state.js';
 import { liftFence } from './unfence.js';
 
 /**
- * The destination is lost for good: the source takes the writes again without it, and keeps nothing of ours. First it
- * stops to confirm what the destination sends: where that still runs, unseen by us, and its commits wait for the
- * source, none of them is confirmed from here on. Every write that it has confirmed under that rule is on the source.
- * Where they do not wait (asynchronous reverse replication) neither holds. Sequences go on after the highest value
- * that their column holds; those without a column cannot be known.
+ * Enables writes on the source again after the target was permanently lost, and removes rollgate's objects.
  *
- * @throws SYSTEM_REFUSED while any node of the destination answers: the cut-back loses nothing; SYSTEM_UNREACHABLE
+ * Reverse replication is stopped first. If it was synchronous, the source has every acknowledged write, and a
+ * target that is still running behind a network partition can acknowledge no more. With asynchronous reverse
+ * replication, neither is guaranteed.
+ *
+ * Sequences are not replicated, so each continues after the furthest value in the column that owns it.
+ * Sequences without such a column are reported as `uncertain`.
+ * @throws SYSTEM_REFUSED if a target node is reachable, because a regular failback loses no data
+ * @throws SYSTEM_UNREACHABLE
  */
 export async function openSurvivor(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<Survival> {
   await requireLost(
@@ -34,12 +37,12 @@ export async function openSurvivor(sessions: Sessions, pair: Pair, ctx: EffectCo
     'Then retry the rollback, which replicates all remaining changes to the source.',
   );
   const source = await primaryOf(sessions, pair.source);
-  const owned = await source.on(readOwned);
+  const owned = await source.on(readOwnedSequences);
   const sequences = await source.on(readSequences);
-  const isOwned = new Set(owned.map((one) => one.sequence));
+  const ownedNames = new Set(owned.map((entry) => entry.sequence));
   const survival = {
     node: source.node,
-    uncertain: sequences.map((one) => one.name).filter((name) => !isOwned.has(name)),
+    uncertain: sequences.map((entry) => entry.name).filter((name) => !ownedNames.has(name)),
     at: new Date().toISOString(),
   };
   if (await source.on(hasBookkeeping)) {
@@ -48,16 +51,16 @@ export async function openSurvivor(sessions: Sessions, pair: Pair, ctx: EffectCo
     await stopStream(sessions, pair, 'forward', ctx);
     await removeOurs(sessions, source, ctx);
   }
-  const left = await readResidue(sessions, pair.source);
-  if (left.length === 0) return survival;
+  const residue = await readResidue(sessions, pair.source);
+  if (residue.length === 0) return survival;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `could not remove all objects created for the major upgrade from ${pair.source.name}: ${left.join(', ')}`,
+    `could not remove all objects created for the major upgrade from ${pair.source.name}: ${residue.join(', ')}`,
     'Retry the cleanup. If any objects remain, remove them manually.',
   );
 }
 
-/** Log-ins and sequences in one commit; a side that is open already is left alone. */
+/** Advances the sequences and lifts the fence in one transaction, unless the fence is already lifted. */
 async function reopen(
   client: ClientBase,
   owned: readonly OwnedSequence[],
@@ -66,10 +69,11 @@ async function reopen(
   await transaction(client, async () => {
     const { fence } = await readSideState(client, 'source');
     if (!fence) return;
-    const values = new Map(sequences.map((one) => [one.name, one]));
-    for (const one of owned) {
-      const found = await highest(client, one);
-      if (found !== undefined) values.set(one.sequence, beyond(one, found, values.get(one.sequence)));
+    const values = new Map(sequences.map((entry) => [entry.name, entry]));
+    for (const entry of owned) {
+      const lastUsed = await readLastUsed(client, entry);
+      if (lastUsed !== undefined)
+        values.set(entry.sequence, advancePast(entry, lastUsed, values.get(entry.sequence)));
     }
     await writeSequences(client, [...values.values()]);
     await liftFence(client, 'source', fence);
@@ -79,14 +83,17 @@ async function reopen(
 }
 
 interface OwnedSequence extends SequenceBounds {
-  /** Quoted. */
+  /** The quoted, qualified name. */
   readonly sequence: string;
   readonly table: string;
   readonly column: string;
 }
 
-/** https://www.postgresql.org/docs/17/catalog-pg-depend.html: `a` of serial columns, `i` of identity columns. */
-const readOwned = (client: ClientBase): Promise<OwnedSequence[]> =>
+/**
+ * Returns the sequences of serial columns (dependency type `a`) and identity columns (`i`).
+ * https://www.postgresql.org/docs/17/catalog-pg-depend.html
+ */
+const readOwnedSequences = (client: ClientBase): Promise<OwnedSequence[]> =>
   queryRows(
     client,
     `SELECT format('%I.%I', sn.nspname, c.relname) AS sequence, format('%I.%I', tn.nspname, t.relname) AS table,
@@ -100,19 +107,30 @@ const readOwned = (client: ClientBase): Promise<OwnedSequence[]> =>
       WHERE ${isUserSchema('sn.nspname')} AND a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype)`,
   );
 
-/** The value of the column that lies furthest along the way of the sequence. */
-async function highest(client: ClientBase, one: OwnedSequence): Promise<bigint | undefined> {
-  const end = BigInt(one.increment) > 0n ? 'max' : 'min';
-  const value = await scalar<string | null>(client, `SELECT ${end}(${one.column})::text FROM ${one.table}`);
+/**
+ * Returns the column's maximum, or its minimum for a descending sequence. Returns `undefined` if it has no
+ * values.
+ */
+async function readLastUsed(client: ClientBase, entry: OwnedSequence): Promise<bigint | undefined> {
+  const aggregate = BigInt(entry.increment) > 0n ? 'max' : 'min';
+  const value = await scalar<string | null>(
+    client,
+    `SELECT ${aggregate}(${entry.column})::text FROM ${entry.table}`,
+  );
   return value == null ? undefined : BigInt(value);
 }
 
-function beyond(one: OwnedSequence, found: bigint, own: SequenceValue | undefined): SequenceValue {
-  const reached = { name: one.sequence, value: ahead(one, found), called: true };
-  if (!own?.called) return reached;
-  const further =
-    BigInt(one.increment) > 0n
-      ? BigInt(own.value) > BigInt(reached.value)
-      : BigInt(own.value) < BigInt(reached.value);
-  return further ? own : reached;
+/** Returns the value after `lastUsed`, with headroom, unless the sequence is already past it. */
+function advancePast(
+  entry: OwnedSequence,
+  lastUsed: bigint,
+  current: SequenceValue | undefined,
+): SequenceValue {
+  const advanced = { name: entry.sequence, value: ahead(entry, lastUsed), called: true };
+  if (!current?.called) return advanced;
+  const isFurther =
+    BigInt(entry.increment) > 0n
+      ? BigInt(current.value) > BigInt(advanced.value)
+      : BigInt(current.value) < BigInt(advanced.value);
+  return isFurther ? current : advanced;
 }

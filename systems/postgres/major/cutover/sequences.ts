@@ -2,11 +2,17 @@ import type { ClientBase } from 'pg';
 import { RollgateError } from '../../../../core/index.js';
 import { isOfExtension, isUserSchema } from '../bookkeeping.js';
 
+/*
+ * Logical replication does not replicate sequences, so the cutover copies their values while writes are
+ * blocked.
+ */
+
 /** The value at which a sequence continues on the other cluster. */
 export interface SequenceValue {
-  /** Quoted. */
+  /** The quoted, qualified name. */
   readonly name: string;
   readonly value: string;
+  /** The `is_called` argument of `setval`. If it is false, `value` has not been issued yet. */
   readonly called: boolean;
 }
 
@@ -47,7 +53,7 @@ const batchSize = 200;
 
 /** The next value of an uncalled sequence is stored only in the sequence itself. */
 async function readUncalled(client: ClientBase, names: readonly string[]): Promise<Map<string, string>> {
-  const found = new Map<string, string>();
+  const values = new Map<string, string>();
   // A UNION of thousands of queries exceeds `max_stack_depth`.
   for (let from = 0; from < names.length; from += batchSize) {
     const { rows } = await client.query<{ name: string; value: string }>(
@@ -56,9 +62,9 @@ async function readUncalled(client: ClientBase, names: readonly string[]): Promi
         .map((name) => `SELECT ${client.escapeLiteral(name)} AS name, last_value::text AS value FROM ${name}`)
         .join(' UNION ALL '),
     );
-    for (const { name, value } of rows) found.set(name, value);
+    for (const { name, value } of rows) values.set(name, value);
   }
-  return found;
+  return values;
 }
 
 /** Adds the headroom, unless the result would be outside the range of the sequence. */
@@ -69,11 +75,11 @@ export function ahead({ increment, min, max }: SequenceBounds, last: bigint): st
 
 /** @throws SYSTEM_REFUSED if a sequence is missing */
 export async function writeSequences(client: ClientBase, values: readonly SequenceValue[]): Promise<void> {
-  const names = values.map((one) => one.name);
+  const names = values.map((entry) => entry.name);
   const { rows } = await client.query<{ name: string; missing: boolean }>(
     `SELECT name, setval(to_regclass(name), value, called) IS NULL AS missing
        FROM unnest($1::text[], $2::bigint[], $3::boolean[]) AS wanted (name, value, called)`,
-    [names, values.map((one) => one.value), values.map((one) => one.called)],
+    [names, values.map((entry) => entry.value), values.map((entry) => entry.called)],
   );
   const missing = rows.filter((row) => row.missing).map((row) => row.name);
   if (missing.length === 0) return;

@@ -10,59 +10,73 @@ import { finds, queryRow } from '../../server/query.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
-/** A server in one of its migrations. */
+/*
+ * Defines the records (facts in the bookkeeping schema) that determine which cluster of a major upgrade
+ * accepts writes. A cutover writes a fence fact on the sender and then a permit on the receiver, and finally
+ * exchanges the permit for an opened fact. The module also has the cutover's helpers for synchronous
+ * replication and marker rows.
+ */
+
+/** Identifies a cluster and the upgrade in which it takes part. */
 export interface Party {
-  /** Its system identifier, which its replicas share. */
+  /** The system identifier, which all nodes of a cluster share. */
   readonly server: string;
-  /** The oid of our schema there, which is made anew for each migration; `null`: it is in none. */
+  /** The OID of the bookkeeping schema, which each upgrade recreates, or `null` outside an upgrade. */
   readonly bookkeeping: string | null;
 }
 
-/** Written in the same transaction that closes a side; gone in the one that opens it. */
+/** The record of a fence. It is written and deleted in the transactions that apply and lift the fence. */
 export interface FenceFact {
-  /** Roles that could log in when it was closed, and may again when it is opened. */
+  /** The roles that lost `LOGIN`, and regain it when the fence is lifted. */
   readonly logins: readonly string[];
-  /** Roles that may log in all the same: ours, and those that physical standbys stream with. */
+  /** The standby roles that keep `LOGIN`, in addition to rollgate's role. */
   readonly stay: readonly string[];
-  /** When writers began to wait. ISO 8601. */
+  /** The time at which writes were first blocked, in ISO 8601 format. */
   readonly from: string;
-  /** Who may be open once there is a position. */
+  /** The cluster that may be accepting writes once `position` is set. */
   readonly receiver: Party;
-  /** Which call has closed it, or closes it on: every later one has its own. */
+  /** The ID of the attempt that applied or most recently resumed the fence. */
   readonly attempt: string;
-  /** Seconds of the server's own clock: without a position it opens by itself then, see `opensByItself` in fence-sessions.ts. */
+  /**
+   * The time, in epoch seconds on the server's clock, at which the watchdog in fence-sessions.ts lifts a
+   * fence that has no `position`.
+   */
   readonly until: number;
   /**
-   * Once the other side has everything. Written before the other side is given its permit: without a position nobody
-   * can open that side, so that this one is opened again without a question to it.
+   * The final LSN, recorded after the receiver has applied everything and before it gets its permit. Without
+   * it, the receiver cannot be active, so the fence can be lifted without contacting the receiver.
    */
   readonly position?: Position;
-  /** With the position: the name of the last write. Not in a migration of the former kind, in which nothing is muted. */
+  /**
+   * The name of the final marker row, recorded with `position`. A legacy upgrade has none and is never muted.
+   */
   readonly marker?: string;
   /** The timeout of the check for writes behind the fence, derived from a trial before the fence, ms. */
   readonly checkMs?: number;
-  /** From this position of its log on the side does not send what is written there, see mute-sender.ts. */
+  /** The LSN from which the cluster's changes are no longer published. See mute-sender.ts. */
   readonly muted?: string;
   /**
-   * The transaction that wrote this down: the last one of this side, as long as nobody writes past the fence. `null`: another one
-   * was open or has come since, so that only the log shows what was written.
+   * The ID of the transaction that wrote this record. While it is the newest ID, no write has bypassed the
+   * fence. It is `null` if another transaction was open or followed, in which case the WAL must be decoded.
    */
   readonly last?: string | null;
 }
 
-/** On a side that a cutover has opened. */
+/** The record of the cutover or failback that enabled writes on a cluster. */
 export interface OpenedFact {
   readonly direction: Direction;
   readonly sequences: number;
-  /** ISO 8601. */
+  /** An ISO 8601 timestamp. */
   readonly at: string;
-  /** Which fence it was opened by. */
+  /** The other cluster's fence, which permitted the activation. */
   readonly fence: FenceIdentity;
-  /** Which validation it rests on. */
+  /** The ID of the validation that passed before the activation. */
   readonly validation: string;
 }
 
-/** On the side that may be opened, as long as the fence of the other one stands: only who takes it away opens. */
+/**
+ * Identifies a fence by its LSN and start time. It is the value of the permit, which activation must delete.
+ */
 export interface FenceIdentity {
   readonly position: string;
   readonly from: string;
@@ -71,25 +85,24 @@ export interface FenceIdentity {
 export const fenceFact = (side: Side): string => `fence/${side}`;
 export const openedFact = (side: Side): string => `opened/${side}`;
 export const permitFact = (side: Side): string => `permit/${side}`;
-/** By the export: which roles of A may log in on B, once B is opened for the first time. */
+/** The fact on the target that lists the copied roles that get `LOGIN` at the first cutover. */
 export const loginsFact = 'logins';
 
 export interface SideState {
   readonly fence?: FenceFact;
   readonly opened?: OpenedFact;
-  /** By the facts: whether it takes its clients. A is open until it is fenced, B is closed until it is opened. */
+  /** Whether the cluster is recorded as accepting writes. Initially the source is, and the target is not. */
   readonly open: boolean;
 }
 
-/** @throws errors of statements as `pg` raises them */
 export async function readSideState(client: ClientBase, side: Side): Promise<SideState> {
   if (!(await hasBookkeeping(client))) return { open: side === 'source' };
-  // In one statement: the commit that opens a side changes both.
-  const both = `SELECT (SELECT value FROM ${factTable} WHERE name = $1) AS fence,
+  // Read both facts in one statement, because activation changes them in one commit.
+  const query = `SELECT (SELECT value FROM ${factTable} WHERE name = $1) AS fence,
                        (SELECT value FROM ${factTable} WHERE name = $2) AS opened`;
   const { fence, opened } = await queryRow<{ fence: FenceFact | null; opened: OpenedFact | null }>(
     client,
-    both,
+    query,
     [fenceFact(side), openedFact(side)],
   );
   const open = fence === null && (side === 'source' || opened !== null);
@@ -104,72 +117,75 @@ export const readParty = (client: ClientBase): Promise<Party> =>
   );
 
 /**
- * What the server across has become since a fence was made for it. `ended`: it is in that migration no more. Only an acceptance
- * leaves the closed side behind, so it has the writes.
+ * Compares the cluster of `client` with the receiver recorded in a fence. `ended` means that the cluster has
+ * left that upgrade. It then has the writes, because only finalization leaves a fenced cluster behind.
  */
 export async function fenceStateOf(
   client: ClientBase,
   { receiver }: FenceFact,
 ): Promise<'the same' | 'ended' | 'another server'> {
-  const now = await readParty(client);
-  if (now.server !== receiver.server) return 'another server';
-  return now.bookkeeping === receiver.bookkeeping ? 'the same' : 'ended';
+  const identity = await readParty(client);
+  if (identity.server !== receiver.server) return 'another server';
+  return identity.bookkeeping === receiver.bookkeeping ? 'the same' : 'ended';
 }
 
-/** What `synchronous_standby_names` becomes while the reverse stream is synchronous, or why it cannot. */
+/**
+ * The value of `synchronous_standby_names` for synchronous reverse replication, or the reason why there is
+ * none.
+ */
 type SynchronousRule =
   | { readonly kind: 'rule'; readonly value: string }
   | { readonly kind: 'refused'; readonly reason: string; readonly remedy: string };
 
 /**
- * A rule by which every commit waits for the reverse subscription as well as for what the former rule asked for.
- * A rule has one list and one count, so this can be said exactly where the former one asks for all of its standbys:
- * then all of them and ours are asked for. "Ours and any one of two" cannot be said: with a count of two the others
- * would do without ours. https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
- *
- * @param former the value in effect on the primary
- * @param self the primary's own name, which never confirms anything and is left out
+ * Extends `synchronous_standby_names` so that every commit also waits for the reverse subscription. The
+ * setting has one list and one count, so this is possible only if it already requires all listed standbys.
+ * For example, "the subscription and one of two standbys" cannot be expressed, because the two standbys alone
+ * would satisfy a count of two.
+ * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
+ * @param current the value in effect on the primary
+ * @param self the primary's own name, which is omitted because it never acknowledges a commit
  */
-export function synchronousWith(former: string, self?: string): SynchronousRule {
-  const ours = streamName('back');
+export function synchronousWith(current: string, self?: string): SynchronousRule {
+  const subscription = streamName('back');
   let rule: ReturnType<typeof parseStandbyNames>;
   try {
-    rule = parseStandbyNames(former);
+    rule = parseStandbyNames(current);
   } catch (error) {
-    return refused(former, `could not be parsed: ${messageOf(error)}`);
+    return refused(current, `could not be parsed: ${messageOf(error)}`);
   }
-  if (!rule) return { kind: 'rule', value: listOf([ours]) };
-  if (rule.names.some((name) => name.toLowerCase() === ours)) return { kind: 'rule', value: former };
+  if (!rule) return { kind: 'rule', value: requiringAll([subscription]) };
+  if (rule.names.some((name) => name.toLowerCase() === subscription)) return { kind: 'rule', value: current };
   if (rule.names.includes('*'))
-    return refused(former, 'matches any standby, including the reverse replication connection');
+    return refused(current, 'matches any standby, including the reverse replication connection');
   const others = rule.names.filter((name) => name.toLowerCase() !== self?.toLowerCase());
   const distinct = [...new Set(others.map((name) => name.toLowerCase()))];
   if (rule.count < distinct.length) {
     return refused(
-      former,
-      `requires only ${rule.count} of ${distinct.length} standbys, so it cannot be extended to always require ${ours}`,
+      current,
+      `requires only ${rule.count} of ${distinct.length} standbys, so it cannot be extended to always require ${subscription}`,
     );
   }
   if (rule.count > distinct.length) {
     return refused(
-      former,
+      current,
       `requires ${counted(rule.count, 'standby')} but lists only ${distinct.length}, so commits would block indefinitely`,
     );
   }
-  return { kind: 'rule', value: listOf([ours, ...distinct]) };
+  return { kind: 'rule', value: requiringAll([subscription, ...distinct]) };
 }
 
-const listOf = (names: readonly string[]): string =>
+const requiringAll = (names: readonly string[]): string =>
   `FIRST ${names.length} (${names.map((name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : escapeIdentifier(name))).join(', ')})`;
 
-const refused = (former: string, why: string): SynchronousRule => ({
+const refused = (current: string, problem: string): SynchronousRule => ({
   kind: 'refused',
-  reason: `synchronous_standby_names = '${former}' ${why}`,
+  reason: `synchronous_standby_names = '${current}' ${problem}`,
   remedy:
     "Until finalization, leave synchronous_standby_names empty on the target primary, or require all listed standbys, as in 'FIRST 2 (a, b)'. Alternatively, set observe.synchronousReverse to false and acknowledge the risk with --accept reverse-asynchronous.",
 });
 
-/** The commit of this transaction is at least flushed, and wherever else the server is set to have its commits. */
+/** Makes the current transaction wait until its commit is flushed locally and on any synchronous standbys. */
 export async function commitDurably(client: ClientBase): Promise<void> {
   await client.query(
     `SELECT set_config('synchronous_commit', 'on', true)
@@ -177,12 +193,15 @@ export async function commitDurably(client: ClientBase): Promise<void> {
   );
 }
 
-/** Each marker has a name of its own: one that has been seen before would prove nothing. */
-export const newMarker = (word: string): string => `${word}/${randomUUID()}`;
+/** Returns a unique marker name, so that an earlier marker cannot be mistaken for the new one. */
+export const newMarker = (prefix: string): string => `${prefix}/${randomUUID()}`;
 
-/** Write it after everything that was committed before. @returns a position behind it */
+/**
+ * Inserts a marker row, which replicates after all earlier commits.
+ * @returns an LSN after the marker
+ */
 export async function writeMarker(client: ClientBase, table: string, name: string): Promise<Position> {
-  // Flushed, and with it all commits before that did not wait for a flush.
+  // Flushing this commit also flushes all earlier asynchronous commits.
   await client.query(
     `BEGIN; SET LOCAL synchronous_commit = local;
      INSERT INTO ${table} (name) VALUES (${client.escapeLiteral(name)}); COMMIT`,
@@ -190,11 +209,11 @@ export async function writeMarker(client: ClientBase, table: string, name: strin
   return queryLsn(client, 'SELECT pg_current_wal_lsn()::text');
 }
 
-/** Whether the other side has applied it, and so everything before it. */
+/** Returns whether the receiver has applied a marker, and therefore every commit before it. */
 export const hasMarker = (client: ClientBase, table: string, name: string): Promise<boolean> =>
   finds(client, `SELECT FROM ${table} WHERE name = $1`, [name]);
 
-/** The same within a time. */
+/** Waits for a marker to be applied. Returns false on timeout. */
 export function seesMarker(
   client: ClientBase,
   table: string,

@@ -7,12 +7,14 @@ import { isWriting } from '../stream/muting.js';
 import type { FenceFact } from './side-state.js';
 
 /*
- * Whether anybody has written on a closed side. Its stream does not show that: a mute publication leaves such a write out, and the
- * receiver confirms at once that it is past it. So the log is read by a separate slot, with a publication that is never
- * mute. https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
+ * Detects stray writes, which bypassed the fence during a cutover. Replication does not reveal them, because
+ * a muted publication skips them and the subscriber still acknowledges their LSN. The WAL is therefore
+ * decoded through a separate audit slot, with a publication that is never muted.
+ * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
  */
 
-const dropLook = 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1';
+const dropSlotSql =
+  'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1';
 
 /**
  * Retains WAL from the current position of the stream, and decodes it once as a trial. Runs before any client waits.
@@ -25,7 +27,7 @@ export async function keepForLook(
   direction: Direction,
   trialMs: number,
 ): Promise<number> {
-  await client.query(dropLook, [lookSlot]);
+  await client.query(dropSlotSql, [lookSlot]);
   try {
     await client.query(
       'SELECT pg_copy_logical_replication_slot(slot_name, $2, false) FROM pg_replication_slots WHERE slot_name = $1',
@@ -41,21 +43,27 @@ export async function keepForLook(
     );
   }
   const startedAt = performance.now();
-  await count(client, { slot: lookSlot, publication: lookPublication(direction) }, '0/0', trialMs).catch(
-    async (error: unknown) => {
-      if (hasSqlState(error, 'query_canceled')) await shortenNextDecoding(client);
-      // The real check reports a missing slot.
-      else if (!hasSqlState(error, 'undefined_object')) throw error;
-    },
-  );
+  await countChanges(
+    client,
+    { slot: lookSlot, publication: lookPublication(direction) },
+    '0/0',
+    trialMs,
+  ).catch(async (error: unknown) => {
+    if (hasSqlState(error, 'query_canceled')) await shortenNextDecoding(client);
+    // The real check reports a missing slot.
+    else if (!hasSqlState(error, 'undefined_object')) throw error;
+  });
   return performance.now() - startedAt;
 }
 
-/** SQL: the id of this transaction if no earlier one is open any more, else NULL. See {@link FenceFact.last}. */
+/**
+ * An SQL expression for this transaction's ID, or NULL if an older one is still open. See
+ * {@link FenceFact.last}.
+ */
 export const idIfLast =
   'CASE WHEN pg_snapshot_xmin(pg_current_snapshot()) = pg_current_xact_id() THEN pg_current_xact_id()::text END';
 
-/** Sessions that may commit rows at any moment, for a message. What the server itself does writes none of the user's. */
+/** Describes up to ten sessions with open write transactions, ignoring autovacuum and replication workers. */
 export const openWriters = (client: ClientBase): Promise<string[]> =>
   columnOf(
     client,
@@ -70,34 +78,35 @@ interface Changes {
   readonly tables: readonly string[];
 }
 
-type Strays =
-  /** @param last as {@link FenceFact.last}, as far as this look has seen */
+type StrayWriteCheck =
+  /** `last` is the value for {@link FenceFact.last} as of this check. */
   | ({ readonly kind: 'counted'; readonly last: string | null } & Changes)
   | { readonly kind: 'no-slot' }
   | { readonly kind: 'too-slow' };
 
-/** Changes of the user's tables that were committed on the sender behind a position, whoever made them. */
+/** Counts the changes to user tables that the sender has committed after the LSN `afterLsn`. */
 export async function strayWrites(
   client: ClientBase,
   direction: Direction,
   fence: Pick<FenceFact, 'last' | 'marker'>,
-  { behind, lookMs }: { behind: string; lookMs: number },
-): Promise<Strays> {
-  // Usually no transaction has come since. Statistics of autovacuum are one too, so it counts what was written.
-  const none = 'SELECT pg_snapshot_xmax(pg_current_snapshot())::text::numeric = $1::numeric + 1';
-  const known = fence.last ?? null;
-  if ((await scalar<boolean | null>(client, none, [known])) === true)
-    return { kind: 'counted', changes: 0, tables: [], last: known };
-  const former = fence.marker === undefined;
-  const slot = former ? streamName(direction) : lookSlot;
-  // Slots do not follow a failover.
+  { afterLsn, decodeMs }: { afterLsn: string; decodeMs: number },
+): Promise<StrayWriteCheck> {
+  // Usually no transaction has completed since the fence, and decoding can be skipped. A newer transaction
+  // does not prove a stray write, because an automatic ANALYZE also uses a transaction ID.
+  const isLatestQuery = 'SELECT pg_snapshot_xmax(pg_current_snapshot())::text::numeric = $1::numeric + 1';
+  const lastXid = fence.last ?? null;
+  if ((await scalar<boolean | null>(client, isLatestQuery, [lastXid])) === true)
+    return { kind: 'counted', changes: 0, tables: [], last: lastXid };
+  const isLegacy = fence.marker === undefined;
+  const slot = isLegacy ? streamName(direction) : lookSlot;
+  // Replication slots are lost in a failover.
   if (!(await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [slot])))
     return { kind: 'no-slot' };
   const last = await flush(client);
   try {
-    const changes = await (former
-      ? countAsFormerly(client, direction, behind, lookMs)
-      : count(client, { slot, publication: lookPublication(direction) }, behind, lookMs));
+    const changes = await (isLegacy
+      ? countLegacyChanges(client, direction, afterLsn, decodeMs)
+      : countChanges(client, { slot, publication: lookPublication(direction) }, afterLsn, decodeMs));
     return { kind: 'counted', ...changes, last };
   } catch (error) {
     if (!hasSqlState(error, 'query_canceled')) throw error;
@@ -112,7 +121,10 @@ async function shortenNextDecoding(client: ClientBase): Promise<void> {
     await client.query('SELECT pg_log_standby_snapshot()');
 }
 
-/** A slot reads only what is on disk, and a commit need not wait for that. @returns as {@link FenceFact.last} */
+/**
+ * Flushes the WAL, because decoding would otherwise miss asynchronous commits.
+ * @returns the value for {@link FenceFact.last}
+ */
 export const flush = (client: ClientBase): Promise<string | null> =>
   transaction(client, async () => {
     await client.query('SET LOCAL synchronous_commit = local');
@@ -123,39 +135,43 @@ export const flush = (client: ClientBase): Promise<string | null> =>
 const int32At = (index: string): string => `('x' || encode(substr(data, ${index}, 4), 'hex'))::bit(32)::int`;
 
 /**
- * SQL: one row with the column `relation` for each table that the pgoutput message `data` changes.
- * https://www.postgresql.org/docs/18/protocol-logicalrep-message-formats.html
+ * A FROM item with one row (`relation`) for each table that the pgoutput message `data` changes. Insert,
+ * Update and Delete messages have the OID at byte 2. Truncate has a count there, and its OIDs start at byte
+ * 7. https://www.postgresql.org/docs/18/protocol-logicalrep-message-formats.html
  */
 export const changedRelations = `LATERAL (
   SELECT (${int32At("CASE letter WHEN 'T' THEN 3 + 4 * n ELSE 2 END")})::oid::regclass AS relation
     FROM chr(get_byte(data, 0)) AS letter,
          generate_series(1, CASE WHEN letter = 'T' THEN ${int32At('2')} WHEN letter IN ('I', 'U', 'D') THEN 1 END) AS n) AS changed`;
 
-const count = (
+const countChanges = (
   client: ClientBase,
   { slot, publication, options = '' }: { slot: string; publication: string; options?: string },
-  behind: string,
-  lookMs: number,
+  afterLsn: string,
+  decodeMs: number,
 ): Promise<Changes> =>
   transaction(client, async () => {
-    // With the transaction it ends, so that nothing else has so little time.
-    await client.query(`SET LOCAL jit = off; SET LOCAL statement_timeout = ${lookMs}`);
+    // SET LOCAL keeps the short timeout from affecting later statements of this session.
+    await client.query(`SET LOCAL jit = off; SET LOCAL statement_timeout = ${decodeMs}`);
     const { rows } = await client.query<Changes>(
       `SELECT count(*)::int AS changes, array_agg(DISTINCT relation::text) AS tables
          FROM pg_logical_slot_peek_binary_changes($1, NULL, NULL, 'proto_version', '1', 'publication_names', $2 ${options}),
               ${changedRelations}
         WHERE lsn > $3::pg_lsn AND relation IS DISTINCT FROM to_regclass($4) HAVING count(*) > 0`,
-      [slot, publication, behind, formerMarkerTable],
+      [slot, publication, afterLsn, formerMarkerTable],
     );
     return rows[0] ?? { changes: 0, tables: [] };
   });
 
-/** Where nothing is ever mute, the stream's own slot shows it. That is copied because it is being read; the copy goes with its session. */
-async function countAsFormerly(
+/**
+ * Counts the changes in a legacy upgrade, which has no audit slot and never mutes its publication. The
+ * replication slot is in use, so a temporary copy is decoded.
+ */
+async function countLegacyChanges(
   client: ClientBase,
   direction: Direction,
-  behind: string,
-  lookMs: number,
+  afterLsn: string,
+  decodeMs: number,
 ): Promise<Changes> {
   const publication = streamName(direction);
   const slot = `${lookSlot}_${direction}`;
@@ -164,9 +180,14 @@ async function countAsFormerly(
     slot,
   ]);
   try {
-    return await count(client, { slot, publication, options: ", 'origin', 'none'" }, behind, lookMs);
+    return await countChanges(
+      client,
+      { slot, publication, options: ", 'origin', 'none'" },
+      afterLsn,
+      decodeMs,
+    );
   } finally {
-    // After an error the server has done that by itself.
-    await client.query(dropLook, [slot]);
+    // After an error, the server has already dropped the temporary slot.
+    await client.query(dropSlotSql, [slot]);
   }
 }

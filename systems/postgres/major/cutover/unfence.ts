@@ -22,13 +22,15 @@ import { unmuteSender } from './mute-sender.js';
 import { fenceFact, type FenceFact, fenceStateOf, permitFact, readSideState } from './side-state.js';
 
 /**
- * Open the sending side again exactly as it was. As long as its fence has no position, the other side has nothing that
- * it could be opened by, and is not asked: it may be what has failed. Later it loses that first, so that an attempt to
- * open it which is still under way finds nothing: never are both open.
+ * Reverts the fence of an unfinished cutover, so that the sender (the cluster that had the writes) accepts
+ * clients again.
  *
- * @returns the primary of the sending side
- * @throws PRIMARY_MOVED when the other side takes the writes; SYSTEM_UNREACHABLE, also when the other side cannot
- *   be asked and has been given its permit
+ * If the fence has no recorded LSN, the receiver has no permit to accept writes and is not consulted, since
+ * it may be the cluster that failed. Otherwise, the permit is revoked first. A concurrent cutover then fails,
+ * so the two clusters never accept writes at the same time.
+ * @returns the ID of the sender's primary
+ * @throws PRIMARY_MOVED if the receiver is accepting writes
+ * @throws SYSTEM_UNREACHABLE if the sender is unreachable, or the receiver is and may have a permit
  */
 export async function unfence(
   sessions: Sessions,
@@ -38,36 +40,36 @@ export async function unfence(
 ): Promise<string> {
   const sender = await primaryOf(sessions, pair[senderOf(direction)]);
   const { fence } = await sender.on((client) => readSideState(client, senderOf(direction)));
-  const name = `fence-${direction}`;
+  const snapshotName = `fence-${direction}`;
   const release = async (): Promise<void> => {
     await sender.on(endReadOnlySessions);
-    await releaseHeld(sender, name);
+    await releaseHeld(sender, snapshotName);
     await sender.on((client) => dropSlot(client, lookSlot, ctx));
   };
-  const unpermitted = fence !== undefined && fence.position === undefined;
-  // Without a fence the server may have opened by itself: what was held for it is let go all the same.
-  if (!fence || (unpermitted && (await sender.on((client) => openUnpermitted(client, direction))))) {
+  const isIncomplete = fence !== undefined && fence.position === undefined;
+  // The watchdog may have lifted the fence already. The snapshots and the audit slot must still be released.
+  if (!fence || (isIncomplete && (await sender.on((client) => liftIncompleteFence(client, direction))))) {
     await release();
-    const across = await primaryIfThere(sessions, pair[receiverOf(direction)]);
-    // What a silent one holds is let go by the next fence, or the end of the migration.
-    if (!(across instanceof RollgateError)) await releaseHeld(across, name);
+    const peer = await primaryIfThere(sessions, pair[receiverOf(direction)]);
+    // If the receiver is unreachable, the next fence or the final cleanup releases its snapshot.
+    if (!(peer instanceof RollgateError)) await releaseHeld(peer, snapshotName);
     return sender.node;
   }
   const receiver = await primaryOf(sessions, pair[receiverOf(direction)]);
-  const across = await receiver.on(async (client) => {
+  const state = await receiver.on(async (client) => {
     const fenceState = await fenceStateOf(client, fence);
     if (fenceState !== 'the same') return fenceState;
     await dropFacts(client, [permitFact(receiverOf(direction))]);
     return (await readSideState(client, receiverOf(direction))).open ? 'open' : 'closed';
   });
-  if (across === 'another server') {
+  if (state === 'another server') {
     throw new RollgateError(
       'PRIMARY_MOVED',
       `cannot unfence ${sender.node}: it was fenced for a cutover to a different cluster, not the one that contains ${receiver.node}`,
       'Nothing was changed. Run the command again with the cluster file of the actual cutover target.',
     );
   }
-  if (across !== 'closed') {
+  if (state !== 'closed') {
     throw new RollgateError(
       'PRIMARY_MOVED',
       `cannot unfence ${sender.node}: ${receiver.node} is already accepting writes`,
@@ -75,17 +77,20 @@ export async function unfence(
     );
   }
   await sender.on((client) =>
-    unmuteSender(client, direction, (now) => liftFence(client, senderOf(direction), now)),
+    unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),
   );
   await release();
-  await releaseHeld(receiver, name);
+  await releaseHeld(receiver, snapshotName);
   return sender.node;
 }
 
-/** @returns false when a position is there by now: the other side must be asked */
-function openUnpermitted(client: ClientBase, direction: Direction): Promise<boolean> {
+/**
+ * Lifts a fence that has no recorded LSN. Returns false if there is no such fence, so the receiver must be
+ * consulted.
+ */
+function liftIncompleteFence(client: ClientBase, direction: Direction): Promise<boolean> {
   return transaction(client, async () => {
-    // Who gives the permit writes the position into this row first, and finds it gone.
+    // A concurrent `fence` must update this row before it issues the permit, and fails if the row is gone.
     const fence = await scalar<FenceFact>(
       client,
       `DELETE FROM ${factTable} WHERE name = $1 AND value -> 'position' IS NULL RETURNING value`,

@@ -21,28 +21,36 @@ import {
   yesNo,
 } from './definition.js';
 
-const ourStreams = ourPublications.map((n) => escapeLiteral(n)).join(', ');
+/*
+ * The catalog queries with which the schema comparison describes everything except relations: routines,
+ * types, extensions, roles, settings and the database itself. definition.ts defines the format of their rows.
+ */
 
-/** SQL: objects of a catalog by the name that PostgreSQL itself gives each. */
-const identified = (
+const upgradePublications = ourPublications.map((n) => escapeLiteral(n)).join(', ');
+
+/** Builds a query for the user objects (`o`) of a catalog, named by `pg_identify_object`. */
+const catalogQuery = (
   catalog: string,
-  found: Readonly<Record<string, string>>,
-  more: { acl?: string; where?: string; parsed?: string; identity?: string } = {},
+  attributes: Readonly<Record<string, string>>,
+  options: { acl?: string; where?: string; parsed?: string; identity?: string } = {},
 ): string => `
-  SELECT NULL AS parent, i.type || ' ' || ${more.identity ?? 'i.identity'} AS object,
-         ${aspects({ comment: comment(catalog, 'o.oid'), ...found })} || ${more.acl ?? "'{}'"} AS aspects,
-         ${more.parsed ?? 'NULL::jsonb'} AS parsed
+  SELECT NULL AS parent, i.type || ' ' || ${options.identity ?? 'i.identity'} AS object,
+         ${aspects({ comment: comment(catalog, 'o.oid'), ...attributes })} || ${options.acl ?? "'{}'"} AS aspects,
+         ${options.parsed ?? 'NULL::jsonb'} AS parsed
     FROM ${catalog} o, pg_identify_object('${catalog}'::regclass, o.oid, 0) i
-   WHERE ${isUserObject(catalog, 'o.oid')} AND ${more.where ?? 'true'}`;
+   WHERE ${isUserObject(catalog, 'o.oid')} AND ${options.where ?? 'true'}`;
 
-/** SQL: that of a collation `o` which is not of the C library. Since 16 one of ICU is kept as a language tag. */
+/**
+ * Returns SQL for the locale of a non-libc collation `o`. PostgreSQL 16 and later store ICU locales as
+ * language tags.
+ */
 const collationLocale = (major: number): string =>
   `quote_literal(o.${major >= 17 ? 'colllocale' : major >= 15 ? 'colliculocale' : 'collcollate'})`;
 
-/** What is rarely made, each as far as its catalog has it: https://www.postgresql.org/docs/18/catalogs.html */
-const others: Family = (majors) =>
+/** Describes the rarely used object types. https://www.postgresql.org/docs/18/catalogs.html */
+const rareObjects: Family = (majors) =>
   [
-    identified(
+    catalogQuery(
       'pg_cast',
       {
         function: 'nullif(o.castfunc, 0)::regprocedure',
@@ -51,42 +59,42 @@ const others: Family = (majors) =>
       },
       { where: `NOT ${isPart('pg_cast', 'o.oid')}` },
     ),
-    identified('pg_operator', {
+    catalogQuery('pg_operator', {
       '': `concat_ws(' ', o.oprcode, nullif(o.oprcom, 0)::regoperator, nullif(o.oprnegate, 0)::regoperator, o.oprrest, o.oprjoin,
              o.oprcanmerge, o.oprcanhash)`,
       owner: owner('o.oprowner'),
     }),
-    identified('pg_opclass', {
+    catalogQuery('pg_opclass', {
       '': "concat_ws(' ', format_type(o.opcintype, NULL), o.opcdefault, format_type(nullif(o.opckeytype, 0), NULL))",
       owner: owner('o.opcowner'),
     }),
-    identified('pg_opfamily', {
+    catalogQuery('pg_opfamily', {
       operators: `SELECT string_agg(concat_ws(' ', a.amopstrategy, a.amoppurpose, a.amopopr::regoperator), ', '
         ORDER BY a.amopstrategy, a.amopopr::regoperator::text) FROM pg_amop a WHERE a.amopfamily = o.oid`,
       functions: `SELECT string_agg(concat_ws(' ', a.amprocnum, a.amproc::regprocedure), ', '
         ORDER BY a.amprocnum, a.amproc::regprocedure::text) FROM pg_amproc a WHERE a.amprocfamily = o.oid`,
       owner: owner('o.opfowner'),
     }),
-    identified(
+    catalogQuery(
       'pg_collation',
       {
         '': `concat_ws(' ', o.collprovider, o.collisdeterministic, CASE o.collprovider WHEN 'c' THEN o.collcollate || ' ' || o.collctype
-             ELSE ${collationLocale(majors.own)} END${majors.own >= 16 ? ', o.collicurules' : ''})`,
+             ELSE ${collationLocale(majors.local)} END${majors.local >= 16 ? ', o.collicurules' : ''})`,
         owner: owner('o.collowner'),
       },
       {
         parsed: parsed(
           'locale',
           "''",
-          `ARRAY[CASE o.collprovider WHEN 'i' THEN ${collationLocale(majors.own)} END]`,
+          `ARRAY[CASE o.collprovider WHEN 'i' THEN ${collationLocale(majors.local)} END]`,
         ),
       },
     ),
-    identified('pg_conversion', {
+    catalogQuery('pg_conversion', {
       '': "concat_ws(' ', o.conforencoding, o.contoencoding, o.conproc, o.condefault)",
       owner: owner('o.conowner'),
     }),
-    identified(
+    catalogQuery(
       'pg_language',
       {
         trusted: yesNo('o.lanpltrusted'),
@@ -95,34 +103,34 @@ const others: Family = (majors) =>
       },
       { acl: privileges(majors, { acl: 'o.lanacl', kind: 'l', owner: 'o.lanowner' }) },
     ),
-    identified(
+    catalogQuery(
       'pg_transform',
       { '': "concat_ws(' ', o.trffromsql, o.trftosql)" },
-      // Older versions have one word more.
+      // Older versions print an extra "on" in the identity.
       { identity: "replace(i.identity, ' on language ', ' language ')" },
     ),
-    identified('pg_am', { '': "concat_ws(' ', o.amtype, o.amhandler)" }),
-    identified('pg_ts_config', {
+    catalogQuery('pg_am', { '': "concat_ws(' ', o.amtype, o.amhandler)" }),
+    catalogQuery('pg_ts_config', {
       parser: 'SELECT p.prsname FROM pg_ts_parser p WHERE p.oid = o.cfgparser',
       mappings: `SELECT string_agg(concat_ws(' ', m.maptokentype, m.mapseqno, m.mapdict::regdictionary), ', '
         ORDER BY m.maptokentype, m.mapseqno) FROM pg_ts_config_map m WHERE m.mapcfg = o.oid`,
       owner: owner('o.cfgowner'),
     }),
-    identified('pg_ts_dict', {
+    catalogQuery('pg_ts_dict', {
       template: 'SELECT t.tmplname FROM pg_ts_template t WHERE t.oid = o.dicttemplate',
       options: 'o.dictinitoption',
       owner: owner('o.dictowner'),
     }),
-    identified('pg_ts_parser', {
+    catalogQuery('pg_ts_parser', {
       '': "concat_ws(' ', o.prsstart, o.prstoken, o.prsend, o.prsheadline, o.prslextype)",
     }),
-    identified('pg_ts_template', { '': "concat_ws(' ', o.tmplinit, o.tmpllexize)" }),
+    catalogQuery('pg_ts_template', { '': "concat_ws(' ', o.tmplinit, o.tmpllexize)" }),
   ].join('\nUNION ALL\n');
 
-/** Options may hold passwords: a difference is reported without them. */
+/** The options of user mappings may contain passwords, so their values are not reported. */
 const foreignServers: Family = (majors) =>
   [
-    identified(
+    catalogQuery(
       'pg_foreign_data_wrapper',
       {
         '': "concat_ws(' ', nullif(o.fdwhandler, 0)::regproc, nullif(o.fdwvalidator, 0)::regproc)",
@@ -131,7 +139,7 @@ const foreignServers: Family = (majors) =>
       },
       { acl: privileges(majors, { acl: 'o.fdwacl', kind: 'F', owner: 'o.fdwowner' }) },
     ),
-    identified(
+    catalogQuery(
       'pg_foreign_server',
       {
         wrapper: 'SELECT w.fdwname FROM pg_foreign_data_wrapper w WHERE w.oid = o.srvfdw',
@@ -142,13 +150,13 @@ const foreignServers: Family = (majors) =>
       },
       { acl: privileges(majors, { acl: 'o.srvacl', kind: 'S', owner: 'o.srvowner' }) },
     ),
-    identified('pg_user_mapping', {
+    catalogQuery('pg_user_mapping', {
       options: `'${hidden}' || md5(${sortedList('o.umoptions')})`,
     }),
   ].join('\nUNION ALL\n');
 
 const eventTriggers: Family = () =>
-  identified(
+  catalogQuery(
     'pg_event_trigger',
     {
       '': `concat_ws(' ', o.evtevent, 'executes', o.evtfoid::regprocedure, 'for ' || ${sortedList('o.evttags')})`,
@@ -158,13 +166,13 @@ const eventTriggers: Family = () =>
     { where: `NOT starts_with(o.evtname, ${escapeLiteral(ddlGuard)})` },
   );
 
-/** The user's own: https://www.postgresql.org/docs/18/catalog-pg-publication.html */
-const publications: Family = ({ own }) =>
-  identified(
+/** Describes the user's publications. https://www.postgresql.org/docs/18/catalog-pg-publication.html */
+const publications: Family = ({ local }) =>
+  catalogQuery(
     'pg_publication',
     {
       of:
-        own < 15
+        local < 15
           ? `CASE WHEN o.puballtables THEN 'all tables' ELSE concat(
         (SELECT string_agg(r.prrelid::regclass::text, ', ' ORDER BY r.prrelid::regclass::text) FROM pg_publication_rel r WHERE r.prpubid = o.oid)) END`
           : `CASE WHEN o.puballtables THEN 'all tables' ELSE concat_ws(', ',
@@ -177,17 +185,17 @@ const publications: Family = ({ own }) =>
       publishes: `concat_ws(', ', CASE WHEN o.pubinsert THEN 'insert' END, CASE WHEN o.pubupdate THEN 'update' END,
         CASE WHEN o.pubdelete THEN 'delete' END, CASE WHEN o.pubtruncate THEN 'truncate' END)`,
       publish_via_partition_root: yesNo('o.pubviaroot'),
-      // 'n' is what older versions do.
-      ...(own >= 18 && { 'generated columns': "nullif(o.pubgencols, 'n')" }),
+      // The value 'n' (none) matches the behavior of older versions.
+      ...(local >= 18 && { 'generated columns': "nullif(o.pubgencols, 'n')" }),
       owner: owner('o.pubowner'),
     },
-    { where: `o.pubname NOT IN (${ourStreams})` },
+    { where: `o.pubname NOT IN (${upgradePublications})` },
   );
 
 /**
- * The destination has the version that its package makes; that it is another one than the source's was reported, and
- * accepted, before anything began. What it is not to have is a third one. Their owner is not compared: nothing changes
- * it, and on the destination it is the role that has made the copy.
+ * The target installs the default version of each extension, which the preflight checks have already compared
+ * with the source's. Only a third version is a difference. Owners are not compared, because they cannot be
+ * changed and rollgate's role creates the target's extensions.
  */
 const extensions: Family = () => `
   SELECT NULL AS parent, 'extension ' || quote_ident(e.extname) AS object,
@@ -239,7 +247,7 @@ const routines: Family = (majors) => `
     FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
    WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_proc', 'p.oid')} AND NOT ${isPart('pg_proc', 'p.oid')}`;
 
-/** Composite types are relations; arrays and multiranges follow from their elements. */
+/** Composite types are compared as relations. Array and multirange types derive from their element types. */
 const types: Family = (majors) => `
   SELECT ${inSchema} AS parent, ${word('t.typtype', { d: 'domain', e: 'type', r: 'type', b: 'type', p: 'type' })} || ' ' || t.oid::regtype AS object,
          ${aspects({
@@ -263,8 +271,8 @@ const types: Family = (majors) => `
      AND NOT EXISTS (SELECT FROM pg_type e WHERE e.typarray = t.oid)`;
 
 /**
- * Roles and what belongs to the database itself, which no event trigger sees. Who may log in is not compared: that is
- * what the migration opens and closes. Passwords of roles for replication are each side's own.
+ * Describes the roles, whose changes the DDL guard cannot block. `LOGIN` is not compared, because fencing
+ * changes it. Replication roles may have a different password on each cluster.
  * https://www.postgresql.org/docs/18/catalog-pg-authid.html
  */
 const roles: Family = () => `
@@ -284,16 +292,16 @@ const roles: Family = () => `
     FROM pg_authid r WHERE r.rolname !~ '^pg_'`;
 
 /**
- * Before 16 a member may always take the role, and inherits as its own attribute says.
+ * Before PostgreSQL 16, a member can always SET ROLE, and its own INHERIT attribute controls inheritance.
  * https://www.postgresql.org/docs/18/catalog-pg-auth-members.html
  */
-const memberships: Family = ({ own }) => `
+const memberships: Family = ({ local }) => `
   SELECT 'role ' || quote_ident(m.rolname) AS parent,
          'role ' || quote_ident(m.rolname) || ', member of ' || quote_ident(g.rolname) AS object,
          ${aspects({
            admin: yesNo('bool_or(a.admin_option)'),
-           inherit: yesNo(own >= 16 ? 'bool_or(a.inherit_option)' : 'bool_or(m.rolinherit)'),
-           set: yesNo(own >= 16 ? 'bool_or(a.set_option)' : 'true'),
+           inherit: yesNo(local >= 16 ? 'bool_or(a.inherit_option)' : 'bool_or(m.rolinherit)'),
+           set: yesNo(local >= 16 ? 'bool_or(a.set_option)' : 'true'),
          })} AS aspects
     FROM pg_auth_members a JOIN pg_authid m ON m.oid = a.member JOIN pg_authid g ON g.oid = a.roleid
    WHERE m.rolname !~ '^pg_' GROUP BY m.rolname, g.rolname`;
@@ -307,11 +315,13 @@ const settings: Family = () => `
     FROM pg_db_role_setting s, LATERAL (SELECT ${withoutFenceSettings('s.setconfig')} AS config) own
    WHERE own.config <> '{}' AND s.setdatabase IN (0, ${currentDatabaseOid})`;
 
-/** Who may set a parameter, or use a tablespace that the database uses. */
+/**
+ * Describes the privileges on parameters and on the tablespaces in use. OID 10 is the bootstrap superuser.
+ */
 const serverGrants: Family = (majors) => `
   SELECT NULL AS parent, 'parameter ' || p.parname AS object,
          ${privileges(majors, { acl: 'p.paracl', kind: undefined, owner: '10::oid' })} AS aspects
-    FROM ${parameterAcl(majors.own)} p
+    FROM ${parameterAcl(majors.local)} p
    WHERE EXISTS (SELECT FROM aclexplode(p.paracl) x WHERE x.grantee <> 10)
   UNION ALL
   SELECT NULL, 'tablespace ' || quote_ident(t.spcname),
@@ -327,7 +337,9 @@ const database: Family = (majors) => `
          || ${privileges(majors, { acl: 'd.datacl', kind: 'd', owner: 'd.datdba' })} AS aspects
     FROM pg_database d WHERE d.datname = current_database()`;
 
-/** Whose work a database is, is a matter of the server that made it, as long as it is a superuser. */
+/**
+ * All superusers count as the same owner, because each cluster may have created the database with its own.
+ */
 const databaseOwner: Family = () => `
   SELECT NULL AS parent, 'the database, ownership' AS object,
          ${aspects({ owner: `CASE WHEN r.rolsuper THEN 'a superuser' ELSE ${owner('d.datdba')} END` })} AS aspects
@@ -336,7 +348,7 @@ const databaseOwner: Family = () => `
 export const databaseFamilies: readonly Family[] = [
   routines,
   types,
-  others,
+  rareObjects,
   foreignServers,
   eventTriggers,
   publications,

@@ -1,55 +1,73 @@
 import { isOfExtension } from '../bookkeeping.js';
 
-/** One object of a database, as it is defined: what must be the same on both sides, in words and without oids. */
+/* Types and SQL builders for the schema comparison of a major upgrade. */
+
+/** Describes a database object as text, without OIDs, so that it can be compared across clusters. */
 export interface Definition {
-  /** The object that it is part of; where that is on one side only, its parts are not reported. */
+  /** The containing object. If it exists on only one cluster, its children are not reported separately. */
   readonly parent: string | null;
-  /** What it is and its name, e.g. `table public.orders, column note`. Unique in its database. */
+  /** The type and name, such as `table public.orders, column note`. It is unique within the database. */
   readonly object: string;
-  /** What is said of it, by name; the name '' is its definition itself. `null`: none. */
+  /**
+   * The attributes to compare, by name. The empty name holds the definition itself, and `null` means unset.
+   */
   readonly aspects: Readonly<Record<string, string | null>>;
   readonly parsed?: Parsed | null;
 }
 
-/** Parts of the aspects of a definition that the server has read, and writes in its own way. */
+/**
+ * The fragments of a definition that the server prints from a parse tree, so their text can vary between
+ * versions.
+ */
 export interface Parsed {
   readonly kind: 'query' | 'expression' | 'routine' | 'rule' | 'locale';
-  /** What an expression takes its columns from, as after FROM; the relation of a rule; FUNCTION or PROCEDURE. */
+  /**
+   * The context for parsing: the FROM clause of an expression, the table of a rule, or FUNCTION or PROCEDURE.
+   */
   readonly of: string;
   readonly texts: readonly string[];
 }
 
-/** SQL: a {@link Parsed}. @param texts an array, in which NULL is none */
-export const parsed = (kind: Parsed['kind'], of: string, texts: string): string =>
-  `jsonb_build_object('kind', '${kind}', 'of', (${of})::text, 'texts', array_remove(${texts}, NULL))`;
+/**
+ * Returns an SQL expression that builds a {@link Parsed}.
+ * @param texts an SQL array, whose NULL elements are dropped
+ */
+export const parsed = (kind: Parsed['kind'], context: string, texts: string): string =>
+  `jsonb_build_object('kind', '${kind}', 'of', (${context})::text, 'texts', array_remove(${texts}, NULL))`;
 
-/** SQL: who may set which parameter. Before 15 nobody is granted that. */
+/** Returns a FROM item for `pg_parameter_acl`, or an empty substitute before PostgreSQL 15. */
 export const parameterAcl = (major: number): string =>
   major >= 15 ? 'pg_parameter_acl' : '(SELECT NULL::text AS parname, NULL::aclitem[] AS paracl WHERE false)';
 
-/** SQL: whether the server has made it as a part of another object, as the functions and the cast of a range. */
+/**
+ * Returns an SQL condition that matches internal parts of another object, such as a range type's
+ * constructors.
+ */
 export const isPart = (catalog: string, oid: string): string =>
   `EXISTS (SELECT FROM pg_depend x WHERE x.classid = '${catalog}'::regclass AND x.objid = ${oid} AND x.deptype = 'i')`;
 
-/** The versions of both sides, where a catalog of one has what the other's has not. */
-interface Majors {
-  /** Of the server that is asked. */
-  readonly own: number;
-  /** The lower one of both. */
+/** The major versions that determine which catalog columns a query can use. */
+interface MajorVersions {
+  /** The version of the queried server. */
+  readonly local: number;
+  /** The older version of the two clusters. */
   readonly lower: number;
 }
 
-/** A query whose rows are {@link Definition}s. */
-export type Family = (majors: Majors) => string;
+/** Builds a query whose rows are {@link Definition}s. */
+export type Family = (majors: MajorVersions) => string;
 
-/** What must not be shown: the line about a difference says only that there is one. */
+/** The prefix of secret values. A difference between them is reported without the values. */
 export const hidden = 'hidden:';
 
-/** SQL: objects of the user in a catalog without schemas; smaller oids are of initdb. */
+/**
+ * Returns an SQL condition that matches user objects outside extensions. OIDs below 16384 are assigned by
+ * `initdb`.
+ */
 export const isUserObject = (catalog: string, oid: string): string =>
   `(${oid} >= 16384 AND NOT ${isOfExtension(catalog, oid)})`;
 
-/** SQL: the schema in whose parts `n` is. */
+/** An SQL expression for the object name of schema `n`, which is the `parent` of the objects in it. */
 export const inSchema = "'schema ' || quote_ident(n.nspname)";
 
 export const owner = (column: string): string => `pg_get_userbyid(${column})`;
@@ -57,35 +75,35 @@ export const owner = (column: string): string => `pg_get_userbyid(${column})`;
 export const comment = (catalog: string, oid: string): string => `obj_description(${oid}, '${catalog}')`;
 
 /**
- * SQL: who may do what, as an object of aspects. No list at all means the default one, which differs between
- * versions: MAINTAIN is known since 17, and left out beside an older side.
- * https://www.postgresql.org/docs/18/ddl-priv.html
+ * Returns an SQL expression that converts an ACL into one aspect for each grantee. A NULL ACL stands for the
+ * default privileges of the `acldefault` type `kind`. MAINTAIN is ignored unless both clusters run PostgreSQL
+ * 17 or later. https://www.postgresql.org/docs/18/ddl-priv.html
  */
 export function privileges(
-  { lower }: Majors,
-  { acl, kind, owner: of }: { acl: string; kind: string | undefined; owner: string },
+  { lower }: MajorVersions,
+  { acl, kind, owner: ownerOid }: { acl: string; kind: string | undefined; owner: string },
 ): string {
-  const list = kind === undefined ? acl : `coalesce(${acl}, acldefault('${kind}', ${of}))`;
+  const list = kind === undefined ? acl : `coalesce(${acl}, acldefault('${kind}', ${ownerOid}))`;
   return `(SELECT coalesce(jsonb_object_agg('privileges of ' || who, may), '{}') FROM (
      SELECT who, string_agg(DISTINCT may, ', ' ORDER BY may) AS may FROM (
-       SELECT CASE x.grantee WHEN 0 THEN 'PUBLIC' WHEN ${of} THEN 'its owner' ELSE pg_get_userbyid(x.grantee) END AS who,
+       SELECT CASE x.grantee WHEN 0 THEN 'PUBLIC' WHEN ${ownerOid} THEN 'its owner' ELSE pg_get_userbyid(x.grantee) END AS who,
               x.privilege_type || CASE WHEN x.is_grantable THEN ' with grant option' ELSE '' END AS may
          FROM aclexplode(${list}) x
         WHERE ${lower >= 17 ? 'true' : "x.privilege_type <> 'MAINTAIN'"}) e GROUP BY who) g)`;
 }
 
-/** SQL: an object of aspects. */
+/** Returns an SQL expression that builds {@link Definition.aspects} from named SQL expressions. */
 export const aspects = (pairs: Readonly<Record<string, string>>): string =>
   `jsonb_build_object(${Object.entries(pairs)
     .map(([name, value]) => `'${name}', (${value})::text`)
     .join(', ')})`;
 
-/** SQL: `yes` and `no` read better than `t` and `f`. */
+/** Returns an SQL expression that prints a boolean as `yes` or `no`. */
 export const yesNo = (condition: string): string => `CASE WHEN ${condition} THEN 'yes' ELSE 'no' END`;
 
-/** SQL: a character of a catalog, in words. */
-export const word = (column: string, words: Readonly<Record<string, string>>): string =>
-  `CASE ${column} ${Object.entries(words)
+/** Returns an SQL expression that translates a one-letter catalog code into its label. */
+export const word = (column: string, labels: Readonly<Record<string, string>>): string =>
+  `CASE ${column} ${Object.entries(labels)
     .map(([value, meaning]) => `WHEN '${value}' THEN '${meaning}'`)
     .join(' ')} ELSE ${column}::text END`;
 

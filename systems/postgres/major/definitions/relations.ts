@@ -14,7 +14,12 @@ import {
   yesNo,
 } from './definition.js';
 
-/** SQL: what relation `c` in schema `n` is called. */
+/*
+ * The catalog queries with which the schema comparison describes schemas, relations and their columns,
+ * constraints, indexes and other parts. definition.ts defines the format of their rows.
+ */
+
+/** An SQL expression for the type and name of relation `c` in schema `n`, such as `table public.orders`. */
 const relationLabel = `${word('c.relkind', {
   r: 'table',
   p: 'table',
@@ -27,7 +32,7 @@ const relationLabel = `${word('c.relkind', {
   I: 'index',
 })} || ' ' || ${relationName}`;
 
-/** SQL: relations of the user, among them those whose parts are compared. */
+/** A FROM clause for the user's relations (`c`) and their schemas (`n`). */
 const userRelations = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_class', 'c.oid')}`;
 
@@ -37,11 +42,11 @@ const schemas: Family = (majors) => `
          || ${privileges(majors, { acl: 'n.nspacl', kind: 'n', owner: 'n.nspowner' })} AS aspects
     FROM pg_namespace n WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_namespace', 'n.oid')}`;
 
-/** SQL: expressions over the columns of relation `c`. */
+/** Builds the `parsed` column for expressions over the columns of relation `c`. */
 const expressions = (texts: string): string => parsed('expression', relationName, texts);
 
-/** SQL: an array of the expressions of an index, and its condition. */
-const ofIndex = (oid: string): string => `ARRAY(
+/** Returns an SQL array of the key expressions and the predicate of an index. */
+const indexExpressions = (oid: string): string => `ARRAY(
   SELECT CASE WHEN n <= i.indnatts THEN pg_get_indexdef(i.indexrelid, n, false) ELSE pg_get_expr(i.indpred, i.indrelid) END
     FROM pg_index i, generate_series(1, i.indnatts + 1) n
    WHERE i.indexrelid = ${oid} AND coalesce(i.indkey[n - 1], 0) = 0 ORDER BY n)`;
@@ -83,7 +88,10 @@ const relations: Family = (majors) => `
               WHEN c.relkind = 'p' THEN ${expressions('ARRAY(SELECT pg_get_expr(partexprs, partrelid) FROM pg_partitioned_table WHERE partrelid = c.oid)')} END AS parsed
     FROM ${userRelations} WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'S', 'c')`;
 
-/** Parameters, not values: https://www.postgresql.org/docs/18/catalog-pg-sequence.html */
+/**
+ * Describes the parameters of sequences, but not their values.
+ * https://www.postgresql.org/docs/18/catalog-pg-sequence.html
+ */
 const sequences: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', parameters' AS object,
          ${aspects({
@@ -113,9 +121,9 @@ const columns: Family = (majors) => `
            identity: `CASE a.attidentity WHEN 'a' THEN 'always' WHEN 'd' THEN 'by default' END`,
            collation: `CASE WHEN a.attcollation <> t.typcollation THEN a.attcollation::regcollation END`,
            storage: word('a.attstorage', { p: 'plain', e: 'external', m: 'main', x: 'extended' }),
-           compression: majors.own >= 14 ? word('a.attcompression', { p: 'pglz', l: 'lz4' }) : "''",
+           compression: majors.local >= 14 ? word('a.attcompression', { p: 'pglz', l: 'lz4' }) : "''",
            statistics: 'nullif(a.attstattarget, -1)',
-           // A server counts the versions of a column by itself.
+           // Each server maintains `pg_attver` internally, so it may differ.
            options: sortedList(
              "ARRAY(SELECT x FROM unnest(a.attoptions) x WHERE NOT starts_with(x, 'pg_attver='))",
            ),
@@ -130,24 +138,25 @@ const columns: Family = (majors) => `
     LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
    WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f', 'c')`;
 
-const indexFacts = (oid: string): Record<string, string> => ({
+const indexAspects = (oid: string): Record<string, string> => ({
   options: `SELECT string_agg(o, ', ' ORDER BY o) FROM pg_class own, unnest(own.reloptions) o WHERE own.oid = ${oid}`,
   tablespace: `SELECT s.spcname FROM pg_class own JOIN pg_tablespace s ON s.oid = own.reltablespace WHERE own.oid = ${oid}`,
   valid: `SELECT ${yesNo('i.indisvalid')} FROM pg_index i WHERE i.indexrelid = ${oid}`,
 });
 
 /**
- * 18 stores NOT NULL as a constraint too; both versions report it with the column. A foreign key's rows for partitions
- * follow from the one that was declared. https://www.postgresql.org/docs/18/catalog-pg-constraint.html
+ * NOT NULL is compared with the column, although PostgreSQL 18 also stores it as a constraint. The foreign
+ * keys that partitions derive from their parent are omitted.
+ * https://www.postgresql.org/docs/18/catalog-pg-constraint.html
  */
 const constraints: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', constraint ' || quote_ident(k.conname) AS object,
          ${aspects({
            '': 'pg_get_constraintdef(k.oid)',
            comment: comment('pg_constraint', 'k.oid'),
-           ...indexFacts("CASE WHEN k.contype IN ('p', 'u', 'x') THEN k.conindid END"),
+           ...indexAspects("CASE WHEN k.contype IN ('p', 'u', 'x') THEN k.conindid END"),
          })} AS aspects,
-         ${expressions(`pg_get_expr(k.conbin, k.conrelid) || ${ofIndex("CASE k.contype WHEN 'x' THEN k.conindid END")}`)} AS parsed
+         ${expressions(`pg_get_expr(k.conbin, k.conrelid) || ${indexExpressions("CASE k.contype WHEN 'x' THEN k.conindid END")}`)} AS parsed
     FROM ${userRelations} JOIN pg_constraint k ON k.conrelid = c.oid
    WHERE k.contype IN ('c', 'f', 'p', 'u', 'x') AND NOT (k.contype = 'f' AND k.conparentid <> 0)
   UNION ALL
@@ -157,18 +166,18 @@ const constraints: Family = () => `
     FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN pg_constraint k ON k.contypid = t.oid
    WHERE k.contype = 'c' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_type', 't.oid')}`;
 
-/** Those that a constraint has made are reported with it. */
+/** An index that backs a constraint is compared with that constraint instead. */
 const indexes: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', index ' || quote_ident(x.relname) AS object,
          ${aspects({
            '': 'pg_get_indexdef(x.oid)',
            comment: comment('pg_class', 'x.oid'),
-           ...indexFacts('x.oid'),
-         })} AS aspects, ${expressions(ofIndex('x.oid'))} AS parsed
+           ...indexAspects('x.oid'),
+         })} AS aspects, ${expressions(indexExpressions('x.oid'))} AS parsed
     FROM ${userRelations} JOIN pg_index g ON g.indrelid = c.oid JOIN pg_class x ON x.oid = g.indexrelid
    WHERE NOT EXISTS (SELECT FROM pg_constraint k WHERE k.conindid = x.oid AND k.contype IN ('p', 'u', 'x'))`;
 
-/** A partition's copy of its parent's trigger follows from that one. */
+/** The triggers that partitions inherit from their parent are omitted. */
 const triggers: Family = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', trigger ' || quote_ident(t.tgname) AS object,
          ${aspects({

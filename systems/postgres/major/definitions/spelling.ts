@@ -4,94 +4,109 @@ import { columnOf, scalar } from '../../server/query.js';
 import type { Definition, Parsed } from './definition.js';
 
 /*
- * A server keeps views and expressions as trees, and writes their text anew. Versions do that in different ways (since 16
- * columns of a view stand without their table), and a text that is read again may give another tree of the same meaning
- * (IN over varchar, BETWEEN beside AND). So where two texts differ the destination reads both, and writes both.
+ * Keeps the schema comparison from reporting definitions that differ only in spelling. PostgreSQL prints
+ * views and expressions from parse trees, and the output varies by version (16 omits the table name from view
+ * columns). Parsing the output can also yield a different but equivalent tree (IN over varchar, BETWEEN next
+ * to AND). When two texts differ, the target therefore parses and prints both, and the results are compared.
  */
 
-/** Words that this server quotes as names: https://www.postgresql.org/docs/18/sql-keywords-appendix.html */
+/**
+ * Returns the keywords that the server quotes in identifiers.
+ * https://www.postgresql.org/docs/18/sql-keywords-appendix.html
+ */
 export const keywords = (client: ClientBase): Promise<string[]> =>
   columnOf(client, "SELECT word FROM pg_get_keywords() WHERE catcode <> 'U'");
 
-/** Aspects that are the user's own text, which no server writes anew. */
+/** These aspects hold user text that the server never reformats. */
 const verbatim = new Set(['comment', 'labels', 'options']);
 
-/** Without the quotes around `words`, which the other side does not take for keywords. */
+/** Removes the identifier quotes around `words`, which are keywords in only one of the two versions. */
 export function unquoted(definitions: readonly Definition[], words: readonly string[]): Definition[] {
-  const known = new Set(words);
-  const plain = (text: string): string =>
+  const wordSet = new Set(words);
+  const unquote = (text: string): string =>
     text.replaceAll(/'[^']*'|"(?:[^"]|"")*"/g, (token) =>
-      token.startsWith('"') && known.has(token.slice(1, -1)) ? token.slice(1, -1) : token,
+      token.startsWith('"') && wordSet.has(token.slice(1, -1)) ? token.slice(1, -1) : token,
     );
   return definitions.map(({ parent, object, aspects, parsed }) => ({
-    parent: parent === null ? null : plain(parent),
-    object: plain(object),
-    aspects: changed(aspects, plain),
-    parsed: parsed && { ...parsed, texts: parsed.texts.map(plain) },
+    parent: parent === null ? null : unquote(parent),
+    object: unquote(object),
+    aspects: mapAspects(aspects, unquote),
+    parsed: parsed && { ...parsed, texts: parsed.texts.map(unquote) },
   }));
 }
 
-const changed = (aspects: Definition['aspects'], by: (text: string) => string): Definition['aspects'] =>
+const mapAspects = (
+  aspects: Definition['aspects'],
+  transform: (text: string) => string,
+): Definition['aspects'] =>
   Object.fromEntries(
     Object.entries(aspects).map(([name, text]) => [
       name,
-      text === null || verbatim.has(name) ? text : by(text),
+      text === null || verbatim.has(name) ? text : transform(text),
     ]),
   );
 
-/** With these quotes again. What a server means as a keyword it writes in capitals. */
-const quoted = (text: string, words: readonly string[]): string =>
+/**
+ * Restores the quotes around `words`. Real keywords do not match, because the server prints them in
+ * uppercase.
+ */
+const requote = (text: string, words: readonly string[]): string =>
   text.replaceAll(/'[^']*'|"(?:[^"]|"")*"|[\w$]+/g, (token) =>
     words.includes(token) ? `"${token}"` : token,
   );
 
 /**
- * A definition of the source, with each text that means the same as the destination's written like that one.
- * @param words by which both are {@link unquoted}
+ * Returns `source` with each fragment replaced by the target's spelling if the two are equivalent.
+ * @param client a session on the target, in a transaction
+ * @param words the keywords that were passed to {@link unquoteKeywords}
  */
 export async function respelled(
   client: ClientBase,
-  own: Definition,
-  other: Definition,
+  source: Definition,
+  target: Definition,
   words: readonly string[],
 ): Promise<Definition> {
-  const [here, there] = [own.parsed, other.parsed];
-  if (!here || !there || here.kind !== there.kind) return own;
-  const anew = (text: string) =>
-    written(client, ways[there.kind](quoted(text, words), quoted(there.of, words)));
-  let { aspects } = own;
-  for (const [index, text] of here.texts.entries()) {
-    const wanted = there.texts[index];
-    if (wanted === undefined || wanted === text) continue;
-    const read = await anew(text);
-    if (read === undefined || read !== (await anew(wanted))) continue;
-    aspects = changed(aspects, (whole) => whole.replaceAll(text, () => wanted));
+  const [from, to] = [source.parsed, target.parsed];
+  if (!from || !to || from.kind !== to.kind) return source;
+  const normalize = (text: string) =>
+    runRoundTrip(client, roundTrips[to.kind](requote(text, words), requote(to.of, words)));
+  let { aspects } = source;
+  for (const [index, text] of from.texts.entries()) {
+    const targetText = to.texts[index];
+    if (targetText === undefined || targetText === text) continue;
+    const normalized = await normalize(text);
+    if (normalized === undefined || normalized !== (await normalize(targetText))) continue;
+    aspects = mapAspects(aspects, (whole) => whole.replaceAll(text, () => targetText));
   }
-  return { ...own, aspects };
+  return { ...source, aspects };
 }
 
-/** By what a text is read without being run, and written again. */
-interface Way {
+/**
+ * The statements that parse a text into a temporary object without running it, and the query that prints it
+ * again.
+ */
+interface RoundTrip {
   readonly make: readonly string[];
   readonly read: string;
 }
 
-const asView = (query: string): Way => ({
+const asView = (query: string): RoundTrip => ({
   make: [`CREATE TEMPORARY VIEW rollgate_text AS ${query}`],
   read: "SELECT pg_get_viewdef('pg_temp.rollgate_text'::regclass)",
 });
 
-const ways: Readonly<Record<Parsed['kind'], (text: string, of: string) => Way>> = {
+const roundTrips: Readonly<Record<Parsed['kind'], (text: string, context: string) => RoundTrip>> = {
   query: asView,
-  expression: (text, of) => asView(`SELECT ROW(${text}) IS NULL AS x ${of === '' ? '' : `FROM ${of}`}`),
-  routine: (text, of) => ({
-    make: [`CREATE ${of} pg_temp.${text}`],
+  expression: (text, context) =>
+    asView(`SELECT ROW(${text}) IS NULL AS x ${context === '' ? '' : `FROM ${context}`}`),
+  routine: (text, context) => ({
+    make: [`CREATE ${context} pg_temp.${text}`],
     read: 'SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = pg_my_temp_schema()',
   }),
-  rule: (text, of) => ({
+  rule: (text, context) => ({
     make: [
-      `CREATE TEMPORARY TABLE rollgate_text (LIKE ${of})`,
-      `CREATE RULE r ${text.replace(` TO ${of}`, ' TO pg_temp.rollgate_text')}`,
+      `CREATE TEMPORARY TABLE rollgate_text (LIKE ${context})`,
+      `CREATE RULE r ${text.replace(` TO ${context}`, ' TO pg_temp.rollgate_text')}`,
     ],
     read: "SELECT pg_get_ruledef(oid) FROM pg_rewrite WHERE ev_class = 'pg_temp.rollgate_text'::regclass",
   }),
@@ -102,19 +117,25 @@ const ways: Readonly<Record<Parsed['kind'], (text: string, of: string) => Way>> 
   }),
 };
 
-/** Errors about a text, not about the server: https://www.postgresql.org/docs/18/errcodes-appendix.html */
-const aboutTheText = /^(?:0A|22|23|3F|42)/;
+/**
+ * The SQLSTATE classes caused by the text, not by a server failure.
+ * https://www.postgresql.org/docs/18/errcodes-appendix.html
+ */
+const invalidTextClasses = /^(?:0A|22|23|3F|42)/;
 
-/** `undefined`: it means nothing there, e.g. because it names what is not there. In the transaction of the caller. */
-async function written(client: ClientBase, { make, read }: Way): Promise<string | undefined> {
+/**
+ * Returns a text as the server prints it, or `undefined` if the server rejects it, for example because it
+ * refers to a missing object. Runs in the caller's transaction.
+ */
+async function runRoundTrip(client: ClientBase, { make, read }: RoundTrip): Promise<string | undefined> {
   await client.query(`SAVEPOINT text; SET LOCAL session_replication_role = replica; ${passGuard}`);
   try {
     // The extended protocol rejects text with more than one statement. `@types/pg` omits this option.
     const extended = { queryMode: 'extended' };
-    for (const one of make) await client.query({ text: one, ...extended });
+    for (const statement of make) await client.query({ text: statement, ...extended });
     return await scalar<string>(client, read);
   } catch (error) {
-    if (error instanceof DatabaseError && aboutTheText.test(error.code ?? '')) return undefined;
+    if (error instanceof DatabaseError && invalidTextClasses.test(error.code ?? '')) return undefined;
     throw error;
   } finally {
     await client.query('ROLLBACK TO text; RELEASE text');

@@ -19,86 +19,86 @@ import { identityQuestion, privileges, serverQuestions, synchronousQuestions } f
 import { tableQuestions } from './tables.js';
 
 /**
- * The questions of the plan once more, as far as they still mean something: what the sender has that is not carried,
- * and what keeps either server from sending or applying. Streams, guard and bookkeeping of ours are known by
- * their names. Not asked again: whether the destination is empty, which it is not any more, and its roles,
- * extensions, tablespaces and settings, which the comparison of definitions shows.
+ * Repeats the preflight checks during a major upgrade, before writes switch clusters. They find data on the
+ * sender that is not replicated, and conditions that keep either server from sending or applying changes.
+ * rollgate's own objects are ignored. The target is no longer expected to be empty, and the schema comparison
+ * now covers its roles, extensions, tablespaces and role settings.
  */
 export const createObstacles =
   (sessions: Sessions): MigrationFacet['obstacles'] =>
   (pair, direction, ctx) =>
     withLooks(sessions, pair, async (source, destination) => {
-      const first = [...privileges(source), ...privileges(destination)];
-      if (first.length > 0) return first;
-      const looks = { source, destination };
-      const found: Obstacle[] = [];
+      const fatal = [...privileges(source), ...privileges(destination)];
+      if (fatal.length > 0) return fatal;
+      const servers = { source, destination };
+      const obstacles: Obstacle[] = [];
       for (const side of [senderOf(direction), receiverOf(direction)]) {
         ctx.signal.throwIfAborted();
-        found.push(...(await askAll(looks[side], questionsOf(sessions, looks, side, direction))));
+        obstacles.push(...(await askAll(servers[side], checksFor(sessions, servers, side, direction))));
         ctx.heartbeat();
       }
-      return found;
+      return obstacles;
     });
 
-function questionsOf(
+function checksFor(
   sessions: Sessions,
-  looks: Readonly<Record<Side, Look>>,
+  servers: Readonly<Record<Side, Look>>,
   side: Side,
   direction: Direction,
 ): Question[] {
-  const { source, destination } = looks;
-  const sender = looks[senderOf(direction)];
-  const receiver = looks[receiverOf(direction)];
-  const ofSender =
+  const { source, destination } = servers;
+  const sender = servers[senderOf(direction)];
+  const receiver = servers[receiverOf(direction)];
+  const senderChecks =
     side === senderOf(direction)
       ? [
           ...tableQuestions(sender, receiver),
           ...codeQuestions(sender),
           ...objectQuestions(sender),
-          carriedQuestion(sender, receiver),
-        ].map(pastTheGuard)
+          replicatedTablesCheck(sender, receiver),
+        ].map(withGuardHint)
       : [];
-  if (direction === 'back') return [...serverQuestions(looks[side]), ...ofSender];
+  if (direction === 'back') return [...serverQuestions(servers[side]), ...senderChecks];
   return [
-    ...serverQuestions(looks[side]),
-    ...ofSender,
+    ...serverQuestions(servers[side]),
+    ...senderChecks,
     ...(side === 'source'
       ? [
           otherDatabases(sessions, source),
           ...localeQuestions(source, destination),
-          ...applyQuestions(source).map(pastTheGuard),
+          ...applyQuestions(source).map(withGuardHint),
         ]
       : [
           identityQuestion(source, destination),
-          closedQuestion(destination),
-          superusersQuestion(source, destination),
+          loginCheck(destination),
+          superusersCheck(source, destination),
           ...configurationQuestions(source, destination),
         ]),
-    ...synchronousQuestions(looks[side]),
+    ...synchronousQuestions(servers[side]),
   ];
 }
 
-/** What these are mended by is DDL for the most part, which our own guard refuses. */
-const pastTheGuard = ({ what, ask }: Question): Question => ({
+/** Adds instructions for bypassing the DDL guard, because most remedies of these checks require DDL. */
+const withGuardHint = ({ what, run }: Question): Question => ({
   what,
-  ask: async () =>
-    (await ask()).map((obstacle) => ({
+  run: async () =>
+    (await run()).map((obstacle) => ({
       ...obstacle,
       remedy: `${obstacle.remedy} To run DDL during the upgrade, connect as a superuser and run SET ${guardPass} = 'on'; first. Keep the schema identical on both clusters.`,
     })),
 });
 
 /**
- * A table that came past the guard is in no publication; made on the other side by hand as well, it is still not part
- * of the subscription: neither the stream nor a comparison of rows knows it.
+ * Finds tables that are neither replicated nor validated. A table created by bypassing the DDL guard is not
+ * in the publication, and creating it on the other cluster too does not add it to the subscription.
  * https://www.postgresql.org/docs/18/catalog-pg-subscription-rel.html
  */
-const carriedQuestion = (sender: Look, receiver: Look): Question => ({
+const replicatedTablesCheck = (sender: Look, receiver: Look): Question => ({
   what: 'the list of replicated tables',
-  async ask() {
+  async run() {
     const stream = streamName(sender.side === 'source' ? 'forward' : 'back');
     const published = await publishedTables(sender.client, stream);
-    // The reverse replication has ended with the cut-back: what it carried has been compared at the fence.
+    // A completed failback has dropped the publication, and its tables were compared at the fence.
     if (sender.side === 'destination' && published.length === 0) return [];
     const applied = await columnOf<string>(
       receiver.client,
@@ -108,43 +108,49 @@ const carriedQuestion = (sender: Look, receiver: Look): Question => ({
         WHERE s.subname = $1`,
       [stream],
     );
-    const carried = new Set(published.filter((table) => applied.includes(table)));
-    const left = (await replicatedTables(sender.client)).map((t) => t.table).filter((t) => !carried.has(t));
-    return obstaclesFrom(sender, left, (first) => ({
+    const replicated = new Set(published.filter((table) => applied.includes(table)));
+    const missing = (await replicatedTables(sender.client))
+      .map((t) => t.table)
+      .filter((t) => !replicated.has(t));
+    return obstaclesFrom(sender, missing, (first) => ({
       code: 'PG_NOT_CARRIED',
-      message: `${placeOf(sender)} has ${counted(left.length, 'table')}, probably created during the upgrade, that will not be replicated to ${placeOf(receiver)}: ${listed(left)}`,
+      message: `${placeOf(sender)} has ${counted(missing.length, 'table')}, probably created during the upgrade, that will not be replicated to ${placeOf(receiver)}: ${listed(missing)}`,
       remedy: `Back up the table's rows. Then run DROP TABLE ${first}; on each cluster that has the table, and restore the table after finalization. Alternatively, roll back and start the upgrade again.`,
     }));
   },
 });
 
-/** Nobody gains such rights by a migration; whoever has them by now got them in another way. */
-const superusersQuestion = (source: Look, destination: Look): Question =>
+/**
+ * The upgrade itself never makes a role a superuser only on the target, so this may be a privilege
+ * escalation.
+ */
+const superusersCheck = (source: Look, destination: Look): Question =>
   questionFrom(
     destination,
     'for new superusers',
     () => newSuperusers(source.client, destination.client),
-    (first, found) => ({
+    (first, roles) => ({
       code: 'PG_NEW_SUPERUSERS',
-      message: `during the upgrade, ${counted(found.length, 'role')} gained superuser privileges on ${placeOf(destination)} but not on the source: ${listed(found)}`,
+      message: `during the upgrade, ${counted(roles.length, 'role')} gained superuser privileges on ${placeOf(destination)} but not on the source: ${listed(roles)}`,
       remedy: `Investigate how the privileges were granted. Then run ALTER ROLE ${first} NOSUPERUSER; on the target, or make the role a superuser on the source as well.`,
     }),
   );
 
 /**
- * A role that was made by hand on the side that only receives is no client of it yet. Superusers and roles for
- * replication are that server's own. https://www.postgresql.org/docs/18/role-attributes.html
+ * Finds application roles that can log in on the target before the cutover, such as manually created ones.
+ * The cluster needs its superusers and replication roles.
+ * https://www.postgresql.org/docs/18/role-attributes.html
  */
-const closedQuestion = (look: Look): Question =>
+const loginCheck = (server: Look): Question =>
   namesInTheWay(
-    look,
+    server,
     'which roles can log in',
     `SELECT quote_ident(rolname) FROM pg_roles r
       WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication AND NOT ${isForRewind} AND rolname <> $1 ORDER BY 1`,
     (first, names) => ({
       code: 'PG_DESTINATION_OPEN',
-      message: `${counted(names.length, 'role')} can log in on ${placeOf(look)}, which must reject clients until the cutover: ${listed(names)}`,
+      message: `${counted(names.length, 'role')} can log in on ${placeOf(server)}, which must reject clients until the cutover: ${listed(names)}`,
       remedy: `Run ALTER ROLE ${first} NOLOGIN; on the target. The cutover enables logins for the roles that can log in on the source.`,
     }),
-    [settingsOf(look.cluster).user],
+    [settingsOf(server.cluster).user],
   );

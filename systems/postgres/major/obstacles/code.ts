@@ -5,14 +5,18 @@ import { type Look, majorOf, namesInTheWay, placeOf, type Question, rowsInTheWay
 import { triggerQuestion } from './objects.js';
 
 /*
- * What a server computes when a row is written: checks, domains, generated columns, indexes, partitions. It does so again
- * where the row is copied and applied, at another time, by other rights and with an empty search path.
+ * Preflight checks for the code that runs when a row is written: check constraints, domains, generated
+ * columns, index expressions and partition keys. The copy and replication run this code again, later, with
+ * other privileges and an empty `search_path`. It could then reject valid rows or escalate privileges.
  */
 
-/** SQL: the columns `a` of the user's tables `c`. */
+/** A FROM clause for the columns (`a`) of the user's tables (`c`). */
 export const userColumns = `${userTables} JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped`;
 
-/** SQL: the types `root` of columns, each with those that it is made of. 13 has no multiranges. */
+/**
+ * The CTE `parts`, which pairs each column type (`root`) with itself and every type nested in it (`oid`).
+ * `rngmultitypid` is read through JSON because PostgreSQL 13 has no multiranges.
+ */
 export const typeParts = `WITH RECURSIVE parts(root, oid) AS (
    SELECT DISTINCT a.atttypid, a.atttypid FROM ${userColumns}
    UNION
@@ -26,15 +30,19 @@ export const typeParts = `WITH RECURSIVE parts(root, oid) AS (
      SELECT a.atttypid FROM pg_attribute a
       WHERE t.typtype = 'c' AND a.attrelid = t.typrelid AND a.attnum > 0 AND NOT a.attisdropped) d)`;
 
-/** SQL: where an expression calls function `f`; and where a column is among the arguments, so that it must wait for a row. */
+/**
+ * SQL patterns for a stored expression tree. The first matches a call of function `f`. The second matches a
+ * call with a column argument, which cannot be evaluated without a row.
+ */
 const calls = "':(?:op)?funcid ' || f.oid || ' '";
 const callsForRow = `${calls} || '[^{}()]*:args \\((?:\\{CONST [^{}]*\\} )*\\{(?:RELABELTYPE :arg \\{)?(?:VAR|COERCETODOMAINVALUE) '`;
-const countOf = (pattern: string): string => `(SELECT count(*) FROM regexp_matches(r.tree, ${pattern}, 'g'))`;
+const countMatches = (pattern: string): string =>
+  `(SELECT count(*) FROM regexp_matches(r.tree, ${pattern}, 'g'))`;
 
 /**
- * SQL: the functions `function` that a server runs when a row of the table `relation` is written, as far as catalogs
- * know: not what these call. It may run one `early`, as soon as anybody looks at the table: what no column is given to,
- * and what the body of a function in SQL has. https://www.postgresql.org/docs/18/catalog-pg-depend.html
+ * The CTE `called`, which lists each `function` that runs directly when a row of `relation` is written.
+ * `early` means that merely planning a query on the table may run it, because it is an SQL function or is
+ * called without a column argument. https://www.postgresql.org/docs/18/catalog-pg-depend.html
  */
 const called = `${typeParts},
    runs(relation, classid, objid, objsubid, tree) AS (
@@ -57,7 +65,7 @@ const called = `${typeParts},
        FROM pg_class c CROSS JOIN pg_partition_ancestors(c.oid) a JOIN pg_partitioned_table p ON p.partrelid = a.relid
       WHERE c.relkind = 'p' OR c.relispartition),
    called(relation, function, early) AS (
-     SELECT r.relation, f.oid, bool_or(f.lanname = 'sql' OR coalesce(f.proargdefaults::text ~ 'funcid', false) OR ${countOf(callsForRow)} < greatest(1, ${countOf(calls)}))
+     SELECT r.relation, f.oid, bool_or(f.lanname = 'sql' OR coalesce(f.proargdefaults::text ~ 'funcid', false) OR ${countMatches(callsForRow)} < greatest(1, ${countMatches(calls)}))
        FROM runs r
        JOIN pg_depend d ON d.classid = r.classid AND d.objid = r.objid AND d.objsubid = r.objsubid
         AND d.refclassid IN ('pg_proc'::regclass, 'pg_operator'::regclass)
@@ -68,21 +76,22 @@ const called = `${typeParts},
                             ELSE (SELECT oprcode FROM pg_operator WHERE oid = d.refobjid) END OFFSET 0) f
       GROUP BY 1, 2)`;
 
-/** SQL: the user's tables `c` with what is {@link called} for them. */
+/** A FROM clause that joins the user's tables (`c`) with {@link called}. */
 const callers = `${userTables} JOIN called ON called.relation = c.oid`;
 
 /**
- * SQL: whether a superuser's function `f` acts, or runs queries that somebody gives it, views among them: those to XML do,
- * and extensions have such ones. https://www.postgresql.org/docs/18/functions-xml.html#FUNCTIONS-XML-MAPPING
+ * An SQL condition that matches functions (`f`) that may have side effects or run a caller's query or view,
+ * as the XML export functions and some extension functions do.
+ * https://www.postgresql.org/docs/18/functions-xml.html#FUNCTIONS-XML-MAPPING
  */
 const mayRunAnything = `(f.provolatile = 'v' OR (f.provolatile = 's'
   AND (f.pronamespace <> 'pg_catalog'::regnamespace OR f.proname ~ '_to_xml')))`;
 
 /**
- * SQL: functions of roles that are no superusers, which would run by the rights of one: where the table belongs to one,
- * by whose rights its rows are written, and where a look at the table is enough.
+ * Selects code that non-superusers control and that would run as a superuser, either because a superuser owns
+ * the table or because querying the table is enough to run it.
  */
-const codeOfOthers = `${called}
+const untrustedCode = `${called}
    SELECT ${relationName} AS name, f.oid::regprocedure::text AS function
      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace AND c.relkind IN ('r', 'p') AND ${isUserSchema('n.nspname')}
      JOIN called ON called.relation = c.oid JOIN pg_roles o ON o.oid = c.relowner
@@ -110,31 +119,33 @@ const codeOfOthers = `${called}
     WHERE k.contype = 'f'
     ORDER BY 1, 2`;
 
-const codeOfOthersQuestion = (look: Look): Question =>
+const untrustedCodeCheck = (server: Look): Question =>
   rowsInTheWay<{ name: string; function: string }>(
-    look,
+    server,
     'for functions that would run with superuser privileges',
-    codeOfOthers,
-    (first, found) => ({
+    untrustedCode,
+    (first, rows) => ({
       code: 'PG_CODE_OF_OTHERS',
-      message: `objects on ${placeOf(look)} would run code as a superuser although non-superusers control that code, which allows privilege escalation: ${listed(found.map((f) => `${f.name} (${f.function})`))}`,
+      message: `objects on ${placeOf(server)} would run code as a superuser although non-superusers control that code, which allows privilege escalation: ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
       remedy: `Review the function and run ALTER FUNCTION ${first.function} OWNER TO <superuser>; or drop the objects that use it. If a superuser owns the table and the function takes a column as an argument, you can transfer the table to a non-superuser instead.`,
     }),
   );
 
 /**
- * For the source, once nobody else can change definitions there: what somebody has made since the plan must not run.
+ * Repeats the privilege escalation checks on the source, to catch objects created after planning. Call it
+ * once the DDL guard is installed.
  * @throws SYSTEM_REFUSED
  */
 export const refuseCodeOfOthers = (sessions: Sessions, source: ClusterSpec): Promise<void> =>
-  withLook(sessions, 'source', source, async (look) => {
-    const found = (await codeOfOthersQuestion(look).ask())[0] ?? (await triggerQuestion(look).ask())[0];
-    if (found) throw new RollgateError('SYSTEM_REFUSED', found.message, found.remedy);
+  withLook(sessions, 'source', source, async (server) => {
+    const obstacle = (await untrustedCodeCheck(server).run())[0] ?? (await triggerQuestion(server).run())[0];
+    if (obstacle) throw new RollgateError('SYSTEM_REFUSED', obstacle.message, obstacle.remedy);
   });
 
 /**
- * Before 16 rows are applied by the rights of the subscription's owner, not of the table's. Nobody can add to this once the
- * guard is set. https://www.postgresql.org/docs/15/logical-replication-security.html
+ * Before PostgreSQL 16, replicated rows are applied as the subscription owner instead of the table owner. The
+ * DDL guard prevents new findings after the upgrade starts.
+ * https://www.postgresql.org/docs/15/logical-replication-security.html
  */
 export const applyQuestions = (source: Look): Question[] =>
   majorOf(source) >= 16
@@ -149,21 +160,22 @@ export const applyQuestions = (source: Look): Question[] =>
             CROSS JOIN regexp_matches(r.tree, ':(?:op)?funcid ([0-9]+)', 'g') m
              JOIN pg_proc f ON f.oid = m[1]::oid JOIN pg_roles w ON w.oid = f.proowner
             WHERE NOT w.rolsuper OR ${mayRunAnything} ORDER BY 1, 2`,
-          (first, found) => ({
+          (first, rows) => ({
             code: 'PG_APPLY_AS_SUPERUSER',
-            message: `after the cutover, ${placeOf(source)} would run code as a superuser although non-superusers control that code (versions before PostgreSQL 16 apply replicated rows with superuser privileges): ${listed(found.map((f) => `${f.name} (${f.function})`))}`,
+            message: `after the cutover, ${placeOf(source)} would run code as a superuser although non-superusers control that code (versions before PostgreSQL 16 apply replicated rows with superuser privileges): ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
             remedy: `Review ${first.function}, its arguments and the functions that it calls. If you trust the code, acknowledge the risk with --accept apply-as-superuser. Otherwise, drop the constraints, generated columns or indexes that use it, and recreate them after finalization.`,
             acceptAs: 'apply-as-superuser',
           }),
         ),
       ];
 
-/** SQL: a word that no schema stands before, and that is none. */
-const loneWord = `(?:^|[^.[:alnum:]_$"])([[:alpha:]_][[:alnum:]_$]*)(?![[:alnum:]_$]|\\s*\\.)`;
+/** A pattern for an identifier that neither has a qualifier nor is one. */
+const bareIdentifier = `(?:^|[^.[:alnum:]_$"])([[:alpha:]_][[:alnum:]_$]*)(?![[:alnum:]_$]|\\s*\\.)`;
 
 /**
- * SQL: those functions whose text names something of the user's without its schema, and that do not say where to look for
- * it. Strings, comments and arguments do not count, and a body in standard SQL has no text; what a text puts together while it runs is not seen.
+ * Selects the called functions that name a user object without its schema and do not set `search_path`.
+ * Strings, comments and parameter names are ignored, so dynamic SQL is not detected. SQL-standard bodies have
+ * no source text and are unaffected.
  */
 const unqualified = `${called},
    texts AS (
@@ -172,7 +184,7 @@ const unqualified = `${called},
       WHERE f.oid IN (SELECT function FROM called) AND l.lanname NOT IN ('internal', 'c')
         AND NOT EXISTS (SELECT FROM unnest(f.proconfig) s WHERE s LIKE 'search_path=%')),
    words AS (
-     SELECT DISTINCT t.oid, lower(w[1]) AS word FROM texts t, regexp_matches(t.text, $r$${loneWord}$r$, 'g') w
+     SELECT DISTINCT t.oid, lower(w[1]) AS word FROM texts t, regexp_matches(t.text, $r$${bareIdentifier}$r$, 'g') w
       WHERE t.proargnames IS NULL OR lower(w[1]) <> ALL (t.proargnames)),
    named(name, schema) AS (
      SELECT proname::text, pronamespace FROM pg_proc
@@ -188,11 +200,11 @@ const unqualified = `${called},
     GROUP BY 1, 2 ORDER BY 1, 2`;
 
 /**
- * SQL: checks that every row has passed once, and that may say something else now: by the time, by who asks, or by what
- * other tables hold. An expression has the functions that it calls by their numbers; SQLVALUEFUNCTION is CURRENT_DATE,
- * CURRENT_USER and the like. https://www.postgresql.org/docs/18/xfunc-volatility.html
+ * Selects validated check constraints that depend on the time, the user or other tables, so existing rows may
+ * no longer pass. In the stored tree, `funcid` is a function's OID, and SQLVALUEFUNCTION is CURRENT_DATE,
+ * CURRENT_USER or similar. https://www.postgresql.org/docs/18/xfunc-volatility.html
  */
-const changing = `${typeParts},
+const mutableConstraints = `${typeParts},
    checks AS (
      SELECT k.oid, ${relationName} AS owner FROM ${userTables} JOIN pg_constraint k ON k.conrelid = c.oid
      UNION
@@ -206,7 +218,10 @@ const changing = `${typeParts},
          OR p.proname IN ('now', 'statement_timestamp', 'transaction_timestamp', 'age'))))
     ORDER BY 2, 1`;
 
-/** SQL: tables whose rows are spread by a hash of an enum: it is made of the number that the server gave the value. */
+/**
+ * Selects tables that are hash-partitioned on an enum. The hash uses the label's OID, which differs between
+ * clusters.
+ */
 const hashedEnums = `${typeParts}
    SELECT ${relationName} FROM pg_partitioned_table t JOIN pg_class c ON c.oid = t.partrelid
      JOIN pg_namespace n ON n.oid = c.relnamespace AND ${isUserSchema('n.nspname')}
@@ -216,74 +231,78 @@ const hashedEnums = `${typeParts}
                    JOIN pg_type e ON e.oid = p.oid AND e.typtype = 'e'
                   WHERE a.attrelid = t.partrelid AND a.attnum = ANY (t.partattrs))) ORDER BY 1`;
 
-/** What of it would refuse a row on the other side that this one has. */
-export function codeQuestions(look: Look): Question[] {
-  const place = placeOf(look);
+/**
+ * Returns the checks for code that would reject existing rows on the other cluster, or run with excessive
+ * privileges.
+ */
+export function codeQuestions(server: Look): Question[] {
+  const label = placeOf(server);
   return [
-    codeOfOthersQuestion(look),
+    untrustedCodeCheck(server),
     rowsInTheWay<{ name: string; function: string; word: string }>(
-      look,
+      server,
       'for functions that depend on search_path',
       unqualified,
-      (first, found) => ({
+      (first, rows) => ({
         code: 'PG_SEARCH_PATH',
-        message: `check constraints, generated columns or indexes on ${place} call functions whose bodies use unqualified object names, which would not resolve because rows are copied and replicated with an empty search_path: ${listed(found.map((f) => `${f.name}: ${f.function} (${f.word})`))}`,
+        message: `check constraints, generated columns or indexes on ${label} call functions whose bodies use unqualified object names, which would not resolve because rows are copied and replicated with an empty search_path: ${listed(rows.map((f) => `${f.name}: ${f.function} (${f.word})`))}`,
         remedy: `Run ALTER FUNCTION ${first.function} SET search_path = …; with the schema that contains ${first.word}. If ${first.word} is not an object reference, acknowledge the risk with --accept search-path.`,
         acceptAs: 'search-path',
       }),
     ),
     rowsInTheWay<{ name: string; owner: string; domain: boolean }>(
-      look,
+      server,
       'for constraints that are not immutable',
-      changing,
-      (first, found) => ({
+      mutableConstraints,
+      (first, rows) => ({
         code: 'PG_CHANGING_CHECKS',
-        message: `check constraints on ${place} depend on the current time, the current user or other tables, so existing rows may be rejected during the copy: ${listed(found.map((k) => `${k.name} on ${k.owner}`))}`,
+        message: `check constraints on ${label} depend on the current time, the current user or other tables, so existing rows may be rejected during the copy: ${listed(rows.map((k) => `${k.name} on ${k.owner}`))}`,
         remedy: `${first.domain ? `Run ALTER DOMAIN ${first.owner} DROP CONSTRAINT ${first.name}; and recreate the constraint after finalization.` : `Run ALTER TABLE ${first.owner} DROP CONSTRAINT ${first.name}; and recreate the constraint with ADD CONSTRAINT … CHECK (…) NOT VALID.`} If all rows still satisfy the constraint, you can instead acknowledge the risk with --accept changing-checks.`,
         acceptAs: 'changing-checks',
       }),
     ),
-    // A server looks at the value again only when it changes; who receives the row looks at every value.
+    // The publisher checks a domain value only when it changes, but the subscriber checks every value in the
+    // row.
     rowsInTheWay<{ name: string; domain: string }>(
-      look,
+      server,
       'for NOT VALID domain constraints',
       `${typeParts} SELECT DISTINCT quote_ident(k.conname) AS name, k.contypid::regtype::text AS domain
          FROM parts p JOIN pg_constraint k ON k.contypid = p.oid AND NOT k.convalidated ORDER BY 2, 1`,
-      (first, found) => ({
+      (first, rows) => ({
         code: 'PG_UNCHECKED_DOMAINS',
-        message: `domains on ${place} have NOT VALID constraints, so existing rows may be rejected when they are copied or replicated: ${listed(found.map((k) => `${k.name} on ${k.domain}`))}`,
+        message: `domains on ${label} have NOT VALID constraints, so existing rows may be rejected when they are copied or replicated: ${listed(rows.map((k) => `${k.name} on ${k.domain}`))}`,
         remedy: `Correct any invalid values, then run: ALTER DOMAIN ${first.domain} VALIDATE CONSTRAINT ${first.name};`,
       }),
     ),
     rowsInTheWay<{ name: string; function: string; owner: string }>(
-      look,
+      server,
       "the table owners' function privileges",
       `${called} SELECT ${relationName} AS name, called.function::regprocedure::text AS function, quote_ident(o.rolname) AS owner
          FROM ${callers} JOIN pg_roles o ON o.oid = c.relowner
         WHERE NOT has_function_privilege(o.oid, called.function, 'EXECUTE') ORDER BY 1, 2`,
-      (first, found) => ({
+      (first, rows) => ({
         code: 'PG_OWNER_RIGHTS',
-        message: `table owners on ${place} lack the EXECUTE privilege on functions used by check constraints, generated columns or indexes: ${listed(found.map((f) => `${f.name}: ${f.function} (${f.owner})`))}`,
+        message: `table owners on ${label} lack the EXECUTE privilege on functions used by check constraints, generated columns or indexes: ${listed(rows.map((f) => `${f.name}: ${f.function} (${f.owner})`))}`,
         remedy: `Rows are copied and replicated as the table owner. Run: GRANT EXECUTE ON FUNCTION ${first.function} TO ${first.owner};`,
       }),
     ),
     rowsInTheWay<{ name: string; function: string; owner: string }>(
-      look,
+      server,
       'the ownership of functions used by tables',
       `${called} SELECT ${relationName} AS name, f.oid::regprocedure::text AS function, quote_ident(o.rolname) AS owner
          FROM ${callers} JOIN pg_roles o ON o.oid = c.relowner AND NOT o.rolsuper
          JOIN pg_proc f ON f.oid = called.function JOIN pg_roles w ON w.oid = f.proowner AND NOT w.rolsuper
         WHERE NOT pg_has_role(w.oid, o.oid, 'USAGE') ORDER BY 1, 2`,
-      (first, found) => ({
+      (first, rows) => ({
         code: 'PG_CODE_BY_OWNERS_RIGHTS',
-        message: `check constraints, generated columns or indexes on ${place} call functions owned by other roles, which would run with the table owner's privileges during the copy and replication: ${listed(found.map((f) => `${f.name}: ${f.function} (${f.owner})`))}`,
+        message: `check constraints, generated columns or indexes on ${label} call functions owned by other roles, which would run with the table owner's privileges during the copy and replication: ${listed(rows.map((f) => `${f.name}: ${f.function} (${f.owner})`))}`,
         remedy: `Run ALTER FUNCTION ${first.function} OWNER TO ${first.owner}; to transfer the function to the table owner. If the current function owner is trusted, you can instead acknowledge the risk with --accept functions-of-others.`,
         acceptAs: 'functions-of-others',
       }),
     ),
-    namesInTheWay(look, 'for hash partitioning by enum columns', hashedEnums, (first, names) => ({
+    namesInTheWay(server, 'for hash partitioning by enum columns', hashedEnums, (first, names) => ({
       code: 'PG_HASHED_ENUMS',
-      message: `tables on ${place} are hash-partitioned on an enum, so their rows would map to different partitions on the other cluster: ${listed(names)}`,
+      message: `tables on ${label} are hash-partitioned on an enum, so their rows would map to different partitions on the other cluster: ${listed(names)}`,
       remedy: `Repartition ${first} with PARTITION BY LIST, or hash-partition it on a different column.`,
     })),
   ];

@@ -4,14 +4,17 @@ import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
 import { describeValue, readSettings } from '../../server/effective-settings.js';
 import { type Look, obstacleOn, obstaclesFrom, placeOf, type Question } from './look.js';
 
-/** What clients notice of a server's own configuration, although every row is the same. */
+/** Returns the preflight checks for server configuration that would change for clients at the cutover. */
 export const configurationQuestions = (source: Look, destination: Look): Question[] => [
-  { what: 'the settings that affect clients', ask: () => settings(source, destination) },
-  { what: 'pg_hba.conf', ask: () => hostRules(source, destination) },
+  { what: 'the settings that affect clients', run: () => settingObstacles(source, destination) },
+  { what: 'pg_hba.conf', run: () => hbaObstacles(source, destination) },
 ];
 
-/** https://www.postgresql.org/docs/18/runtime-config-client.html */
-const same = [
+/**
+ * The client-visible settings that must be equal.
+ * https://www.postgresql.org/docs/18/runtime-config-client.html
+ */
+const mustMatch = [
   'timezone',
   'datestyle',
   'intervalstyle',
@@ -49,15 +52,16 @@ const same = [
   'session_preload_libraries',
   'local_preload_libraries',
 ];
-/** More of them does no harm. */
+/** The settings that may be higher on the target, but not lower. */
 const atLeast = ['max_connections', 'max_prepared_transactions'];
 
 /**
- * SQL: as the server itself has it. What is set for a role or a database is carried over, and ours has settings too: then
- * it is asked what the files say, which `set_config` writes as the server shows it, for this statement alone.
+ * Selects the server-level value of each setting, since role and database settings are copied anyway. If this
+ * session overrides a setting, the value comes from the configuration files, and a transaction-local
+ * `set_config` converts it to its display format.
  * https://www.postgresql.org/docs/18/view-pg-file-settings.html
  */
-const ofServer = `
+const serverSettingsQuery = `
   SELECT lower(s.name) AS name,
          CASE WHEN s.source IN ('default', 'override', 'environment variable', 'configuration file', 'command line') THEN current_setting(s.name)
               ELSE set_config(s.name, coalesce((SELECT f.setting FROM pg_file_settings f
@@ -70,24 +74,24 @@ interface Setting {
   readonly value: string;
 }
 
-export const noticedSettings = (look: Pick<Look, 'client'>): Promise<Setting[]> =>
-  queryRows<Setting>(look.client, ofServer, [[...same, ...atLeast]]);
+export const noticedSettings = (server: Pick<Look, 'client'>): Promise<Setting[]> =>
+  queryRows<Setting>(server.client, serverSettingsQuery, [[...mustMatch, ...atLeast]]);
 
-export const differingSettings = (here: readonly Setting[], theirs: readonly Setting[]) => {
-  const there = new Map(theirs.map((s) => [s.name, s.value]));
-  return here.flatMap(({ name, value }) => {
-    const other = there.get(name);
+export const differingSettings = (onSource: readonly Setting[], targetSettings: readonly Setting[]) => {
+  const onTarget = new Map(targetSettings.map((s) => [s.name, s.value]));
+  return onSource.flatMap(({ name, value }) => {
+    const other = onTarget.get(name);
     const fits = atLeast.includes(name) ? Number(other) >= Number(value) : other === value;
-    // One that a version does not have is no difference of configuration.
+    // Ignore settings that do not exist in the target's version.
     return other === undefined || fits ? [] : [{ name, value, other }];
   });
 };
 
-async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
-  const found = differingSettings(await noticedSettings(source), await noticedSettings(destination));
-  return obstaclesFrom(destination, found, (first) => ({
+async function settingObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+  const diffs = differingSettings(await noticedSettings(source), await noticedSettings(destination));
+  return obstaclesFrom(destination, diffs, (first) => ({
     code: 'PG_SETTINGS_DIFFER',
-    message: `client-visible settings on ${placeOf(destination)} differ from those on ${placeOf(source)}: ${listed(found.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
+    message: `client-visible settings on ${placeOf(destination)} differ from those on ${placeOf(source)}: ${listed(diffs.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
     remedy: `On every target node, run ALTER SYSTEM SET ${first.name} = …; and reload or restart the server. If the differences are intended, acknowledge them with --accept server-settings.`,
     usesAlterSystem: true,
     acceptAs: 'server-settings',
@@ -97,17 +101,18 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
 /** Every other setting of the source must be equal too, unless it is on the reviewed list. */
 export async function otherSettingObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
   const [from, to] = [await readSettings(source.client), await readSettings(destination.client)];
-  const found = Object.entries(from.settings).flatMap(([name, original]) => {
+  const diffs = Object.entries(from.settings).flatMap(([name, original]) => {
     const other = to.settings[name];
-    if (same.includes(name) || mayDifferBetweenClusters(name) || original?.value === other?.value) return [];
+    if (mustMatch.includes(name) || mayDifferBetweenClusters(name) || original?.value === other?.value)
+      return [];
     // The new version may have changed the default, or removed a built-in setting.
     if (original?.isDefault === true && other?.isDefault !== false) return [];
     if (!other && !name.includes('.')) return [];
     return [`${name} (source: ${describeValue(original)}; target: ${describeValue(other)})`];
   });
-  return obstaclesFrom(destination, found.sort(), () => ({
+  return obstaclesFrom(destination, diffs.sort(), () => ({
     code: 'PG_SETTINGS_DIFFER',
-    message: `these settings would change at the cutover: ${found.join(', ')}`,
+    message: `these settings would change at the cutover: ${diffs.join(', ')}`,
     remedy:
       "Apply the source's values on every target node, then reload or restart the servers. If the differences are intended, acknowledge them with --accept server-settings.",
     acceptAs: 'server-settings',
@@ -115,35 +120,35 @@ export async function otherSettingObstacles(source: Look, destination: Look): Pr
 }
 
 /**
- * The rules by which clients are let in, in their order; those for replication and for our own roles are each server's own.
+ * Compares the `pg_hba.conf` rules in order. Rules for replication and for rollgate's roles may differ.
  * https://www.postgresql.org/docs/18/view-pg-hba-file-rules.html
  */
-async function hostRules(source: Look, destination: Look): Promise<Obstacle[]> {
-  const [here, there] = [await rulesOf(source), await rulesOf(destination)];
-  if (JSON.stringify(here) === JSON.stringify(there)) return [];
+async function hbaObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+  const [onSource, onTarget] = [await readHbaRules(source), await readHbaRules(destination)];
+  if (JSON.stringify(onSource) === JSON.stringify(onTarget)) return [];
   return obstacleOn(destination, {
     code: 'PG_HOST_RULES',
-    message: `pg_hba.conf on ${placeOf(destination)} differs from the file on ${placeOf(source)}: ${differingRules(here, there)}`,
+    message: `pg_hba.conf on ${placeOf(destination)} differs from the file on ${placeOf(source)}: ${differingRules(onSource, onTarget)}`,
     remedy:
       'Update pg_hba.conf on every target node to match the source, then reload the configuration. If the rules already allow the same clients, acknowledge the difference with --accept host-rules.',
     acceptAs: 'host-rules',
   });
 }
 
-/** In words, how the rules `there` differ from those `here`. */
-export function differingRules(here: readonly string[], there: readonly string[]): string {
-  const missing = here.filter((rule) => !there.includes(rule));
-  const more = there.filter((rule) => !here.includes(rule));
-  const seen = [
+/** Describes how the target's `pg_hba.conf` rules differ from the source's. */
+export function differingRules(onSource: readonly string[], onTarget: readonly string[]): string {
+  const missing = onSource.filter((rule) => !onTarget.includes(rule));
+  const extra = onTarget.filter((rule) => !onSource.includes(rule));
+  const parts = [
     ...(missing.length > 0 ? [`the target is missing ${listed(missing)}`] : []),
-    ...(more.length > 0 ? [`only the target has ${listed(more)}`] : []),
+    ...(extra.length > 0 ? [`only the target has ${listed(extra)}`] : []),
   ];
-  return seen.join('; ') || 'the rules are in a different order';
+  return parts.join('; ') || 'the rules are in a different order';
 }
 
-const rulesOf = (look: Look): Promise<string[]> =>
+const readHbaRules = (server: Look): Promise<string[]> =>
   columnOf(
-    look.client,
+    server.client,
     `SELECT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask,
                         auth_method, array_to_string(options, ' '), error) AS rule
          FROM pg_hba_file_rules

@@ -7,12 +7,19 @@ import { isUserSchema } from '../bookkeeping.js';
 import { notUtf8 } from '../definitions/definitions.js';
 import { type Look, majorOf, obstacleOn, obstaclesFrom, placeOf, type Question } from './look.js';
 
-/** They exist on nearly every server: https://www.postgresql.org/docs/18/manage-ag-templatedbs.html */
-const maintenance = ['postgres', 'template1'];
+/*
+ * Database-level preflight checks for a major upgrade: a missing database, other databases that would not be
+ * migrated, and differences in encoding, locale or collation version.
+ */
 
 /**
- * Why no session can be had, when the reason is that the database does not exist.
- * @throws SYSTEM_UNREACHABLE when no database of the server can be asked either
+ * These databases exist on nearly every server. https://www.postgresql.org/docs/18/manage-ag-templatedbs.html
+ */
+const maintenanceDatabases = ['postgres', 'template1'];
+
+/**
+ * Diagnoses a failed connection through a maintenance database. Returns a blocker if the configured database
+ * does not exist, or `undefined` if it exists or no maintenance database is reachable.
  */
 export async function missingDatabase(
   sessions: Sessions,
@@ -20,12 +27,12 @@ export async function missingDatabase(
   cluster: ClusterSpec,
 ): Promise<Obstacle | undefined> {
   const { database } = settingsOf(cluster);
-  for (const other of maintenance.filter((name) => name !== database)) {
+  for (const other of maintenanceDatabases.filter((name) => name !== database)) {
     const primary = await ifReachable(primaryOf(sessions, inDatabase(cluster, other)));
     if (!primary) continue;
     const { node, on } = primary;
-    const there = 'SELECT FROM pg_database WHERE datname = $1';
-    const exists = await ifReachable(on((client) => finds(client, there, [database])));
+    const query = 'SELECT FROM pg_database WHERE datname = $1';
+    const exists = await ifReachable(on((client) => finds(client, query, [database])));
     if (exists === undefined) continue;
     if (exists) return undefined;
     return {
@@ -38,14 +45,14 @@ export async function missingDatabase(
   return undefined;
 }
 
-const others = `SELECT datname FROM pg_database
+const otherDatabasesQuery = `SELECT datname FROM pg_database
   WHERE datallowconn AND NOT datistemplate AND datname <> current_database() ORDER BY 1`;
 
-/** Those that stay behind, with something of the user's in them. */
-export async function usedDatabases(sessions: Sessions, look: Look): Promise<string[]> {
+/** Lists the other databases that contain user objects and will not be migrated. */
+export async function usedDatabases(sessions: Sessions, server: Look): Promise<string[]> {
   const used: string[] = [];
-  for (const name of await columnOf<string>(look.client, others))
-    if (await hasUserObjects(sessions, look, name)) used.push(name);
+  for (const name of await columnOf<string>(server.client, otherDatabasesQuery))
+    if (await hasUserObjects(sessions, server, name)) used.push(name);
   return used;
 }
 
@@ -54,51 +61,51 @@ export async function otherDatabasesWithRows(sessions: Sessions, server: Server)
   const hasRows = `SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
                     WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND pg_relation_size(c.oid) > 0
                    UNION ALL SELECT FROM pg_largeobject_metadata LIMIT 1`;
-  const found: string[] = [];
-  for (const name of await server.on((client) => columnOf<string>(client, others)))
-    if (await findsIn(sessions, server, name, hasRows)) found.push(name);
-  return found;
+  const names: string[] = [];
+  for (const name of await server.on((client) => columnOf<string>(client, otherDatabasesQuery)))
+    if (await findsIn(sessions, server, name, hasRows)) names.push(name);
+  return names;
 }
 
 /** Only one database is migrated; the others stay on the retired source. */
-export function otherDatabases(sessions: Sessions, look: Look): Question {
+export function otherDatabases(sessions: Sessions, server: Look): Question {
   return {
     what: 'the other databases',
-    async ask() {
-      const names = await columnOf<string>(look.client, others);
-      const found: Obstacle[] = [];
+    async run() {
+      const names = await columnOf<string>(server.client, otherDatabasesQuery);
+      const obstacles: Obstacle[] = [];
       const used: string[] = [];
       for (const name of names) {
         try {
-          if (await hasUserObjects(sessions, look, name)) used.push(name);
+          if (await hasUserObjects(sessions, server, name)) used.push(name);
         } catch (error) {
           if (!isUnreachable(error)) throw error;
-          found.push({
+          obstacles.push({
             code: 'PG_UNKNOWN',
-            node: look.node,
-            message: `could not inspect database ${name} on ${placeOf(look)}: ${messageOf(error)}`,
+            node: server.node,
+            message: `could not inspect database ${name} on ${placeOf(server)}: ${messageOf(error)}`,
             remedy: `Allow rollgate's role to connect to the database. If the database is empty and unused, you can instead run: DROP DATABASE ${escapeIdentifier(name)};`,
           });
         }
       }
-      if (used.length === 0) return found;
-      const { database, user } = settingsOf(look.cluster);
-      found.push({
+      if (used.length === 0) return obstacles;
+      const { database, user } = settingsOf(server.cluster);
+      obstacles.push({
         code: 'PG_OTHER_DATABASES',
-        node: look.node,
-        message: `only database ${database} is migrated, but other databases on ${placeOf(look)} also contain user objects: ${listed(used)}`,
+        node: server.node,
+        message: `only database ${database} is migrated, but other databases on ${placeOf(server)} also contain user objects: ${listed(used)}`,
         remedy: `Migrate the other databases first (for example with pg_dump ${used[0] ?? ''}), then remove them with DROP DATABASE. To leave them on the source, use --accept other-databases. In that case, only ${user} and replication roles can connect to those databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
         acceptAs: 'other-databases',
       });
-      return found;
+      return obstacles;
     },
   };
 }
 
-const hasUserObjects = (sessions: Sessions, look: Look, database: string): Promise<boolean> =>
+const hasUserObjects = (sessions: Sessions, server: Look, database: string): Promise<boolean> =>
   findsIn(
     sessions,
-    look,
+    server,
     database,
     `SELECT WHERE EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE ${isUserSchema('n.nspname')})
              OR EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace WHERE ${isUserSchema('n.nspname')})
@@ -114,18 +121,21 @@ const findsIn = (
 ): Promise<boolean> =>
   sessions.on(inDatabase(cluster, database), node, (client) => finds(client, statement), { fresh: true });
 
-/** Both sides must read the same bytes and order the same texts. */
+/** Returns the checks that both clusters encode and sort text identically. */
 export function localeQuestions(source: Look, destination: Look): Question[] {
   return [
-    { what: 'the database encoding and locale', ask: () => databaseLocale(source, destination) },
-    { what: 'the collation versions', ask: () => collationVersions(source, destination) },
-    { what: 'the encoding of object definitions', ask: () => otherEncodings(source) },
+    { what: 'the database encoding and locale', run: () => localeObstacles(source, destination) },
+    { what: 'the collation versions', run: () => collationObstacles(source, destination) },
+    { what: 'the encoding of object definitions', run: () => encodingObstacles(source) },
   ];
 }
 
-/** Where any bytes are a text: rows are carried as they are, definitions as UTF-8. */
-async function otherEncodings(source: Look): Promise<Obstacle[]> {
-  if ((await localeOf(source)).encoding !== 'SQL_ASCII') return [];
+/**
+ * SQL_ASCII accepts any bytes. Rows are copied unchanged, but the schema is dumped as UTF-8 and must be
+ * valid.
+ */
+async function encodingObstacles(source: Look): Promise<Obstacle[]> {
+  if ((await readLocale(source)).encoding !== 'SQL_ASCII') return [];
   return obstaclesFrom(source, await notUtf8(source.client), (first, all) => ({
     code: 'PG_NO_UTF8',
     message: `object definitions on ${placeOf(source)} are not valid UTF-8: ${listed(all)}`,
@@ -144,10 +154,10 @@ interface DatabaseLocale {
 }
 
 /** https://www.postgresql.org/docs/18/catalog-pg-database.html */
-function localeOf(look: Look): Promise<DatabaseLocale> {
-  // As a document: before 15 the C library orders every database, and later columns come and change their names.
+function readLocale(server: Look): Promise<DatabaseLocale> {
+  // The provider columns are read through JSON, because they were added in PostgreSQL 15 and renamed later.
   return queryRow(
-    look.client,
+    server.client,
     `SELECT datname AS database, pg_encoding_to_char(encoding) AS encoding,
             CASE j ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE 'libc' END AS provider,
             datcollate AS collate, datctype AS ctype, coalesce(j ->> 'datlocale', j ->> 'daticulocale') AS locale,
@@ -156,16 +166,16 @@ function localeOf(look: Look): Promise<DatabaseLocale> {
   );
 }
 
-async function databaseLocale(source: Look, destination: Look): Promise<Obstacle[]> {
-  const [a, b] = [await localeOf(source), await localeOf(destination)];
+async function localeObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+  const [a, b] = [await readLocale(source), await readLocale(destination)];
   const names = ['encoding', 'provider', 'collate', 'ctype', 'locale', 'rules'] as const;
-  // 15 keeps the locale of ICU as it was written, later versions make en-US of en_US.UTF-8.
+  // PostgreSQL 15 stores an ICU locale as given, while later versions normalize en_US.UTF-8 to en-US.
   const tag = ({ locale }: DatabaseLocale) => locale?.replace(/\..*/, '').replaceAll('_', '-').toLowerCase();
   const differing = names.filter((n) =>
     n === 'locale' && a.provider === 'icu' ? tag(a) !== tag(b) : a[n] !== b[n],
   );
   if (differing.length === 0) return [];
-  const seen = differing
+  const details = differing
     .map((n) => `${n} is ${a[n] ?? 'not set'} on the source and ${b[n] ?? 'not set'} on the target`)
     .join('; ');
   const options = [
@@ -179,7 +189,7 @@ async function databaseLocale(source: Look, destination: Look): Promise<Obstacle
   ].join(' ');
   return obstacleOn(destination, {
     code: 'PG_LOCALE',
-    message: `database ${a.database} on ${placeOf(source)} and database ${b.database} on ${placeOf(destination)} differ in encoding or locale: ${seen}`,
+    message: `database ${a.database} on ${placeOf(source)} and database ${b.database} on ${placeOf(destination)} differ in encoding or locale: ${details}`,
     remedy: `Drop the target database and recreate it to match the source: CREATE DATABASE ${escapeIdentifier(b.database)} TEMPLATE template0 ${options};`,
   });
 }
@@ -190,57 +200,64 @@ interface CollationVersion {
   readonly actual: string | null;
 }
 
-/** SQL: before 15 no version is kept of a database's collation. It is that of the C library, as of each one of a language. */
+/**
+ * An SQL expression for a database's collation version before PostgreSQL 15, which does not record one. Every
+ * libc collation other than C and POSIX reports the same library version.
+ */
 const libcVersion = `(SELECT pg_collation_actual_version(l.oid) FROM pg_collation l
   WHERE l.collprovider = 'c' AND l.collcollate !~* '^(C|POSIX)([.]|$)' AND datcollate !~* '^(C|POSIX)([.]|$)'
   ORDER BY l.collcollate = datcollate DESC, l.oid LIMIT 1)`;
 
 /**
- * The database's own collation, those of the user and those that columns or indexes have; all that an ICU library
- * brings would take long. https://www.postgresql.org/docs/18/sql-altercollation.html
+ * Reads the versions of the default collation, the user-defined ones and those in use. Reading all ICU
+ * collations would be slow. https://www.postgresql.org/docs/18/sql-altercollation.html
  */
-const versionsOf = (look: Look): Promise<CollationVersion[]> =>
+const readCollations = (server: Look): Promise<CollationVersion[]> =>
   queryRows(
-    look.client,
+    server.client,
     `SELECT 'collation ' || l.oid::regcollation AS name, l.collversion AS recorded, pg_collation_actual_version(l.oid) AS actual
        FROM pg_collation l
       WHERE l.collprovider IN ('c', 'i') AND l.oid IN (SELECT attcollation FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
                         JOIN pg_namespace n ON n.oid = c.relnamespace WHERE ${isUserSchema('n.nspname')}
                       UNION SELECT oid FROM pg_collation WHERE oid >= 16384)
      UNION ALL
-     SELECT 'database ' || quote_ident(datname), ${majorOf(look) >= 15 ? 'datcollversion, pg_database_collation_actual_version(oid)' : `NULL, ${libcVersion}`}
+     SELECT 'database ' || quote_ident(datname), ${majorOf(server) >= 15 ? 'datcollversion, pg_database_collation_actual_version(oid)' : `NULL, ${libcVersion}`}
        FROM pg_database WHERE datname = current_database() ORDER BY 1`,
   );
 
-/** Text may be ordered in another way by another version of a library: indexes, ranges of partitions, constraints. */
-async function collationVersions(source: Look, destination: Look): Promise<Obstacle[]> {
-  const found: string[] = [];
+/**
+ * Another library version can sort text differently, which affects indexes, range partitions and constraints.
+ */
+async function collationObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+  const mismatches: string[] = [];
   const sides = [
-    { look: source, versions: await versionsOf(source) },
-    { look: destination, versions: await versionsOf(destination) },
+    { server: source, versions: await readCollations(source) },
+    { server: destination, versions: await readCollations(destination) },
   ] as const;
-  for (const { look, versions } of sides) {
+  for (const { server, versions } of sides) {
     for (const { name, recorded, actual } of versions) {
       if (recorded === null || recorded === actual) continue;
-      found.push(
-        `${name} on ${placeOf(look)} was created with collation version ${recorded}, but the installed version is ${actual ?? 'unknown'}`,
+      mismatches.push(
+        `${name} on ${placeOf(server)} was created with collation version ${recorded}, but the installed version is ${actual ?? 'unknown'}`,
       );
     }
   }
-  const databaseOf = (versions: readonly CollationVersion[]) =>
+  const findDefault = (versions: readonly CollationVersion[]) =>
     versions.find((v) => v.name.startsWith('database '));
   for (const { name, actual } of sides[0].versions) {
     const isDatabase = name.startsWith('database ');
-    const other = isDatabase ? databaseOf(sides[1].versions) : sides[1].versions.find((v) => v.name === name);
+    const other = isDatabase
+      ? findDefault(sides[1].versions)
+      : sides[1].versions.find((v) => v.name === name);
     if (!other || other.actual === actual) continue;
-    found.push(
+    mismatches.push(
       `${name} has collation version ${actual ?? 'unknown'} on the source and ${other.actual ?? 'unknown'} on the target`,
     );
   }
-  if (found.length === 0) return [];
+  if (mismatches.length === 0) return [];
   return obstacleOn(source, {
     code: 'PG_COLLATION_VERSION',
-    message: `text may sort differently because of a collation version mismatch: ${listed(found)}`,
+    message: `text may sort differently because of a collation version mismatch: ${listed(mismatches)}`,
     remedy:
       'If the collation version recorded in the catalog differs from the installed one, REINDEX the affected indexes, then run ALTER DATABASE … REFRESH COLLATION VERSION or ALTER COLLATION … REFRESH VERSION. If the clusters differ, install the same collation library version on both, or acknowledge the risk with --accept collation-version.',
     acceptAs: 'collation-version',

@@ -9,27 +9,27 @@ import type { Look, Question } from './look.js';
 import { majorOf, obstaclesFrom, placeOf } from './look.js';
 import { roleObstacles } from './roles.js';
 
-/** Whether the destination can take what the source has, and has nothing of its own. */
+/** Returns the preflight checks that the target is empty and supports everything that the source uses. */
 export function destinationQuestions(source: Look, destination: Look): Question[] {
   return [
-    { what: 'for existing objects', ask: () => notEmpty(destination) },
-    { what: 'the roles', ask: () => roleObstacles(source, destination) },
-    { what: 'the available extensions', ask: () => extensions(source, destination) },
-    { what: 'the tablespaces', ask: () => tablespaces(source, destination) },
-    { what: 'the default tablespace', ask: () => defaultTablespace(source, destination) },
-    { what: 'the supported configuration parameters', ask: () => settings(source, destination) },
+    { what: 'for existing objects', run: () => checkEmpty(destination) },
+    { what: 'the roles', run: () => roleObstacles(source, destination) },
+    { what: 'the available extensions', run: () => checkExtensions(source, destination) },
+    { what: 'the tablespaces', run: () => checkTablespaces(source, destination) },
+    { what: 'the default tablespace', run: () => checkDefaultTablespace(source, destination) },
+    { what: 'the supported configuration parameters', run: () => checkSettings(source, destination) },
   ];
 }
 
 /** https://www.postgresql.org/docs/18/manage-ag-tablespaces.html */
-async function tablespaces(source: Look, destination: Look): Promise<Obstacle[]> {
+async function checkTablespaces(source: Look, destination: Look): Promise<Obstacle[]> {
   const used = await columnOf<string>(
     source.client,
     `SELECT spcname FROM pg_tablespace
       WHERE oid IN (SELECT reltablespace FROM pg_class) AND spcname !~ '^pg_' ORDER BY 1`,
   );
-  const there = new Set(await columnOf<string>(destination.client, 'SELECT spcname FROM pg_tablespace'));
-  const missing = used.filter((name) => !there.has(name));
+  const existing = new Set(await columnOf<string>(destination.client, 'SELECT spcname FROM pg_tablespace'));
+  const missing = used.filter((name) => !existing.has(name));
   return obstaclesFrom(destination, missing, (first) => ({
     code: 'PG_TABLESPACES',
     message: `tablespaces used by the source do not exist on ${placeOf(destination)}: ${listed(missing)}`,
@@ -38,7 +38,7 @@ async function tablespaces(source: Look, destination: Look): Promise<Obstacle[]>
 }
 
 /** Tables in the default tablespace of their database do not name it, so they are created in the destination's default. */
-async function defaultTablespace(source: Look, destination: Look): Promise<Obstacle[]> {
+async function checkDefaultTablespace(source: Look, destination: Look): Promise<Obstacle[]> {
   const statement = `SELECT quote_ident(t.spcname) FROM pg_database d JOIN pg_tablespace t ON t.oid = d.dattablespace
                       WHERE d.datname = current_database() AND t.spcname <> 'pg_default'`;
   if ((await columnOf<string>(destination.client, statement)).length > 0) return [];
@@ -50,9 +50,13 @@ async function defaultTablespace(source: Look, destination: Look): Promise<Obsta
   }));
 }
 
-/** Settings of roles and of the database are carried over; one that the new version has dropped cannot be. */
-async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
-  const set = await queryRows<{ name: string; owner: string; kind: 'ROLE' | 'DATABASE' | 'PARAMETER' }>(
+/** Role and database settings are copied, which fails for a parameter that the new version has removed. */
+async function checkSettings(source: Look, destination: Look): Promise<Obstacle[]> {
+  const configured = await queryRows<{
+    name: string;
+    owner: string;
+    kind: 'ROLE' | 'DATABASE' | 'PARAMETER';
+  }>(
     source.client,
     `SELECT split_part(c, '=', 1) AS name,
             concat_ws(' in ', CASE WHEN s.setrole <> 0 THEN 'role ' || pg_get_userbyid(s.setrole) END,
@@ -65,18 +69,18 @@ async function settings(source: Look, destination: Look): Promise<Obstacle[]> {
   const unknown = await columnOf<string>(
     destination.client,
     `SELECT name FROM unnest($1::text[]) name WHERE name NOT LIKE '%.%' AND current_setting(name, true) IS NULL`,
-    [set.map((s) => s.name)],
+    [configured.map((s) => s.name)],
   );
-  const found = set.filter((s) => unknown.includes(s.name));
-  return obstaclesFrom(destination, found, (first) => ({
+  const unsupported = configured.filter((s) => unknown.includes(s.name));
+  return obstaclesFrom(destination, unsupported, (first) => ({
     code: 'PG_SETTINGS_UNKNOWN',
-    message: `${placeOf(destination)} does not recognize configuration parameters used on the source: ${listed(found.map((s) => `${s.name} (${s.owner})`))}`,
+    message: `${placeOf(destination)} does not recognize configuration parameters used on the source: ${listed(unsupported.map((s) => `${s.name} (${s.owner})`))}`,
     remedy: `On the source, run: ${first.kind === 'PARAMETER' ? `REVOKE ALL ON PARAMETER ${first.name} FROM …` : `ALTER ${first.kind} … RESET ${first.name}`};`,
   }));
 }
 
-/** What a schema may hold beside the common, and what belongs to no schema. */
-const rare = [
+/** The catalogs of less common object types, which also make a database nonempty. */
+const rareCatalogs = [
   'pg_collation',
   'pg_operator',
   'pg_opfamily',
@@ -91,31 +95,31 @@ const rare = [
   'pg_foreign_data_wrapper',
 ];
 
-const objectsOf = (catalog: string): string =>
+const selectUserObjects = (catalog: string): string =>
   `SELECT 5, i.type || ' ' || i.identity FROM ${catalog} o, pg_identify_object('${catalog}'::regclass, o.oid, 0) i
     WHERE ${isUserObject(catalog, 'o.oid')}`;
 
-type Place = Pick<Look, 'side' | 'cluster' | 'node' | 'client'>;
+type ConnectedServer = Pick<Look, 'side' | 'cluster' | 'node' | 'client'>;
 
 /**
- * Asked again before anything is made there, which may be long after the plan: from then on a discard drops everything of
- * the user's.
+ * Checks again that the target is empty just before objects are created there, which may be long after
+ * planning. From then on, a rollback drops every user object on the target.
  * @throws SYSTEM_REFUSED
  */
-export async function requireEmpty(at: Omit<Place, 'side'>): Promise<void> {
-  const [found] = await notEmpty({ ...at, side: 'destination' });
-  if (!found) return;
+export async function requireEmpty(server: Omit<ConnectedServer, 'side'>): Promise<void> {
+  const [obstacle] = await checkEmpty({ ...server, side: 'destination' });
+  if (!obstacle) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    found.message,
-    `${found.remedy} Then retry. If you roll back instead, the existing objects are kept.`,
+    obstacle.message,
+    `${obstacle.remedy} Then retry. If you roll back instead, the existing objects are kept.`,
   );
 }
 
-/** A copy is made into a database that has nothing of its own. */
-async function notEmpty(look: Place): Promise<Obstacle[]> {
+/** Reports a blocker if the database contains any user object. */
+async function checkEmpty(server: ConnectedServer): Promise<Obstacle[]> {
   const names = await columnOf<string>(
-    look.client,
+    server.client,
     `SELECT name FROM (
        SELECT 1 AS rank, CASE c.relkind WHEN 'S' THEN 'sequence ' WHEN 'v' THEN 'view ' WHEN 'm' THEN 'materialized view '
                               WHEN 'f' THEN 'foreign table ' WHEN 'c' THEN 'type ' ELSE 'table ' END || ${relationName} AS name
@@ -140,14 +144,14 @@ async function notEmpty(look: Place): Promise<Obstacle[]> {
        UNION ALL
        SELECT 5, 'server ' || quote_ident(srvname) FROM pg_foreign_server
        UNION ALL
-       ${rare.map(objectsOf).join(' UNION ALL ')}
+       ${rareCatalogs.map(selectUserObjects).join(' UNION ALL ')}
        UNION ALL
        SELECT 6, 'large object ' || oid FROM pg_largeobject_metadata) o ORDER BY rank, name`,
     [ourPublications, ddlGuard],
   );
-  return obstaclesFrom(look, names, (first) => ({
+  return obstaclesFrom(server, names, (first) => ({
     code: 'PG_DESTINATION_NOT_EMPTY',
-    message: `database ${settingsOf(look.cluster).database} on ${placeOf(look)} is not empty: ${listed(names)}`,
+    message: `database ${settingsOf(server.cluster).database} on ${placeOf(server)} is not empty: ${listed(names)}`,
     remedy: `Use a newly initialized cluster, or drop the listed objects (for example, DROP ${first};). To remove objects left by an earlier major upgrade, run rollgate major discard.`,
   }));
 }
@@ -158,13 +162,13 @@ interface Extension {
 }
 
 /**
- * The destination makes each in the version of its package. A later one of the same extension is what a new major
- * brings; a path of updates to it shows that it is later.
+ * The target installs the default version of each extension. A newer version is expected with a new major
+ * release, and is accepted if an update path leads to it. See
  * https://www.postgresql.org/docs/18/view-pg-available-extensions.html and
  * https://www.postgresql.org/docs/18/extend-extensions.html#EXTEND-EXTENSIONS-UPDATES
  */
-async function extensions(source: Look, destination: Look): Promise<Obstacle[]> {
-  const wanted = await queryRows<Extension>(
+async function checkExtensions(source: Look, destination: Look): Promise<Obstacle[]> {
+  const required = await queryRows<Extension>(
     source.client,
     'SELECT extname AS name, extversion AS version FROM pg_extension ORDER BY 1',
   );
@@ -173,14 +177,15 @@ async function extensions(source: Look, destination: Look): Promise<Obstacle[]> 
     'SELECT name, default_version AS version FROM pg_available_extensions',
   );
   const offered = new Map(available.map(({ name, version }) => [name, version]));
-  const missing = wanted.filter((e) => !offered.has(e.name));
-  const other: string[] = [];
-  for (const { name, version } of wanted) {
-    const there = offered.get(name);
-    if (there === undefined || there === version) continue;
+  const missing = required.filter((e) => !offered.has(e.name));
+  const incompatible: string[] = [];
+  for (const { name, version } of required) {
+    const installable = offered.get(name);
+    if (installable === undefined || installable === version) continue;
     const paths = 'SELECT path FROM pg_extension_update_paths($1) WHERE source = $2 AND target = $3';
-    const path = await scalar<string | null>(destination.client, paths, [name, version, there]);
-    if (path === undefined || path === null) other.push(`${name} ${there} instead of ${version}`);
+    const path = await scalar<string | null>(destination.client, paths, [name, version, installable]);
+    if (path === undefined || path === null)
+      incompatible.push(`${name} ${installable} instead of ${version}`);
   }
   return [
     ...obstaclesFrom(destination, missing, (absent) => ({
@@ -188,9 +193,9 @@ async function extensions(source: Look, destination: Look): Promise<Obstacle[]> 
       message: `extensions used by the source are not available on ${placeOf(destination)}: ${listed(missing.map((e) => `${e.name} ${e.version}`))}`,
       remedy: `Install the ${absent.name} package for PostgreSQL ${majorOf(destination)} on every target node, or run DROP EXTENSION ${escapeIdentifier(absent.name)}; on the source.`,
     })),
-    ...obstaclesFrom(destination, other, () => ({
+    ...obstaclesFrom(destination, incompatible, () => ({
       code: 'PG_EXTENSION_VERSION',
-      message: `${placeOf(destination)} would install extension versions that have no update path from the source's versions: ${listed(other)}`,
+      message: `${placeOf(destination)} would install extension versions that have no update path from the source's versions: ${listed(incompatible)}`,
       remedy:
         'Install the same extension version on the target, or run ALTER EXTENSION … UPDATE on the source. If both versions use compatible data formats, acknowledge the risk with --accept extension-version.',
       acceptAs: 'extension-version',

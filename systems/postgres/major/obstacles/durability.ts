@@ -7,7 +7,10 @@ import { queryRow } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { type Look, placeOf } from './look.js';
 
-/* The destination cannot simply copy the source's settings for WAL archiving and synchronous replication, so both are easily lost. */
+/*
+ * Reports WAL archiving and synchronous replication that a major upgrade would lose, both in the plan and at
+ * finalization. The target cannot simply copy these settings from the source, so they are easily overlooked.
+ */
 
 interface Durability {
   /** The archive library or command; empty without archiving. It may contain credentials. */
@@ -17,6 +20,7 @@ interface Durability {
   readonly receivers: readonly string[];
 }
 
+/** Reads a server's durability settings. A no-op `archive_command`, such as `/bin/true`, counts as none. */
 const readDurability = (client: ClientBase): Promise<Durability> =>
   queryRow(
     client,
@@ -67,24 +71,24 @@ export async function durabilityFollowUps(
 ): Promise<FollowUp[]> {
   const from = await onPrimary(sessions, source, readDurability);
   const to = await onPrimary(sessions, destination, readDurability);
-  const found: FollowUp[] = from.receivers
+  const followUps: FollowUp[] = from.receivers
     .filter((name) => !to.receivers.includes(name))
     .map((name) => ({
       what: `${name} still streams WAL from the old cluster ${source.name}`,
       command: `set up an equivalent WAL backup for ${destination.name}, with a separate archive`,
     }));
   if (from.archiver !== '' && to.archiver === '') {
-    found.push({
+    followUps.push({
       what: `Unlike ${source.name}, ${destination.name} does not archive its WAL`,
       command:
         'set archive_mode and archive_command on every node, restart the nodes, and take a base backup',
     });
   }
   if (from.isSynchronous && !to.isSynchronous) {
-    found.push({
+    followUps.push({
       what: `Unlike ${source.name}, ${destination.name} had no synchronous standby at finalization`,
       command: 'set synchronous_standby_names on each node, or check synchronous_mode under Patroni',
     });
   }
-  return found;
+  return followUps;
 }

@@ -7,17 +7,20 @@ import { type Look, placeOf, withLook } from './look.js';
 interface ForeignKey {
   readonly name: string;
   readonly table: string;
-  /** A statement that gives a row for the first orphan. */
+  /** A query that returns a row if the table has an orphaned row. */
   readonly orphan: string;
 }
 
-/** SQL: a table with its partitions, but not with others that inherit from it: their rows are not the key's. */
+/**
+ * Returns SQL that names a table with its partitions, but without inheritance children, which foreign keys
+ * ignore.
+ */
 const wholeTable = (oid: string): string =>
   `(SELECT CASE relkind WHEN 'p' THEN '' ELSE 'ONLY ' END || oid::regclass FROM pg_class WHERE oid = ${oid})`;
 
 /**
- * SQL: foreign keys that are said to hold, the smallest tables first. Their columns are compared by the operators that the
- * server itself uses for it; a value that is partly NULL refers to nothing. Those of periods (18) are left out.
+ * Selects the validated foreign keys, smallest table first. The generated queries use each key's own equality
+ * operators, and skip rows with a NULL key column. Temporal keys (PostgreSQL 18) are omitted.
  * https://www.postgresql.org/docs/18/catalog-pg-constraint.html
  */
 const foreignKeys = `
@@ -34,38 +37,40 @@ const foreignKeys = `
      AND (to_jsonb(k) ->> 'conperiod')::boolean IS NOT TRUE
    GROUP BY k.oid, k.conname, k.conrelid, k.confrelid, n.nspname, c.relname ORDER BY max(c.relpages), k.oid`;
 
-/** How long is looked for orphans in all, ms. */
-const lookMs = 60_000;
+const totalTimeoutMs = 60_000;
 
 /**
- * Rows that refer to nothing, which a server has when its triggers were off: on the destination the key could not be made,
- * after the whole copy. Keys that could not be looked through in time are left to that. It reads tables of others: only once
- * `refuseCodeOfOthers` has passed and nobody else can change definitions.
+ * Verifies before the initial copy that no source row violates a foreign key, as can happen while triggers
+ * are disabled. Otherwise, creating the key on the target would fail only after the whole copy. Keys that
+ * cannot be checked in time are skipped.
+ *
+ * Reading user tables can run their owners' code, so call this only after the DDL guard is installed and
+ * `requireTrustedCode` has passed.
  * @throws SYSTEM_REFUSED
  */
 export const refuseOrphans = (sessions: Sessions, source: ClusterSpec, ctx: EffectContext): Promise<void> =>
-  withLook(sessions, 'source', source, async (look) => {
-    const end = Date.now() + lookMs;
-    for (const key of await queryRows<ForeignKey>(look.client, foreignKeys)) {
+  withLook(sessions, 'source', source, async (server) => {
+    const deadline = Date.now() + totalTimeoutMs;
+    for (const key of await queryRows<ForeignKey>(server.client, foreignKeys)) {
       ctx.heartbeat();
-      const left = end - Date.now();
-      if (left <= 0) return;
-      await look.client.query(`SET statement_timeout = ${Math.min(left, mostMs)}`);
-      if (!(await has(look, key.orphan))) continue;
+      const remainingMs = deadline - Date.now();
+      if (remainingMs <= 0) return;
+      await server.client.query(`SET statement_timeout = ${Math.min(remainingMs, queryTimeoutMs)}`);
+      if (!(await hasOrphan(server, key.orphan))) continue;
       throw new RollgateError(
         'SYSTEM_REFUSED',
-        `table ${key.table} on ${placeOf(look)} has orphaned rows that violate foreign key ${key.name}, so the constraint cannot be created on the target`,
+        `table ${key.table} on ${placeOf(server)} has orphaned rows that violate foreign key ${key.name}, so the constraint cannot be created on the target`,
         `Delete or correct the rows returned by this query: ${key.orphan.replace('SELECT FROM', 'SELECT * FROM').replace(' LIMIT 1', '')}; then retry. Alternatively, roll back, recreate the foreign key as NOT VALID, and start the upgrade again.`,
       );
     }
   });
 
-/** A heartbeat is missed after more. */
-const mostMs = 10_000;
+/** A longer query would make the activity miss a heartbeat. */
+const queryTimeoutMs = 10_000;
 
-async function has(look: Look, orphan: string): Promise<boolean> {
+async function hasOrphan(server: Look, query: string): Promise<boolean> {
   try {
-    return await finds(look.client, orphan);
+    return await finds(server.client, query);
   } catch (error) {
     if (hasSqlState(error, 'query_canceled', 'lock_not_available')) return false;
     throw error;

@@ -5,66 +5,74 @@ import { primaryOf } from '../../server/primary.js';
 import { columnOf, queryRow, queryRows, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 
-/** One side as it is looked at: a session on its primary, and what every question needs to know of it. */
+/*
+ * The framework for the preflight checks of a major upgrade. A check queries a primary through a read-only
+ * session and returns obstacles, which block the upgrade until they are fixed or acknowledged.
+ */
+
+/** A read-only session on the primary of one cluster, with the server properties that the checks need. */
 export interface Look {
   readonly side: Side;
   readonly cluster: ClusterSpec;
-  /** Id of the primary. */
+  /** The node ID of the primary. */
   readonly node: string;
   readonly client: ClientBase;
-  /** As the server reports it, e.g. `17.10`. */
+  /** The `server_version`, such as `17.10`. */
   readonly version: string;
-  /** `server_version_num`, e.g. 170010. */
+  /** The `server_version_num`, such as 170010. */
   readonly versionNumber: number;
   readonly superuser: boolean;
 }
 
-/** Where a look was had, in words; both sides may use the same node ids. */
+/**
+ * Names a server for messages, as in "the source (pg-1)". Node IDs alone are not unique across the clusters.
+ */
 export const placeOf = ({ side, node }: Pick<Look, 'side' | 'node'>): string =>
   `the ${sideName(side)} (${node})`;
 
-export const majorOf = (look: Pick<Look, 'versionNumber'>): number => Math.floor(look.versionNumber / 10_000);
+export const majorOf = (server: Pick<Look, 'versionNumber'>): number =>
+  Math.floor(server.versionNumber / 10_000);
 
-/** A question and the obstacles that its answer makes. */
 export interface Question {
   /** Completes "could not check … on the source", for example "the replica identities". */
   readonly what: string;
-  ask(): Promise<readonly Obstacle[]>;
+  run(): Promise<readonly Obstacle[]>;
 }
 
-/** The obstacle that rows make; the first of them is the example in its remedy. */
-type ObstacleOf<T> = (first: T, all: readonly T[]) => Omit<Obstacle, 'node'>;
+/** Builds a blocker from a check's findings. The first finding serves as the example in the remedy. */
+type ObstacleBuilder<T> = (first: T, all: readonly T[]) => Omit<Obstacle, 'node'>;
 
 /** Builds a check that reports one blocker if `find` returns any items. */
 export const questionFrom = <T>(
-  look: Look,
+  server: Look,
   what: string,
   find: () => readonly T[] | Promise<readonly T[]>,
-  obstacle: ObstacleOf<T>,
-): Question => ({ what, ask: async () => obstaclesFrom(look, await find(), obstacle) });
+  obstacle: ObstacleBuilder<T>,
+): Question => ({ what, run: async () => obstaclesFrom(server, await find(), obstacle) });
 
-/** A question that a statement answers: its rows are in the way. */
+/** Builds a check that reports one blocker if a query returns any rows. */
 export const rowsInTheWay = <T extends object>(
-  look: Look,
+  server: Look,
   what: string,
   statement: string,
-  obstacle: ObstacleOf<T>,
+  obstacle: ObstacleBuilder<T>,
   values?: readonly unknown[],
-): Question => questionFrom(look, what, () => queryRows<T>(look.client, statement, values), obstacle);
+): Question => questionFrom(server, what, () => queryRows<T>(server.client, statement, values), obstacle);
 
-/** The same for a statement that gives names. */
+/** Like {@link rowCheck}, for a query that returns a single column of names. */
 export const namesInTheWay = (
-  look: Look,
+  server: Look,
   what: string,
   statement: string,
-  obstacle: ObstacleOf<string>,
+  obstacle: ObstacleBuilder<string>,
   values?: readonly unknown[],
-): Question => questionFrom(look, what, () => columnOf<string>(look.client, statement, values), obstacle);
+): Question => questionFrom(server, what, () => columnOf<string>(server.client, statement, values), obstacle);
 
+/** Returns one blocker for all `rows`, or none if there are no rows. */
 export function obstaclesFrom<T>(
   { node }: Pick<Look, 'node'>,
   rows: readonly T[],
-  obstacle: ObstacleOf<T>,
+  obstacle: ObstacleBuilder<T>,
 ): Obstacle[] {
   const [first] = rows;
   return first === undefined ? [] : obstacleOn({ node }, obstacle(first, rows));
@@ -76,63 +84,66 @@ export function obstacleOn({ node }: Pick<Look, 'node'>, obstacle: Omit<Obstacle
 }
 
 /**
- * Ask one after the other. What a server answers with an error is an obstacle of its own: nothing is known then, and
- * a migration must not begin on a guess. A lost session is not an answer.
- * @throws whatever is no answer of the server
+ * Runs checks in order. A check whose query fails becomes a `PG_UNKNOWN` blocker, because an upgrade must not
+ * start on unverified assumptions.
+ * @throws connection errors, and any other error that the server did not raise for a statement
  */
-export async function askAll(look: Look, questions: readonly Question[]): Promise<Obstacle[]> {
-  const found: Obstacle[] = [];
-  for (const { what, ask } of questions) {
+export async function askAll(server: Look, checks: readonly Question[]): Promise<Obstacle[]> {
+  const obstacles: Obstacle[] = [];
+  for (const { what, run } of checks) {
     try {
-      found.push(...(await ask()));
+      obstacles.push(...(await run()));
     } catch (error) {
-      if (!isAnswer(error)) throw error;
-      found.push({
+      if (!isStatementError(error)) throw error;
+      obstacles.push({
         code: 'PG_UNKNOWN',
-        node: look.node,
-        message: `could not check ${what} on ${placeOf(look)}: ${messageOf(error)}`,
+        node: server.node,
+        message: `could not check ${what} on ${placeOf(server)}: ${messageOf(error)}`,
         remedy: 'Fix the reported error and try again. The upgrade cannot proceed until this check succeeds.',
       });
     }
   }
-  return found;
+  return obstacles;
 }
 
 /**
- * An error that the server has raised about the statement; class 08 and 57P are about the session instead.
+ * SQLSTATE classes 08 and 57P concern the session, not the statement.
  * https://www.postgresql.org/docs/18/errcodes-appendix.html
  */
-function isAnswer(error: unknown): boolean {
+function isStatementError(error: unknown): boolean {
   const code = sqlState(error);
   return /^[0-9A-Z]{5}$/.test(code) && !/^(08|57P)/.test(code);
 }
 
-/** How long a question waits for a lock of the user, e.g. for the size of a table that is being altered, ms. */
+/** How long a check waits for a lock, for example to read the size of a table that is being altered. */
 const lockTimeoutMs = 2000;
 
-/** Look at the primary of a side, in a session of its own, so that its settings end with it. */
+/**
+ * Runs `body` in a dedicated read-only session on the primary, so that its settings do not leak into the
+ * pool.
+ */
 export async function withLook<T>(
   sessions: Sessions,
   side: Side,
   cluster: ClusterSpec,
-  body: (look: Look) => Promise<T>,
+  body: (server: Look) => Promise<T>,
 ): Promise<T> {
   const { node, on } = await primaryOf(sessions, cluster);
   return on(
     async (client) => {
-      // Names are shown with their schema, and quoted alike, whatever the server or role has set.
+      // Qualify and quote names consistently, regardless of server and role settings.
       await client.query(`SET search_path = pg_catalog, pg_temp; SET quote_all_identifiers = off;
         SET default_transaction_read_only = on; SET lock_timeout = ${lockTimeoutMs}`);
       // The planner overestimates recursive catalog queries, so JIT compilation takes far longer than they do.
       // Unsupported versions lack the setting, and must still reach the version check.
       await client.query("SELECT set_config(name, 'off', false) FROM pg_settings WHERE name = 'jit'");
-      return body({ side, cluster, node, client, ...(await serverOf(client)) });
+      return body({ side, cluster, node, client, ...(await readServerInfo(client)) });
     },
     { fresh: true, statementTimeoutMs: 30_000 },
   );
 }
 
-const serverOf = (client: ClientBase): Promise<Pick<Look, 'version' | 'versionNumber' | 'superuser'>> =>
+const readServerInfo = (client: ClientBase): Promise<Pick<Look, 'version' | 'versionNumber' | 'superuser'>> =>
   queryRow(
     client,
     `SELECT split_part(current_setting('server_version'), ' ', 1) AS version,

@@ -6,44 +6,52 @@ import { type Look, type Question, questionFrom } from './look.js';
 import { majorOf, namesInTheWay, placeOf } from './look.js';
 
 /**
- * The releases of 8 May 2025. Before them logical decoding could go on with definitions that had been changed, and lose
- * rows; a publication is such a definition. https://www.postgresql.org/docs/release/15.13/
+ * The minor releases of May 8, 2025, by major version. In earlier ones, logical decoding can use stale
+ * catalog data, such as an old publication definition, and lose rows.
+ * https://www.postgresql.org/docs/release/15.13/
  */
-const leastMinor: Readonly<Record<number, number>> = { 13: 21, 14: 18, 15: 13, 16: 9, 17: 5 };
+const minimumMinor: Readonly<Record<number, number>> = { 13: 21, 14: 18, 15: 13, 16: 9, 17: 5 };
 
-/** Above it a table is read for noticeably long, bytes. */
+/** The table size above which a sequential scan for each replicated row is noticeably slow. */
 const largeBytes = 8 * 1024 ** 2;
 
-/** What an old source does worse. For the plan alone: nothing of it may hold a migration that has begun. */
+/**
+ * Returns the preflight checks for the limitations of older source versions. They run only during planning,
+ * and must not block an upgrade in progress.
+ */
 export const oldSourceQuestions = (source: Look, destination: Look): Question[] => [
-  minorQuestion(source),
-  ...(majorOf(source) < 16 ? [scansQuestion(source), authorityQuestion(source, destination)] : []),
-  ...(majorOf(source) < 14 ? [removedQuestion(source, destination)] : []),
+  minorCheck(source),
+  ...(majorOf(source) < 16 ? [fullScanCheck(source), caCheck(source, destination)] : []),
+  ...(majorOf(source) < 14 ? [removedFeaturesCheck(source, destination)] : []),
 ];
 
-/** From which release of the source's major version on an obstacle is gone. */
-export const goneFrom = (source: Look): Record<string, string> => ({ PG_SOURCE_MINOR: leastRelease(source) });
+/** Maps obstacle codes to the first release of the source's major version that resolves them. */
+export const goneFrom = (source: Look): Record<string, string> => ({
+  PG_SOURCE_MINOR: minimumRelease(source),
+});
 
-const leastRelease = (look: Look): string => `${majorOf(look)}.${leastMinor[majorOf(look)] ?? 0}`;
+const minimumRelease = (server: Look): string => `${majorOf(server)}.${minimumMinor[majorOf(server)] ?? 0}`;
 
-const minorQuestion = (look: Look): Question =>
+const minorCheck = (server: Look): Question =>
   questionFrom(
-    look,
+    server,
     'the minor version',
-    () => (look.versionNumber % 10_000 < (leastMinor[majorOf(look)] ?? 0) ? [leastRelease(look)] : []),
+    () =>
+      server.versionNumber % 10_000 < (minimumMinor[majorOf(server)] ?? 0) ? [minimumRelease(server)] : [],
     (version) => ({
       code: 'PG_SOURCE_MINOR',
-      message: `${placeOf(look)} runs ${look.version}, and in releases before ${version} logical replication can silently lose changes when a publication is created or altered`,
-      remedy: `First upgrade the source to the latest PostgreSQL ${majorOf(look)} release (at least ${version}) with rollgate upgrade <cluster file> --to <version>. Alternatively, acknowledge the risk with --accept old-minor and rely on validation to detect missing rows.`,
+      message: `${placeOf(server)} runs ${server.version}, and in releases before ${version} logical replication can silently lose changes when a publication is created or altered`,
+      remedy: `First upgrade the source to the latest PostgreSQL ${majorOf(server)} release (at least ${version}) with rollgate upgrade <cluster file> --to <version>. Alternatively, acknowledge the risk with --accept old-minor and rely on validation to detect missing rows.`,
       acceptAs: 'old-minor',
     }),
   );
 
 /**
- * The source subscribes to the destination at the cutover, when no file can be changed any more. `sslrootcert=system` is there since 16:
+ * The source subscribes to the target at the cutover, when it is too late to change the configuration.
+ * `sslrootcert=system` requires PostgreSQL 16.
  * https://www.postgresql.org/docs/16/libpq-connect.html#LIBPQ-CONNECT-SSLROOTCERT
  */
-const authorityQuestion = (source: Look, { cluster }: Look): Question => {
+const caCheck = (source: Look, { cluster }: Look): Question => {
   const { tls } = settingsOf(cluster);
   const withoutCa = (): string[] =>
     tls?.rejectUnauthorized === true && tls.ca === undefined ? [cluster.name] : [];
@@ -54,16 +62,19 @@ const authorityQuestion = (source: Look, { cluster }: Look): Question => {
   }));
 };
 
-/** An index is used for that since 16: https://www.postgresql.org/docs/16/logical-replication-publication.html */
-const scansQuestion = (look: Look): Question =>
+/**
+ * A subscriber can use an index for REPLICA IDENTITY FULL only in PostgreSQL 16 and later.
+ * https://www.postgresql.org/docs/16/logical-replication-publication.html
+ */
+const fullScanCheck = (server: Look): Question =>
   namesInTheWay(
-    look,
+    server,
     'for large tables with REPLICA IDENTITY FULL',
     `SELECT ${relationName} || ' (' || pg_size_pretty(pg_relation_size(c.oid)) || ')' FROM ${userTables}
       WHERE CASE c.relreplident WHEN 'f' THEN pg_relation_size(c.oid) > $1 END ORDER BY 1`,
     (_, names) => ({
       code: 'PG_FULL_IDENTITY_SCANS',
-      message: `${placeOf(look)} has ${counted(names.length, 'large table')} with REPLICA IDENTITY FULL, which would slow down commits after the cutover because PostgreSQL ${majorOf(look)} runs a sequential scan for every replicated update or delete: ${listed(names)}`,
+      message: `${placeOf(server)} has ${counted(names.length, 'large table')} with REPLICA IDENTITY FULL, which would slow down commits after the cutover because PostgreSQL ${majorOf(server)} runs a sequential scan for every replicated update or delete: ${listed(names)}`,
       remedy:
         'Run ALTER TABLE … ADD PRIMARY KEY (…), REPLICA IDENTITY DEFAULT; for each table. If rows are rarely updated or deleted, you can instead acknowledge the risk with --accept full-identity-scans.',
       acceptAs: 'full-identity-scans',
@@ -71,15 +82,15 @@ const scansQuestion = (look: Look): Question =>
     [largeBytes],
   );
 
-/** They take `anycompatiblearray` since 14, so that what was declared with `anyarray` does not find them. */
+/** Selects the functions whose arguments changed from `anyarray` to `anycompatiblearray` in PostgreSQL 14. */
 const retyped = `(SELECT oid FROM pg_proc WHERE pronamespace = 'pg_catalog'::regnamespace AND 'anyarray'::regtype = ANY (proargtypes)
   AND proname IN ('array_append', 'array_prepend', 'array_cat', 'array_position', 'array_positions', 'array_remove',
                   'array_replace', 'width_bucket'))`;
 
 /** https://www.postgresql.org/docs/release/14.0/ */
-const removedQuestion = (look: Look, destination: Look): Question =>
+const removedFeaturesCheck = (server: Look, destination: Look): Question =>
   namesInTheWay(
-    look,
+    server,
     'for features removed in later versions',
     `SELECT 'OPERATOR ' || o.oid::regoperator FROM pg_operator o
       WHERE o.oid >= 16384 AND NOT ${isOfExtension('pg_operator', 'o.oid')} AND (o.oprright = 0 OR o.oprcode IN ${retyped})
@@ -90,7 +101,7 @@ const removedQuestion = (look: Look, destination: Look): Question =>
      ORDER BY 1`,
     (first, names) => ({
       code: 'PG_REMOVED_FEATURES',
-      message: `${placeOf(look)} has objects that cannot be created in PostgreSQL ${majorOf(destination)} (postfix operators, or aggregates and operators that call array functions with anyarray): ${listed(names)}`,
+      message: `${placeOf(server)} has objects that cannot be created in PostgreSQL ${majorOf(destination)} (postfix operators, or aggregates and operators that call array functions with anyarray): ${listed(names)}`,
       remedy: `Run DROP ${first}; and recreate the object after finalization. Replace postfix operators with functions or prefix operators, and anyarray with anycompatiblearray.`,
     }),
   );

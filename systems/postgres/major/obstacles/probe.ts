@@ -5,26 +5,30 @@ import { probeConfig } from '../../server/scratch.js';
 import { type Sessions, testConnection } from '../../server/sessions.js';
 import { type Look, placeOf, type Question } from './look.js';
 
-export const probeTurnedAway = (node: string, message: string, place: string): Obstacle => ({
+export const probeTurnedAway = (node: string, message: string, hbaLocation: string): Obstacle => ({
   code: 'PROBE_LOGIN',
   node,
   message,
-  remedy: `Add an entry to ${place} that allows the role ${probeRole} to connect to the database from the worker hosts with a password. rollgate creates this role. Alternatively, set probe.enabled: false, which disables the check for lost writes.`,
+  remedy: `Add an entry to ${hbaLocation} that allows the role ${probeRole} to connect to the database from the worker hosts with a password. rollgate creates this role. Alternatively, set probe.enabled: false, which disables the check for lost writes.`,
 });
 
-/** The role is not there yet, but a server looks for a rule first, and says so when it has none. */
-export const probeQuestion = (sessions: Sessions, source: ClusterSpec, look: Look): Question => ({
+/**
+ * Checks that `pg_hba.conf` admits the write probe, the client with which rollgate detects lost writes. Its
+ * role does not exist yet, but the server reports a missing rule before it looks up the role.
+ */
+export const probeQuestion = (sessions: Sessions, source: ClusterSpec, server: Look): Question => ({
   what: 'access for the write probe',
-  async ask() {
-    const { cluster, node } = look;
+  async run() {
+    const { cluster, node } = server;
     const config = await probeConfig(sessions, source, cluster, nodeSpec(cluster, node), 'rollgate');
     try {
       await testConnection(config);
       return [];
     } catch (error) {
-      // Its words are in the language of the server. Any other refusal is about the role, which comes later.
+      // Match the routine, because messages are localized. Other errors concern the role, which is created
+      // later.
       if (!(error instanceof DatabaseError) || error.routine !== 'ClientAuthentication') return [];
-      const message = `${placeOf(look)} would reject connections from the write probe: ${error.message}`;
+      const message = `${placeOf(server)} would reject connections from the write probe: ${error.message}`;
       return [probeTurnedAway(node, message, `pg_hba.conf on every node of ${cluster.name}`)];
     }
   },

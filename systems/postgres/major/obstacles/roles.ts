@@ -6,25 +6,28 @@ import { isForRewind } from '../cutover/clients.js';
 import { type Look, obstaclesFrom, placeOf } from './look.js';
 
 interface Role {
-  /** Quoted if necessary. */
+  /** The name, quoted if necessary. */
   readonly name: string;
   /** The cluster may need the role for its own operation, so it is not fenced by `NOLOGIN`. */
   readonly isOperational: boolean;
   readonly isUsedElsewhere: boolean;
   readonly attributes: Readonly<Record<string, string>>;
   readonly groups: readonly string[];
-  /** Empty for the roles of standbys, whose passwords may differ between the clusters. */
+  /** The password hash. It is empty for standby roles, whose passwords may differ between the clusters. */
   readonly verifier: string;
 }
 
-/** Whether the roles that the destination already has can serve the source's clients. `settings.user` is not compared. */
+/**
+ * The preflight check that the target's existing roles can serve the source's clients. It ignores
+ * `settings.user`.
+ */
 export async function roleObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
   const users = [settingsOf(source.cluster).user, settingsOf(destination.cluster).user];
   const originals = new Map((await readRoles(source, users)).map((role) => [role.name, role]));
   const roles = await readRoles(destination, users);
   const differing = roles.flatMap((role) => {
-    const found = conflictsOf(role, originals.get(role.name));
-    return found.length === 0 ? [] : [`${role.name} (${found.join(', ')})`];
+    const conflicts = findConflicts(role, originals.get(role.name));
+    return conflicts.length === 0 ? [] : [`${role.name} (${conflicts.join(', ')})`];
   });
   const passwords = roles.flatMap(({ name, verifier }) =>
     (originals.get(name)?.verifier ?? verifier) === verifier ? [] : [name],
@@ -46,7 +49,7 @@ export async function roleObstacles(source: Look, destination: Look): Promise<Ob
   ];
 }
 
-function conflictsOf(role: Role, original: Role | undefined): string[] {
+function findConflicts(role: Role, original: Role | undefined): string[] {
   if (!original) return role.isOperational ? [] : ['not on the source'];
   return [
     ...Object.keys(role.attributes).filter((key) => original.attributes[key] !== role.attributes[key]),
@@ -57,9 +60,9 @@ function conflictsOf(role: Role, original: Role | undefined): string[] {
 }
 
 /** https://www.postgresql.org/docs/18/catalog-pg-authid.html */
-const readRoles = (look: Look, except: readonly string[]): Promise<Role[]> =>
+const readRoles = (server: Look, except: readonly string[]): Promise<Role[]> =>
   queryRows(
-    look.client,
+    server.client,
     `SELECT quote_ident(rolname) AS name, rolsuper OR rolreplication OR ${isForRewind} AS "isOperational",
             rolcanlogin AND EXISTS (
               SELECT FROM pg_database d WHERE d.datname NOT IN (current_database(), 'postgres') AND NOT d.datistemplate

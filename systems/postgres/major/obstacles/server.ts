@@ -37,130 +37,140 @@ import {
   rowsInTheWay,
 } from './look.js';
 
-/** What each of the two servers must have room for: it sends in one direction and applies in the other. */
-export function serverQuestions(look: Look): Question[] {
-  const place = placeOf(look);
+/*
+ * Server-level preflight checks for a major upgrade: versions, privileges, replication settings, resource
+ * limits and disk space.
+ */
+
+/**
+ * Returns the checks that apply to both clusters, since each publishes in one direction and subscribes in the
+ * other.
+ */
+export function serverQuestions(server: Look): Question[] {
+  const label = placeOf(server);
   return [
     namesInTheWay(
-      look,
+      server,
       'wal_level',
       "SELECT current_setting('wal_level') WHERE current_setting('wal_level') <> 'logical'",
       (level) => ({
         code: 'PG_WAL_LEVEL',
-        message: `wal_level on ${place} is ${level}, but must be logical on both clusters`,
-        remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET wal_level = 'logical'; and restart the server.`,
+        message: `wal_level on ${label} is ${level}, but must be logical on both clusters`,
+        remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET wal_level = 'logical'; and restart the server.`,
         usesAlterSystem: true,
       }),
     ),
-    // Who reads one would read from a server that gets no writes any more.
+    // After the cutover, the slot's consumer would be reading from the inactive cluster.
     namesInTheWay(
-      look,
+      server,
       'for logical replication slots',
       `SELECT slot_name FROM pg_replication_slots
         WHERE slot_type = 'logical' AND slot_name <> ALL ($1) ORDER BY 1`,
       (first, names) => ({
         code: 'PG_FOREIGN_SLOTS',
-        message: `${place} has ${counted(names.length, 'logical replication slot')} that rollgate did not create and cannot migrate: ${listed(names)}`,
+        message: `${label} has ${counted(names.length, 'logical replication slot')} that rollgate did not create and cannot migrate: ${listed(names)}`,
         remedy: `Stop the slot's consumer, and run SELECT pg_drop_replication_slot(${escapeLiteral(first)}); to drop the slot. Set up the consumer on the target after finalization.`,
       }),
       [ourSlots],
     ),
-    // What arrives from elsewhere has an origin, and the streams of a migration carry what has none.
+    // Changes from another subscription have an origin, and the upgrade replicates only changes without one.
     rowsInTheWay<{ name: string; database: string }>(
-      look,
+      server,
       'for subscriptions',
       `SELECT format('%I', s.subname) AS name, d.datname AS database
          FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid WHERE s.subname <> ALL ($1) ORDER BY 1`,
-      (first, found) => ({
+      (first, rows) => ({
         code: 'PG_SUBSCRIBER',
-        message: `${place} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(found.map((s) => `${s.name} in database ${s.database}`))}`,
+        message: `${label} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(rows.map((s) => `${s.name} in database ${s.database}`))}`,
         remedy: `Run DROP SUBSCRIPTION ${first.name}; in database ${first.database}, and recreate the subscription after finalization.`,
       }),
       [ourSlots],
     ),
     namesInTheWay(
-      look,
+      server,
       'for replication origins',
       `SELECT quote_literal(o.roname) FROM pg_replication_origin o
         WHERE NOT starts_with(o.roname, 'rollgate')
           AND NOT EXISTS (SELECT FROM pg_subscription s WHERE o.roname ~ ('^pg_' || s.oid || '(_|$)')) ORDER BY 1`,
       (first, names) => ({
         code: 'PG_ORIGINS',
-        message: `${place} has replication origins, and writes from sessions that use them would not be replicated: ${listed(names)}`,
+        message: `${label} has replication origins, and writes from sessions that use them would not be replicated: ${listed(names)}`,
         remedy: `Run SELECT pg_replication_origin_drop(${first}); to drop the origin. If no session uses it, you can instead acknowledge the risk with --accept replication-origins.`,
         acceptAs: 'replication-origins',
       }),
     ),
-    // The slot is made only when every transaction that writes has ended, in whichever database; and no side is closed
-    // while one holds its tables, which it does until somebody ends it.
+    // Slot creation waits for write transactions in every database, and the fence waits for table locks. A
+    // prepared transaction blocks both until it is resolved.
     rowsInTheWay<{ name: string; database: string }>(
-      look,
+      server,
       'for prepared transactions',
       'SELECT quote_literal(gid) AS name, database FROM pg_prepared_xacts ORDER BY prepared, gid',
-      (first, found) => ({
+      (first, rows) => ({
         code: 'PG_PREPARED_TRANSACTIONS',
-        message: `${place} has ${counted(found.length, 'prepared transaction')}, which would block the initial snapshot and the cutover: ${listed(found.map((x) => `${x.name} in database ${x.database}`))}`,
+        message: `${label} has ${counted(rows.length, 'prepared transaction')}, which would block the initial snapshot and the cutover: ${listed(rows.map((x) => `${x.name} in database ${x.database}`))}`,
         remedy: `In database ${first.database}, run COMMIT PREPARED ${first.name}; or ROLLBACK PREPARED ${first.name};`,
       }),
     ),
-    { what: 'the replication limits', ask: () => room(look) },
-    { what: 'the WAL retention limits', ask: () => slotLimits(look) },
+    { what: 'the replication limits', run: () => checkCapacity(server) },
+    { what: 'the WAL retention limits', run: () => checkSlotLimits(server) },
   ];
 }
 
-/** What a stream cannot work with, and the value that it needs. */
-const streamNeeds = { transaction_timeout: '0', default_transaction_read_only: 'off' } as const;
+/** The values that logical replication requires for these settings. */
+const requiredSettings = { transaction_timeout: '0', default_transaction_read_only: 'off' } as const;
 
 interface StreamSetting {
-  readonly name: keyof typeof streamNeeds;
+  readonly name: keyof typeof requiredSettings;
   readonly value: string;
 }
 
 /**
- * Streams run as our role, with what is set for it, else for the database or every role, which the destination gets from the
- * source, else for the server. https://www.postgresql.org/docs/18/sql-alterrole.html
+ * Checks the settings of rollgate's role, as which replication runs. Role settings take precedence, then
+ * those of the database or all roles (which the target gets from the source), then the server's.
+ * https://www.postgresql.org/docs/18/sql-alterrole.html
  */
-export const streamQuestion = (look: Look, source: Look): Question => ({
+export const streamQuestion = (server: Look, source: Look): Question => ({
   what: "the settings for rollgate's role",
-  async ask() {
-    const names = Object.keys(streamNeeds);
-    const setFor = (roles: string): string => `
+  async run() {
+    const names = Object.keys(requiredSettings);
+    const selectSettings = (roles: string): string => `
       SELECT split_part(c, '=', 1) AS name, split_part(c, '=', 2) AS value FROM pg_db_role_setting s, unnest(s.setconfig) c
        WHERE split_part(c, '=', 1) = ANY ($1) AND s.setrole = ${roles}
          AND s.setdatabase IN (0, ${currentDatabaseOid})
        ORDER BY s.setdatabase DESC`;
     const settings = [
       ...(await queryRows<StreamSetting>(
-        look.client,
-        setFor('(SELECT oid FROM pg_roles WHERE rolname = current_user)'),
+        server.client,
+        selectSettings('(SELECT oid FROM pg_roles WHERE rolname = current_user)'),
         [names],
       )),
-      ...(await queryRows<StreamSetting>(source.client, setFor('0'), [names])),
+      ...(await queryRows<StreamSetting>(source.client, selectSettings('0'), [names])),
       ...(await queryRows<StreamSetting>(
-        look.client,
+        server.client,
         `SELECT lower(name) AS name, setting AS value FROM pg_file_settings
           WHERE lower(name) = ANY ($1) AND applied ORDER BY seqno DESC`,
         [names],
       )),
     ];
-    const inForce = [...new Map([...settings].reverse().map((s) => [s.name, s])).values()];
-    const found = inForce.filter(({ value }) => !['0', 'off', 'false', 'no'].includes(value));
-    const { user, database } = settingsOf(look.cluster);
-    return obstaclesFrom(look, found, ({ name, value }) => ({
+    const effective = [...new Map([...settings].reverse().map((s) => [s.name, s])).values()];
+    const rows = effective.filter(({ value }) => !['0', 'off', 'false', 'no'].includes(value));
+    const { user, database } = settingsOf(server.cluster);
+    return obstaclesFrom(server, rows, ({ name, value }) => ({
       code: 'PG_STREAM_SETTINGS',
-      message: `${name} is '${value}' for rollgate's role on ${placeOf(look)}, which would break logical replication`,
-      remedy: `On the ${sideName(look.side)}, run: ALTER ROLE ${escapeIdentifier(user)} IN DATABASE ${escapeIdentifier(database)} SET ${name} = ${streamNeeds[name]};`,
+      message: `${name} is '${value}' for rollgate's role on ${placeOf(server)}, which would break logical replication`,
+      remedy: `On the ${sideName(server.side)}, run: ALTER ROLE ${escapeIdentifier(user)} IN DATABASE ${escapeIdentifier(database)} SET ${name} = ${requiredSettings[name]};`,
     }));
   },
 });
 
 /**
- * https://www.postgresql.org/docs/18/logical-replication-config.html. As a sender each side needs a slot and two WAL
- * senders (the stream, and the one that makes the slot); as a receiver an origin and a worker that applies.
+ * Checks the spare capacity for replication. As a publisher, a cluster needs its slots and two WAL senders
+ * (one streams, one creates the slot). As a subscriber, it needs an origin and an apply worker.
+ * https://www.postgresql.org/docs/18/logical-replication-config.html
  */
-async function room(look: Look): Promise<Obstacle[]> {
+async function checkCapacity(server: Look): Promise<Obstacle[]> {
   const usage = await queryRow<{ limits: Record<string, string>; [column: string]: unknown }>(
-    look.client,
+    server.client,
     `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings WHERE starts_with(name, 'max_')) AS limits,
             current_setting('max_logical_replication_workers') AS "reservedProcesses",
             (SELECT count(*) FROM pg_stat_activity
@@ -173,9 +183,9 @@ async function room(look: Look): Promise<Obstacle[]> {
             (SELECT count(*) FROM pg_subscription WHERE subenabled AND subname <> ALL ($1)) AS "usedWorkers"`,
     [ourSlots],
   );
-  const slots = (await isOfFormerKind(look.client)) ? 1 : 2;
+  const slots = (await isOfFormerKind(server.client)) ? 1 : 2;
   // Before PostgreSQL 18, `max_replication_slots` also limits the number of origins.
-  const originLimit = majorOf(look) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
+  const originLimit = majorOf(server) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
   const requirements: [setting: string, usageColumn: string, needed: number, purpose: string][] = [
     ['max_connections', 'usedConnections', 12, 'the copy, validation and cutover sessions'],
     [
@@ -197,9 +207,9 @@ async function room(look: Look): Promise<Obstacle[]> {
     if (least <= (shortages.get(setting)?.least ?? limit)) continue;
     const obstacle: Obstacle = {
       code: 'PG_NO_ROOM',
-      node: look.node,
-      message: `${setting} on ${placeOf(look)} is ${limit}, but must be at least ${least} (${used} in use or reserved, plus ${needed} for ${purpose})`,
-      remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET ${setting} = ${least}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
+      node: server.node,
+      message: `${setting} on ${placeOf(server)} is ${limit}, but must be at least ${least} (${used} in use or reserved, plus ${needed} for ${purpose})`,
+      remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET ${setting} = ${least}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
       usesAlterSystem: true,
     };
     shortages.set(setting, { least, obstacle });
@@ -208,104 +218,105 @@ async function room(look: Look): Promise<Obstacle[]> {
 }
 
 /**
- * Every table of the source is locked at once for a cut and a fence; the destination makes them all in one transaction,
- * where sequences, views and what keeps long values are locked too. A server may have more locks than it promises; that
- * depends on who else needs the memory. https://www.postgresql.org/docs/18/runtime-config-locks.html
+ * Checks the size of the lock table. Validation and fencing lock all source tables at once. The target
+ * creates them in one transaction, which also locks sequences, views, and TOAST tables with their indexes. A
+ * server can exceed its nominal limit, but only if shared memory happens to be free.
+ * https://www.postgresql.org/docs/18/runtime-config-locks.html
  */
-export const lockQuestion = (look: Look, source: Look): Question => ({
+export const lockQuestion = (server: Look, source: Look): Question => ({
   what: 'the lock table size',
-  async ask() {
+  async run() {
     const row = await queryRow<{ each: number; sessions: number }>(
-      look.client,
+      server.client,
       `SELECT current_setting('max_locks_per_transaction')::int AS each, sum(setting::int)::int AS sessions FROM pg_settings
         WHERE name IN ('max_connections', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders')`,
     );
-    const kinds = look.side === 'source' ? "'r', 'p'" : "'r', 'p', 'S', 'v', 'm', 'c'";
+    const kinds = server.side === 'source' ? "'r', 'p'" : "'r', 'p', 'S', 'v', 'm', 'c'";
     const [needed = 0] = await columnOf<number>(
       source.client,
-      `SELECT (count(*) ${look.side === 'source' ? '' : '+ 2 * count(*) FILTER (WHERE c.reltoastrelid <> 0)'})::int
+      `SELECT (count(*) ${server.side === 'source' ? '' : '+ 2 * count(*) FILTER (WHERE c.reltoastrelid <> 0)'})::int
          FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind IN (${kinds}) AND ${isUserSchema('n.nspname')}`,
     );
     if (row.each * row.sessions >= needed) return [];
-    return obstacleOn(look, {
+    return obstacleOn(server, {
       code: 'PG_NO_ROOM',
-      message: `max_locks_per_transaction on ${placeOf(look)} is ${row.each}, which allows ${row.each * row.sessions} locks in total, but the upgrade needs ${needed} at the same time`,
-      remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET max_locks_per_transaction = ${Math.ceil((1.2 * needed) / row.sessions)}; (or a higher value) and restart the server.`,
+      message: `max_locks_per_transaction on ${placeOf(server)} is ${row.each}, which allows ${row.each * row.sessions} locks in total, but the upgrade needs ${needed} at the same time`,
+      remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET max_locks_per_transaction = ${Math.ceil((1.2 * needed) / row.sessions)}; (or a higher value) and restart the server.`,
       usesAlterSystem: true,
     });
   },
 });
 
 /** https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-MAX-SLOT-WAL-KEEP-SIZE */
-async function slotLimits(look: Look): Promise<Obstacle[]> {
-  const found = await queryRows<{ name: string; value: string }>(
-    look.client,
+async function checkSlotLimits(server: Look): Promise<Obstacle[]> {
+  const rows = await queryRows<{ name: string; value: string }>(
+    server.client,
     `SELECT name, current_setting(name) AS value FROM pg_settings
       WHERE (name = 'max_slot_wal_keep_size' AND setting <> '-1')
          OR (name = 'idle_replication_slot_timeout' AND setting <> '0') ORDER BY 1`,
   );
-  return found.map(({ name, value }) => ({
+  return rows.map(({ name, value }) => ({
     code: 'PG_SLOT_LIMIT',
-    node: look.node,
-    message: `${name} on ${placeOf(look)} is ${value}, so PostgreSQL may invalidate the upgrade's replication slot. Losing the slot requires a new copy before the cutover, and prevents a rollback after it`,
-    remedy: `On every ${sideName(look.side)} node, run ALTER SYSTEM SET ${name} = ${name === 'max_slot_wal_keep_size' ? -1 : 0}; SELECT pg_reload_conf(); to remove the limit. Alternatively, acknowledge the risk with --accept slot-limit.`,
+    node: server.node,
+    message: `${name} on ${placeOf(server)} is ${value}, so PostgreSQL may invalidate the upgrade's replication slot. Losing the slot requires a new copy before the cutover, and prevents a rollback after it`,
+    remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET ${name} = ${name === 'max_slot_wal_keep_size' ? -1 : 0}; SELECT pg_reload_conf(); to remove the limit. Alternatively, acknowledge the risk with --accept slot-limit.`,
     usesAlterSystem: true,
     acceptAs: 'slot-limit',
   }));
 }
 
-/** What is asked before everything else: without these answers the other questions cannot be asked. */
-export function privileges(look: Look): Obstacle[] {
-  if (look.superuser) return [];
-  return obstacleOn(look, {
+/** This check runs first, because the others require a superuser. */
+export function privileges(server: Look): Obstacle[] {
+  if (server.superuser) return [];
+  return obstacleOn(server, {
     code: 'PG_PRIVILEGES',
-    message: `rollgate's role is not a superuser on ${placeOf(look)}`,
+    message: `rollgate's role is not a superuser on ${placeOf(server)}`,
     remedy:
       'Set settings.user to a superuser, or run ALTER ROLE … SUPERUSER. A major upgrade needs superuser privileges to publish all tables, create event triggers and read password hashes.',
   });
 }
 
-const oldest = 13;
-/** From it on rows can be copied and applied by the rights of their table's owner. */
-const oldestDestination = 16;
+const minSourceMajor = 13;
+/** The first version that can copy and apply rows with the privileges of the table owner. */
+const minTargetMajor = 16;
 
 export function versions(source: Look, destination: Look): Obstacle[] {
-  const found: Obstacle[] = [];
-  if (majorOf(source) < oldest) {
-    found.push({
+  const obstacles: Obstacle[] = [];
+  if (majorOf(source) < minSourceMajor) {
+    obstacles.push({
       code: 'PG_SOURCE_TOO_OLD',
       node: source.node,
-      message: `${placeOf(source)} runs ${source.version}, but a major upgrade requires PostgreSQL ${oldest} or later`,
-      remedy: `Upgrade the source to PostgreSQL ${oldest} or later with pg_upgrade first.`,
+      message: `${placeOf(source)} runs ${source.version}, but a major upgrade requires PostgreSQL ${minSourceMajor} or later`,
+      remedy: `Upgrade the source to PostgreSQL ${minSourceMajor} or later with pg_upgrade first.`,
     });
   }
   if (destination.versionNumber < source.versionNumber) {
-    found.push({
+    obstacles.push({
       code: 'PG_DESTINATION_OLDER',
       node: destination.node,
       message: `${placeOf(destination)} runs ${destination.version}, which is older than ${source.version} on ${placeOf(source)}`,
       remedy: `Install PostgreSQL ${source.version} or later on the target, or check whether spec.source and spec.destination are swapped.`,
     });
-  } else if (majorOf(destination) < oldestDestination) {
-    found.push({
+  } else if (majorOf(destination) < minTargetMajor) {
+    obstacles.push({
       code: 'PG_DESTINATION_OLDER',
       node: destination.node,
-      message: `${placeOf(destination)} runs ${destination.version}, but PostgreSQL ${oldestDestination} or later is required to replicate rows with the table owner's privileges`,
-      remedy: `Install PostgreSQL ${oldestDestination} or later on the target.`,
+      message: `${placeOf(destination)} runs ${destination.version}, but PostgreSQL ${minTargetMajor} or later is required to replicate rows with the table owner's privileges`,
+      remedy: `Install PostgreSQL ${minTargetMajor} or later on the target.`,
     });
   }
-  return found;
+  return obstacles;
 }
 
-const identifierOf = ({ client }: Look): Promise<string | undefined> =>
+const readSystemId = ({ client }: Look): Promise<string | undefined> =>
   scalar(client, 'SELECT system_identifier::text FROM pg_control_system()');
 
 export function identityQuestion(source: Look, destination: Look): Question {
   return {
     what: 'the system identifier',
-    async ask() {
-      const [a, b] = [await identifierOf(source), await identifierOf(destination)];
+    async run() {
+      const [a, b] = [await readSystemId(source), await readSystemId(destination)];
       if (a !== b) return [];
       return obstacleOn(destination, {
         code: 'PG_SAME_CLUSTER',
@@ -317,52 +328,56 @@ export function identityQuestion(source: Look, destination: Look): Question {
   };
 }
 
-/** What `synchronous_standby_names` of a side means for the streams, which are standbys to it like any other. */
-export function synchronousQuestions(look: Look): Question[] {
-  const check = look.side === 'source' ? countsEveryStandby : cannotWait;
-  return [{ what: 'synchronous_standby_names', ask: () => check(look) }];
+/** Checks `synchronous_standby_names`, which treats the upgrade's subscriptions like any other standby. */
+export function synchronousQuestions(server: Look): Question[] {
+  const check = server.side === 'source' ? checkWildcard : checkReverseStandby;
+  return [{ what: 'synchronous_standby_names', run: () => check(server) }];
 }
 
 /**
- * `*` counts whoever receives, the destination too: a commit could be confirmed because the copy has it, and by no
- * standby. https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
+ * The wildcard also matches the target's subscription, which could acknowledge a commit that no standby has.
+ * https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
  */
-async function countsEveryStandby(look: Look): Promise<Obstacle[]> {
-  const [names = ''] = await currentSettings(look.client, 'synchronous_standby_names');
+async function checkWildcard(server: Look): Promise<Obstacle[]> {
+  const [names = ''] = await currentSettings(server.client, 'synchronous_standby_names');
   const rule = parseStandbyNames(names);
   if (rule?.names.includes('*') !== true) return [];
   const standbys = await columnOf<string>(
-    look.client,
+    server.client,
     `SELECT quote_ident(application_name) FROM pg_stat_replication WHERE application_name <> ALL ($1)
       UNION SELECT quote_ident(unnest($2::text[])) ORDER BY 1`,
-    [ourSlots, look.cluster.nodes.map(({ id }) => id)],
+    [ourSlots, server.cluster.nodes.map(({ id }) => id)],
   );
   const value = escapeLiteral(`ANY ${rule.count} (${standbys.join(', ')})`);
-  return obstacleOn(look, {
+  return obstacleOn(server, {
     code: 'PG_SYNCHRONOUS_STANDBYS',
-    message: `synchronous_standby_names on ${placeOf(look)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,
-    remedy: `List the standbys by name. On every ${sideName(look.side)} node, run: ALTER SYSTEM SET synchronous_standby_names = ${value}; SELECT pg_reload_conf();`,
+    message: `synchronous_standby_names on ${placeOf(server)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,
+    remedy: `List the standbys by name. On every ${sideName(server.side)} node, run: ALTER SYSTEM SET synchronous_standby_names = ${value}; SELECT pg_reload_conf();`,
     usesAlterSystem: true,
   });
 }
 
-/** The same as is asked for when the writes move: there it would be late to learn it. */
-async function cannotWait(look: Look): Promise<Obstacle[]> {
-  const [names = '', self] = await currentSettings(look.client, 'synchronous_standby_names', 'cluster_name');
+/** Verifies in advance that the cutover will be able to make reverse replication synchronous. */
+async function checkReverseStandby(server: Look): Promise<Obstacle[]> {
+  const [names = '', self] = await currentSettings(
+    server.client,
+    'synchronous_standby_names',
+    'cluster_name',
+  );
   const rule = synchronousWith(names, self);
   if (rule.kind === 'rule') return [];
-  return obstacleOn(look, {
+  return obstacleOn(server, {
     code: 'PG_SYNCHRONOUS_RULE',
-    message: `cannot enable synchronous reverse replication on ${placeOf(look)}: ${rule.reason}`,
+    message: `cannot enable synchronous reverse replication on ${placeOf(server)}: ${rule.reason}`,
     remedy: rule.remedy,
     acceptAs: 'reverse-asynchronous',
   });
 }
 
 /**
- * Whether the disks of the destination have room at least for the rows. A server does not report what is free, its
- * host may; how much indexes and the log of changes take besides is not known before. Where the host does not report
- * it, a full disk is found while copying, and the copy goes on once there is space.
+ * Checks that each target host has enough free disk space for the tables. The space for indexes and WAL
+ * cannot be predicted. If a host does not report its free space, the copy detects a full disk and can resume
+ * later.
  */
 export async function smallDisks(
   host: HostLookup,
@@ -371,9 +386,9 @@ export async function smallDisks(
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
   const needed = tables.reduce((sum, table) => sum + table.bytes, 0);
-  const found = await Promise.all(
+  const obstacles = await Promise.all(
     destination.nodes.map(async (node): Promise<Obstacle[]> => {
-      const facts = await diskOf(host, node, ctx);
+      const facts = await inspectDisk(host, node, ctx);
       if (facts === undefined || facts.freeBytes >= needed) return [];
       return [
         {
@@ -385,27 +400,29 @@ export async function smallDisks(
       ];
     }),
   );
-  return found.flat();
+  return obstacles.flat();
 }
 
-/** What a node's host tells of the disk of its data. `undefined`: nothing. */
-async function diskOf(
+/**
+ * Returns the disk usage for a node's data directory or a subdirectory, or `undefined` if it is unavailable.
+ */
+async function inspectDisk(
   host: HostLookup,
   node: NodeSpec,
   ctx: EffectContext,
-  below?: string,
+  subdirectory?: string,
 ): Promise<DataDirectoryFacts | undefined> {
   try {
-    return await host(node).data.inspect(ctx, below);
+    return await host(node).data.inspect(ctx, subdirectory);
   } catch (error) {
-    // This worker does not run where the node does.
+    // This worker has no access to the node's host.
     if (error instanceof RollgateError && error.code === 'HOST_UNKNOWN') return undefined;
     throw error;
   }
 }
 
-/** Of what is free on the disk of its WAL a sender keeps at most this part for the other side. */
-const keptPart = 0.5;
+/** The largest fraction of the WAL volume's free space that a slot may retain. */
+const retainedFraction = 0.5;
 
 /** Applies if the free disk space is unknown. Beyond the size of the database, a new copy is cheaper than the retained WAL. */
 const fallbackLimit =
@@ -414,30 +431,31 @@ const fallbackLimit =
 export const roomForWal =
   (host: HostLookup): RoomForWal =>
   async ({ cluster, node, on }, ctx) => {
-    const disk = await diskOf(host, nodeSpec(cluster, node), ctx, 'pg_wal');
+    const disk = await inspectDisk(host, nodeSpec(cluster, node), ctx, 'pg_wal');
     return disk
-      ? disk.freeBytes * keptPart
+      ? disk.freeBytes * retainedFraction
       : ((await on((client) => scalar<number>(client, fallbackLimit))) ?? 0);
   };
 
 /**
- * From the export on the source keeps WAL for the destination. It must have room for at least what it lets come together
- * between two checkpoints by itself. https://www.postgresql.org/docs/18/runtime-config-wal.html#GUC-MAX-WAL-SIZE
+ * The source retains WAL for the target from the start of the copy. Checks that the retention limit is at
+ * least `max_wal_size`, which accumulates between checkpoints anyway.
+ * https://www.postgresql.org/docs/18/runtime-config-wal.html#GUC-MAX-WAL-SIZE
  */
 export async function walOfSource(
   source: Server,
   host: HostLookup,
   ctx: EffectContext,
 ): Promise<{ obstacles: Obstacle[]; notes: string[]; routineNotes?: string[] }> {
-  const most = await roomForWal(host)(source, ctx);
-  if (!(await diskOf(host, nodeSpec(source.cluster, source.node), ctx, 'pg_wal'))) {
-    const note = `free disk space on ${source.node} is unknown, so make sure that the node can retain ${formatBytes(most)} of WAL for the target`;
+  const maxBytes = await roomForWal(host)(source, ctx);
+  if (!(await inspectDisk(host, nodeSpec(source.cluster, source.node), ctx, 'pg_wal'))) {
+    const note = `free disk space on ${source.node} is unknown, so make sure that the node can retain ${formatBytes(maxBytes)} of WAL for the target`;
     return { obstacles: [], notes: [note] };
   }
-  const usual = "SELECT pg_size_bytes(current_setting('max_wal_size'))::float8";
-  const needed = (await source.on((client) => scalar<number>(client, usual))) ?? 0;
-  if (most >= needed) {
-    const note = `${source.node} retains up to ${formatBytes(most)} of WAL for the target (half of its current free disk space), and the initial copy must start over if this limit is exceeded`;
+  const maxWalSize = "SELECT pg_size_bytes(current_setting('max_wal_size'))::float8";
+  const needed = (await source.on((client) => scalar<number>(client, maxWalSize))) ?? 0;
+  if (maxBytes >= needed) {
+    const note = `${source.node} retains up to ${formatBytes(maxBytes)} of WAL for the target (half of its current free disk space), and the initial copy must start over if this limit is exceeded`;
     return { obstacles: [], notes: [], routineNotes: [note] };
   }
   return {
@@ -446,7 +464,7 @@ export async function walOfSource(
       {
         code: 'PG_WAL_ROOM',
         node: source.node,
-        message: `the WAL volume of ${source.node} has ${formatBytes(most / keptPart)} free, but needs at least twice max_wal_size (2 × ${formatBytes(needed)})`,
+        message: `the WAL volume of ${source.node} has ${formatBytes(maxBytes / retainedFraction)} free, but needs at least twice max_wal_size (2 × ${formatBytes(needed)})`,
         remedy: `Free up space on the WAL volume of ${source.node}. The source retains WAL until the target has received it.`,
       },
     ],

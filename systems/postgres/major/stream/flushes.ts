@@ -6,24 +6,31 @@ import type { Sessions } from '../../server/sessions.js';
 import { writeSettings, writtenSetting } from '../../server/system-setting.js';
 import { dropFacts, readFact, writeFact } from '../bookkeeping.js';
 
+/*
+ * Speeds up synchronous reverse replication by temporarily tuning the subscriber's WAL writer. A single apply
+ * worker that flushes each commit would serialize all clients behind its flushes. Instead, it commits
+ * asynchronously and the WAL writer flushes commits in groups. Either way, a commit is acknowledged only
+ * after it is flushed.
+ */
+
 /**
- * One worker applies what a receiver gets, a commit after the other. Where each is flushed by itself, writers who wait
- * for that wait for one flush after the other. The WAL writer of the server flushes many at once, and with these settings
- * it does not wait for more. Either way a commit is reported to the sender when it is flushed, not before. The price
- * is a millisecond for each commit: so often the worker looks what is flushed (`LogicalRepApplyLoop` in `worker.c`).
+ * Makes the WAL writer flush without delay. Each commit takes about 1 ms longer, because the apply worker
+ * checks the flush position at this interval (`LogicalRepApplyLoop` in `worker.c`).
  * https://www.postgresql.org/docs/18/runtime-config-wal.html#GUC-WAL-WRITER-DELAY
  */
-const atOnce: Readonly<Record<string, string>> = { wal_writer_delay: '1ms', wal_writer_flush_after: '0' };
-const names = Object.keys(atOnce);
-
-/** Fact on the receiver: what its nodes had in postgresql.auto.conf before; `null`: nothing. */
-const formerFact = 'wal-writer';
-type Former = Readonly<Record<string, Readonly<Record<string, string | null>>>>;
+const overrides: Readonly<Record<string, string>> = { wal_writer_delay: '1ms', wal_writer_flush_after: '0' };
+const names = Object.keys(overrides);
 
 /**
- * Have every node of the receiver flush so, because each may become its primary. Idempotent.
- * @returns whether all of them do: where one does not answer, or is told something else on its command line, commits
- *   would wait for the WAL writer's usual delay
+ * The fact on the subscriber with each node's original values in `postgresql.auto.conf` (`null` if unset).
+ */
+const originalsFact = 'wal-writer';
+type Originals = Readonly<Record<string, Readonly<Record<string, string | null>>>>;
+
+/**
+ * Tunes the WAL writer on every node of the subscriber, since any of them can become the primary. Idempotent.
+ * @returns false if a node is unreachable or has the settings on its command line. Asynchronous commits there
+ * would wait for the regular WAL writer delay.
  */
 export async function flushAtOnce(
   sessions: Sessions,
@@ -31,24 +38,24 @@ export async function flushAtOnce(
   ctx: EffectContext,
 ): Promise<boolean> {
   const nodes = receiver.cluster.nodes.map(({ id }) => serverOf(sessions, receiver.cluster, id));
-  const former: Record<string, Record<string, string | null>> = {};
+  const originals: Record<string, Record<string, string | null>> = {};
   for (const { node, on } of nodes) {
-    const written = await ifReachable(on(readWritten));
+    const written = await ifReachable(on(readAutoConf));
     if (written === undefined) return false;
-    former[node] = written;
+    originals[node] = written;
   }
   await receiver.on(async (client) =>
-    writeFact(client, formerFact, { ...former, ...(await readFact<Former>(client, formerFact)) }),
+    writeFact(client, originalsFact, { ...originals, ...(await readFact<Originals>(client, originalsFact)) }),
   );
   for (const { node, on } of nodes) {
-    const writing = on((client) => writeSettings(client, node, atOnce, ctx));
+    const writing = on((client) => writeSettings(client, node, overrides, ctx));
     if (!(await ifReachable(writing.then(() => true)))) return false;
   }
   return true;
 }
 
-/** `undefined`: the command line decides, which ALTER SYSTEM does not change. */
-async function readWritten(client: ClientBase): Promise<Record<string, string | null> | undefined> {
+/** Reads the values set by ALTER SYSTEM. Returns `undefined` if the command line overrides them. */
+async function readAutoConf(client: ClientBase): Promise<Record<string, string | null> | undefined> {
   const fixed = "SELECT FROM pg_settings WHERE name = ANY ($1) AND source = 'command line'";
   if (await finds(client, fixed, [names])) return undefined;
   const written: Record<string, string | null> = {};
@@ -56,16 +63,18 @@ async function readWritten(client: ClientBase): Promise<Record<string, string | 
   return written;
 }
 
-/** Give back what {@link flushAtOnce} has changed. A replica that does not answer keeps it, which does it no harm. Idempotent. */
+/**
+ * Reverts {@link tuneWalWriter}. An unreachable replica keeps the settings, which is harmless. Idempotent.
+ */
 export async function flushAsBefore(sessions: Sessions, receiver: Server, ctx: EffectContext): Promise<void> {
-  const former = await receiver.on((client) => readFact<Former>(client, formerFact));
-  if (former === undefined) return;
+  const originals = await receiver.on((client) => readFact<Originals>(client, originalsFact));
+  if (originals === undefined) return;
   for (const { id } of receiver.cluster.nodes) {
-    const written = former[id];
+    const written = originals[id];
     if (written === undefined) continue;
     const values = Object.fromEntries(names.map((name) => [name, written[name] ?? undefined]));
     const restoring = sessions.on(receiver.cluster, id, (client) => writeSettings(client, id, values, ctx));
     await (id === receiver.node ? restoring : ifReachable(restoring));
   }
-  await receiver.on((client) => dropFacts(client, [formerFact]));
+  await receiver.on((client) => dropFacts(client, [originalsFact]));
 }

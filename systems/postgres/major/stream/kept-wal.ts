@@ -7,36 +7,37 @@ import { finds } from '../../server/query.js';
 import { dropFacts, factTable, holdPrefix, readFact } from '../bookkeeping.js';
 import { openHolder, releaseHeld } from '../held-snapshot.js';
 
-/** How much WAL a server may retain for a slot of rollgate, bytes. */
+/** Returns how many bytes of WAL a server may retain for one of rollgate's slots. */
 export type RoomForWal = (sender: Server, ctx: EffectContext) => Promise<number>;
 
-/** Fact on the sender: it has dropped the slot `rollgate_<name>`. */
+/** The bookkeeping fact that records that the watchdog has dropped the slot `rollgate_<name>`. */
 const droppedFact = (name: string): string => `dropped/${name}`;
 
-interface Dropped {
-  /** Bytes. */
+interface DroppedSlot {
+  /** The retained WAL, in bytes. */
   readonly kept: number;
+  /** The retention limit, in bytes. */
   readonly most: number;
-  /** ISO 8601. */
+  /** An ISO 8601 timestamp. */
   readonly at: string;
 }
 
-/** How often the server looks, s. */
-const lookEvery = 2;
+const pollSeconds = 2;
 
 /**
- * Have the sender itself drop the slot of a direction, or of a standby of ours, before its disk is full: a session of ours looks after it there and
- * goes on when every process of ours is gone, until the slot is. Idempotent; a server that was restarted is to be told again.
- * The slot that a fence has left behind is bounded alike.
+ * Starts a watchdog session that drops the slot `rollgate_<name>` or the fence's audit slot if it retains
+ * more than `maxBytes` of WAL, so that the disk cannot fill up. The session outlives the worker and exits
+ * when the slots are gone. It must be started again after a server restart. Idempotent.
  *
- * While commits wait for the stream the slot stays: without it they would wait for ever, and as long as they wait little
- * more comes that must be kept. The configuration is read from its files, because a session that is busy does not
- * learn of a new one. https://www.postgresql.org/docs/18/logicaldecoding-explanation.html#LOGICALDECODING-REPLICATION-SLOTS
+ * The slot of a synchronous standby is never dropped, because commits would then wait forever, and waiting
+ * commits produce little WAL. The watchdog reads `synchronous_standby_names` from the files, because a busy
+ * session does not process reloads.
+ * https://www.postgresql.org/docs/18/logicaldecoding-explanation.html#LOGICALDECODING-REPLICATION-SLOTS
  */
 export async function boundKeptWal(
   sender: Server,
   name: Direction | `standby_${number}`,
-  most: number,
+  maxBytes: number,
 ): Promise<void> {
   const slot = escapeLiteral(`rollgate_${name}`);
   const holder = `wal-${name}`;
@@ -52,10 +53,10 @@ export async function boundKeptWal(
         EXIT WHEN NOT FOUND AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.slot_name = '${lookSlot}');
         BEGIN
           PERFORM pg_drop_replication_slot(s.slot_name) FROM pg_replication_slots s
-            WHERE s.slot_name = '${lookSlot}' AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(most)};
+            WHERE s.slot_name = '${lookSlot}' AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(maxBytes)};
         EXCEPTION WHEN object_in_use OR undefined_object THEN NULL;
         END;
-        IF seen.kept > ${Math.floor(most)} AND strpos(coalesce((SELECT f.setting FROM pg_file_settings f
+        IF seen.kept > ${Math.floor(maxBytes)} AND strpos(coalesce((SELECT f.setting FROM pg_file_settings f
              WHERE f.name = 'synchronous_standby_names' AND f.applied ORDER BY f.seqno DESC LIMIT 1), ''), ${slot}) = 0 THEN
           BEGIN
             PERFORM pg_terminate_backend(seen.active_pid);
@@ -65,25 +66,25 @@ export async function boundKeptWal(
             END LOOP;
             PERFORM pg_drop_replication_slot(${slot});
             INSERT INTO ${factTable} (name, value) VALUES (${escapeLiteral(droppedFact(name))},
-              jsonb_build_object('kept', seen.kept, 'most', ${Math.floor(most)}, 'at', clock_timestamp()));
+              jsonb_build_object('kept', seen.kept, 'most', ${Math.floor(maxBytes)}, 'at', clock_timestamp()));
             RAISE LOG 'rollgate dropped the replication slot %, which retained % bytes of WAL', ${slot}, seen.kept;
           EXCEPTION WHEN object_in_use OR undefined_object THEN NULL;
           END;
         END IF;
         COMMIT;
-        PERFORM pg_sleep(${lookEvery});
+        PERFORM pg_sleep(${pollSeconds});
       END LOOP;
     END $watch$`;
-  // Its end means nothing: what is so stands in the fact.
+  // The result is ignored, because the fact records the outcome.
   client.query(text, () => void end());
   (client as typeof client & { unref(): void }).unref();
 }
 
-/** Starts the watchdog of {@link boundKeptWal} again if a restart of the server has terminated it. */
+/** Starts the watchdog of {@link limitRetainedWal} again if a server restart has terminated it. */
 export async function restoreWalLimit(
   sender: Server,
   direction: Direction,
-  room: RoomForWal,
+  walLimit: RoomForWal,
   ctx: EffectContext,
 ): Promise<void> {
   const isUnwatched = await sender.on((client) =>
@@ -94,12 +95,12 @@ export async function restoreWalLimit(
       [streamName(direction), lookSlot, `${holdPrefix}wal-${direction}`],
     ),
   );
-  if (isUnwatched) await boundKeptWal(sender, direction, await room(sender, ctx));
+  if (isUnwatched) await boundKeptWal(sender, direction, await walLimit(sender, ctx));
 }
 
-/** Why a sender has no slot any more, in words; `undefined`: it did not drop it by itself. */
+/** Explains why the watchdog dropped a slot. Returns `undefined` if it did not. */
 export async function droppedFor(client: ClientBase, direction: Direction): Promise<string | undefined> {
-  const dropped = await readFact<Dropped>(client, droppedFact(direction));
+  const dropped = await readFact<DroppedSlot>(client, droppedFact(direction));
   return (
     dropped &&
     `rollgate dropped slot ${streamName(direction)} at ${dropped.at} to protect the disk, because it retained ${formatBytes(dropped.kept)} of WAL and the limit is ${formatBytes(dropped.most)}`

@@ -7,15 +7,16 @@ import { finds, scalar } from '../../server/query.js';
 import { readSideState } from '../cutover/side-state.js';
 
 /*
- * For a while both sides subscribe to each other. What a side applies must not be sent back, and before 16 a server cannot tell
- * it from what its clients write. So the publication of the side that receives is mute: it has its tables and no operation. A
- * change is judged by the publication as it was when the change was made, however late it is read.
+ * Prevents replication loops while the two clusters of a major upgrade subscribe to each other. Before
+ * PostgreSQL 16, a publisher cannot filter out the changes that it applied as a subscriber. The inactive
+ * cluster's publication is therefore muted: it keeps its tables but publishes no operations. Decoding uses
+ * the publication as it was at the time of each change, however late the change is read.
  * https://www.postgresql.org/docs/17/sql-alterpublication.html
  */
 
 export const operations = 'insert, update, delete, truncate';
 
-/** In the transaction of the caller, on a side that is closed. */
+/** Mutes the publication of a fenced cluster, in the caller's transaction. */
 export async function mute(client: ClientBase, direction: Direction): Promise<void> {
   await client.query(`${passGuard}; ALTER PUBLICATION ${streamName(direction)} SET (publish = '')`);
 }
@@ -24,9 +25,10 @@ const lacksOperations =
   'FROM pg_publication WHERE pubname = $1 AND NOT (pubinsert AND pubupdate AND pubdelete AND pubtruncate)';
 
 /**
- * Give a publication that is mute its operations: the last statement of the transaction that opens its side.
+ * Unmutes a publication. It must be the last step of the transaction that enables writes on the cluster.
  *
- * 13 never sends what a transaction writes afterwards that was open by then, and says nothing of it; 13.23 still does so.
+ * PostgreSQL 13 (as of 13.23) silently omits the later changes of transactions that are open at this point,
+ * so they are ended first.
  */
 export async function unmute(client: ClientBase, direction: Direction): Promise<void> {
   const name = streamName(direction);
@@ -40,37 +42,43 @@ export async function unmute(client: ClientBase, direction: Direction): Promise<
   if (version < 14) await endTransactions(client);
 }
 
-/** SQL: session `a` is another one of this database, in a transaction that has written. */
+/** An SQL condition that matches other sessions (`a`) of this database with an open write transaction. */
 export const isWriting =
   'a.backend_xid IS NOT NULL AND a.datname = current_database() AND a.pid <> pg_backend_pid()';
 
-/** How long a transaction may take to end by itself, and how long when it is told to, ms: clients wait. */
-const byItselfMs = 50;
-const toldMs = 5000;
+/**
+ * How long transactions get to finish, and then to exit after termination. Writes are blocked in the
+ * meantime.
+ */
+const graceMs = 50;
+const terminateTimeoutMs = 5000;
 
-/** On a side that is closed: see to it that no other transaction of this database is open that has written. */
+/** Waits briefly for the other write transactions in a fenced database, then terminates those that remain. */
 export async function endTransactions(client: ClientBase): Promise<void> {
-  const until = performance.now() + byItselfMs;
+  const deadline = performance.now() + graceMs;
   const check = async (): Promise<'expired' | 'busy' | 'idle'> => {
     await forgetActivity(client);
-    if (performance.now() >= until) return 'expired';
+    if (performance.now() >= deadline) return 'expired';
     return (await finds(client, `SELECT FROM pg_stat_activity a WHERE ${isWriting}`)) ? 'busy' : 'idle';
   };
   if ((await poll(check, (state) => state !== 'busy', { pollMs: 1 })) === 'idle') return;
-  const left = await endSessions(client, isWriting, [], toldMs);
-  if (left.length === 0) return;
+  const survivors = await endSessions(client, isWriting, [], terminateTimeoutMs);
+  if (survivors.length === 0) return;
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
-    `could not enable writes, because open transactions on the fenced cluster did not terminate (pid ${left.join(', ')})`,
+    `could not enable writes, because open transactions on the fenced cluster did not terminate (pid ${survivors.join(', ')})`,
     'Check pg_stat_activity to see what these sessions are waiting for. rollgate retries automatically.',
   );
 }
 
-/** Whether a sender takes writes and does not send them all. Markers arrive all the same, so nothing else shows it. */
+/**
+ * Returns whether a cluster accepts writes without publishing all of them. Marker rows use a separate
+ * publication and still arrive, so no other check would notice.
+ */
 export async function isOpenAndMute(client: ClientBase, direction: Direction): Promise<boolean> {
-  const isMute = (): Promise<boolean> => finds(client, `SELECT ${lacksOperations}`, [streamName(direction)]);
-  // Once more: it may have been opened in between.
-  return (await isMute()) && (await readSideState(client, senderOf(direction))).open && isMute();
+  const isMuted = (): Promise<boolean> => finds(client, `SELECT ${lacksOperations}`, [streamName(direction)]);
+  // Check again, because a cutover may have unmuted and activated the cluster between the first two queries.
+  return (await isMuted()) && (await readSideState(client, senderOf(direction))).open && isMuted();
 }
 
 export const openAndMute = (node: string, direction: Direction): string =>

@@ -19,12 +19,17 @@ import { readSideState } from '../cutover/side-state.js';
 import { queryTableSizes } from '../pages.js';
 import { operations } from './muting.js';
 
+/*
+ * Manages the publisher's part of a major upgrade's logical replication: its publications and replication
+ * slots.
+ */
+
 const quoted = (table: string): string => table.split('.').map(escapeIdentifier).join('.');
 
 /**
- * The tables that are copied, carried by the stream and compared: every table with rows of its own, partitions among
- * them. Left out are the tables of extensions, which `CREATE EXTENSION` makes and fills on the other side, and what
- * is not logged or temporary, which no replication carries. Pages and bytes are those of now.
+ * Returns the tables that are copied, replicated and validated, with their current sizes. Partitions are
+ * included. Extension tables are excluded because CREATE EXTENSION populates them, as are unlogged and
+ * temporary tables, which cannot be replicated.
  */
 export function replicatedTables(client: ClientBase): Promise<TableSize[]> {
   const from = `${userTables} AND c.relpersistence = 'p' AND NOT ${isOfExtension('pg_class', 'c.oid')}
@@ -33,12 +38,13 @@ export function replicatedTables(client: ClientBase): Promise<TableSize[]> {
 }
 
 /**
- * The publications of a direction on its sender, in one commit. That of the rows has exactly the replicated tables, each under
- * its own name: `FOR ALL TABLES` would send the other side's markers back. It is mute if the sender is closed, see muting.ts.
- * Idempotent; one that is there already gets the tables of now, and stays as mute as it is.
- * https://www.postgresql.org/docs/17/sql-createpublication.html
+ * Creates the publications of a direction in one transaction: one for user data, one for marker rows, and one
+ * for auditing the fence. The data publication lists each table, because FOR ALL TABLES would send the other
+ * cluster's markers back. On a fenced cluster, it starts muted (see muting.ts). For an existing publication,
+ * only the table list is updated. https://www.postgresql.org/docs/17/sql-createpublication.html
  * @param only creates only the publication of this name
- * @throws CUT_REFUSED when a table is locked by maintenance; SYSTEM_REFUSED when a publication of that name is not ours
+ * @throws CUT_REFUSED if a maintenance command has locked a table
+ * @throws SYSTEM_REFUSED if a user's publication has the same name
  */
 export async function makePublication(
   sessions: Sessions,
@@ -84,26 +90,30 @@ async function wantedPublications(client: ClientBase, direction: Direction): Pro
 }
 
 async function publish(client: ClientBase, { name, tables, isMute = false }: Publication): Promise<void> {
-  const there = await readPublication(client, name);
-  // ONLY: a child by inheritance is a table of its own in the list.
-  const list = (of: readonly string[]): string => `TABLE ${of.map((table) => `ONLY ${table}`).join(', ')}`;
-  if (there === undefined) {
+  const existing = await readPublication(client, name);
+  // Use ONLY, because inheritance children are listed separately.
+  const list = (names: readonly string[]): string =>
+    `TABLE ${names.map((table) => `ONLY ${table}`).join(', ')}`;
+  if (existing === undefined) {
     await client.query(
       `CREATE PUBLICATION ${name} ${tables.length > 0 ? `FOR ${list(tables)}` : ''}
          WITH (publish = '${isMute ? '' : operations}', publish_via_partition_root = false);
        COMMENT ON PUBLICATION ${name} IS '${mark}'`,
     );
-  } else if (!sameTables(there, tables)) {
+  } else if (!sameTables(existing, tables)) {
     await client.query(
-      `ALTER PUBLICATION ${name} ${tables.length > 0 ? `SET ${list(tables)}` : `DROP ${list(there)}`}`,
+      `ALTER PUBLICATION ${name} ${tables.length > 0 ? `SET ${list(tables)}` : `DROP ${list(existing)}`}`,
     );
   }
 }
 
-const sameTables = (some: readonly string[], others: readonly string[]): boolean =>
-  JSON.stringify([...some].sort()) === JSON.stringify([...others].sort());
+const sameTables = (a: readonly string[], b: readonly string[]): boolean =>
+  JSON.stringify([...a].sort()) === JSON.stringify([...b].sort());
 
-/** The tables of a publication of ours. @throws SYSTEM_REFUSED when it is not ours */
+/**
+ * Returns the tables of a publication, or `undefined` if it does not exist.
+ * @throws SYSTEM_REFUSED if rollgate did not create it
+ */
 async function readPublication(client: ClientBase, name: string): Promise<string[] | undefined> {
   const { rows } = await client.query<{ comment: string | null; tables: string[] }>(
     `SELECT obj_description(p.oid, 'pg_publication') AS comment,
@@ -123,13 +133,13 @@ async function readPublication(client: ClientBase, name: string): Promise<string
   );
 }
 
-/** What the sender keeps for the receiver: https://www.postgresql.org/docs/17/view-pg-replication-slots.html */
+/** The state of a replication slot. https://www.postgresql.org/docs/17/view-pg-replication-slots.html */
 export interface StreamSlot {
-  /** A walsender reads it. */
+  /** Whether a WAL sender is using the slot. */
   readonly active: boolean;
-  /** The server has removed WAL that it needs (`max_slot_wal_keep_size`): it is of no more use. */
+  /** Whether the slot is unusable because WAL that it needs was removed (`max_slot_wal_keep_size`). */
   readonly lost: boolean;
-  /** Bytes of WAL that the receiver has not confirmed; `null`: it has confirmed nothing yet. */
+  /** The bytes of WAL that the subscriber has not acknowledged, or `null` before the first acknowledgment. */
   readonly lag: number | null;
 }
 
@@ -143,12 +153,15 @@ export async function readSlot(client: ClientBase, name: string): Promise<Stream
   return rows[0];
 }
 
-/** It waits for the transactions that write now. */
+/** Creates a logical slot, which waits for all open write transactions. */
 export async function createSlot(client: ClientBase, name: string): Promise<void> {
   await client.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [name]);
 }
 
-/** Drop it, whoever reads it. Idempotent. @throws SYSTEM_REFUSED when its walsender does not leave */
+/**
+ * Drops a slot, terminating its WAL sender if necessary. Idempotent.
+ * @throws SYSTEM_REFUSED if the WAL sender does not exit
+ */
 export async function dropSlot(client: ClientBase, name: string, ctx: EffectContext): Promise<void> {
   const tryDrop = async (): Promise<boolean> => {
     const reader = 'SELECT active_pid FROM pg_replication_slots WHERE slot_name = $1';
@@ -162,7 +175,7 @@ export async function dropSlot(client: ClientBase, name: string, ctx: EffectCont
       await client.query('SELECT pg_drop_replication_slot($1)', [name]);
       return true;
     } catch (error) {
-      // Somebody took it, or dropped it, in between: the next look shows it.
+      // Another session acquired or dropped the slot in the meantime. The next attempt finds out which.
       if (hasSqlState(error, 'object_in_use', 'undefined_object')) return false;
       throw error;
     }

@@ -38,30 +38,32 @@ import {
 export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopStream'>;
 
 /**
- * Logical replication of one direction: publication and slot on the sender, a subscription on the receiver, all of
- * the same name; markers have a publication of their own. https://www.postgresql.org/docs/17/logical-replication.html
+ * Starts, observes and stops the logical replication of a major upgrade. A stream runs `forward` (source to
+ * target) or `back`. It consists of a publication and a slot on the sender and a subscription on the
+ * receiver, all with the same name. Marker rows have a separate publication.
+ * https://www.postgresql.org/docs/17/logical-replication.html
  */
-export function createStream(sessions: Sessions, room?: RoomForWal): StreamFacet {
+export function createStream(sessions: Sessions, walLimit?: RoomForWal): StreamFacet {
   return {
     async startStream(pair, direction, options, ctx) {
-      if (direction === 'forward') await startDestinationAudit(sessions, pair, room, ctx);
+      if (direction === 'forward') await startDestinationAudit(sessions, pair, walLimit, ctx);
       const sender = await startStream(sessions, pair, direction, options, ctx);
-      const most = await room?.(sender, ctx);
-      if (most !== undefined) await boundKeptWal(sender, direction, most);
+      const maxBytes = await walLimit?.(sender, ctx);
+      if (maxBytes !== undefined) await boundKeptWal(sender, direction, maxBytes);
     },
-    stream: (pair, direction, ctx) => streamView(sessions, pair, direction, ctx),
+    stream: (pair, direction, ctx) => observeStream(sessions, pair, direction, ctx),
     stopStream: (pair, direction, ctx) => stopStream(sessions, pair, direction, ctx),
   };
 }
 
-/** A slot waits for the transactions that write when it is made. */
-const patient = { statementTimeoutMs: 60_000 };
+/** Creating a slot waits for all open write transactions, so it needs a longer timeout. */
+const longTimeout = { statementTimeoutMs: 60_000 };
 
 /** Creates the slot of foreign-writes.ts on a destination that has never accepted writes. Later, each fence creates that slot. */
 async function startDestinationAudit(
   sessions: Sessions,
   pair: Pair,
-  room: RoomForWal | undefined,
+  walLimit: RoomForWal | undefined,
   ctx: EffectContext,
 ): Promise<void> {
   const destination = await primaryOf(sessions, pair.destination);
@@ -70,17 +72,17 @@ async function startDestinationAudit(
   await makePublication(sessions, pair.destination, 'back', ctx, lookPublication('back'));
   await destination.on(async (client) => {
     if (!(await readSlot(client, lookSlot))) await createSlot(client, lookSlot);
-  }, patient);
-  const most = await room?.(destination, ctx);
-  if (most !== undefined) await boundKeptWal(destination, 'back', most);
+  }, longTimeout);
+  const maxBytes = await walLimit?.(destination, ctx);
+  if (maxBytes !== undefined) await boundKeptWal(destination, 'back', maxBytes);
 }
 
 /**
- * It goes on from the slot that is there (the export has left one). On a sender that is closed to clients it makes one,
- * because such a sender writes nothing that the receiver does not have.
- *
+ * Starts replication from the existing slot, such as the one created for the initial copy, and waits until it
+ * streams. A new slot is created only on a fenced sender, which has no changes that the receiver lacks.
  * @returns the sender
- * @throws MIGRATION_RESTART when a sender with clients has no slot that it could go on from; SYSTEM_REFUSED
+ * @throws MIGRATION_RESTART if the sender accepts writes and has no usable slot
+ * @throws SYSTEM_REFUSED
  */
 async function startStream(
   sessions: Sessions,
@@ -91,31 +93,32 @@ async function startStream(
 ): Promise<Server> {
   const name = streamName(direction);
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
-  const sends = await sender.on(async (client) => ({
+  const publisher = await sender.on(async (client) => ({
     version: await majorVersion(client),
     publications: (await isOfFormerKind(client)) ? [name] : [name, markerPublication(direction)],
   }));
   const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'`;
-  const goesOn = await canGoOn(sender, receiver, direction);
+  const resumes = await canResume(sender, receiver, direction);
 
-  if (!goesOn) await receiver.on((client) => dropSubscription(client, name), patient);
-  if (!goesOn) await sender.on((client) => dropSlot(client, name, ctx), patient);
-  // Before the slot: what was written before there was a publication cannot be decoded.
+  if (!resumes) await receiver.on((client) => dropSubscription(client, name), longTimeout);
+  if (!resumes) await sender.on((client) => dropSlot(client, name, ctx), longTimeout);
+  // Create the publication before the slot, because changes that predate it cannot be decoded.
   await makePublication(sessions, sender.cluster, direction, ctx);
-  if (!goesOn) await sender.on((client) => createSlot(client, name), patient);
-  const together = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
-  const waits = synchronous && !(together && (await flushAtOnce(sessions, receiver, ctx)));
-  if (!together) await flushAsBefore(sessions, receiver, ctx);
+  if (!resumes) await sender.on((client) => createSlot(client, name), longTimeout);
+  const groupsFlushes = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
+  const flushesEach = synchronous && !(groupsFlushes && (await flushAtOnce(sessions, receiver, ctx)));
+  if (!groupsFlushes) await flushAsBefore(sessions, receiver, ctx);
   await receiver.on(async (client) => {
-    const now = await readSubscription(client, name);
-    const wanted = { name, conninfo, waits };
-    if (now) await alterSubscription(client, now, wanted);
-    else await createSubscription(client, receiver.node, wanted, sends);
-  }, patient);
+    const current = await readSubscription(client, name);
+    const wanted = { name, conninfo, flushesEach };
+    if (current) await alterSubscription(client, current, wanted);
+    else await createSubscription(client, receiver.node, wanted, publisher);
+  }, longTimeout);
 
   const isFlowing = async (): Promise<boolean> => {
-    const { flowing, lag } = await streamView(sessions, pair, direction, ctx);
-    // A side that cannot be asked is another matter than a stream that does not flow: the call is repeated.
+    const { flowing, lag } = await observeStream(sessions, pair, direction, ctx);
+    // If a cluster is unreachable, throw the retryable error instead of reporting that replication is
+    // stalled.
     if (lag.kind === 'unknown') await streamPrimaries(sessions, pair, direction, primaryOf);
     return flowing.kind === 'known' && flowing.value;
   };
@@ -128,11 +131,12 @@ async function startStream(
 }
 
 /**
- * Whether the slot stands exactly where the receiver stands: one that a subscription reads, or one that no
- * subscription has read yet. After a subscription was dropped, or a replica has taken its server's place, nobody knows what it
- * had applied.
+ * Returns whether the slot's position is known to match the receiver's data, which is so if the subscription
+ * still uses the slot or none ever has. After a dropped subscription or a failover of the receiver, it is
+ * unknown which changes were applied.
+ * @throws MIGRATION_RESTART instead of returning false if the sender accepts writes
  */
-async function canGoOn(sender: Server, receiver: Server, direction: Direction): Promise<boolean> {
+async function canResume(sender: Server, receiver: Server, direction: Direction): Promise<boolean> {
   const name = streamName(direction);
   const [{ slot, closed }, { subscription, before, replaced }] = await Promise.all([
     sender.on(async (client) => ({
@@ -145,8 +149,8 @@ async function canGoOn(sender: Server, receiver: Server, direction: Direction): 
       replaced: await isReplaced(client, receiver.node, name),
     })),
   ]);
-  const read = subscription ? subscription.slot === name && !replaced : !before;
-  if (slot && !slot.lost && read) return true;
+  const isInSync = subscription ? subscription.slot === name && !replaced : !before;
+  if (slot && !slot.lost && isInSync) return true;
   if (closed) return false;
   throw new RollgateError(
     'MIGRATION_RESTART',
@@ -156,10 +160,10 @@ async function canGoOn(sender: Server, receiver: Server, direction: Direction): 
 }
 
 /**
- * The receiver first, so that nobody reads the slot any more; neither side is asked about the other one. A side that
- * does not answer is left as it is: `residue` reports what remains there, and removed when this is called again.
- *
- * @throws SYSTEM_UNREACHABLE when neither side answers; SYSTEM_REFUSED while commits wait for it
+ * Drops the subscription, which frees the slot, and then the slot and the publications. Neither cluster
+ * contacts the other. An unreachable cluster is skipped, and a later call removes what remains there.
+ * @throws SYSTEM_UNREACHABLE if both clusters are unreachable
+ * @throws SYSTEM_REFUSED if the subscription is still a synchronous standby
  */
 export async function stopStream(
   sessions: Sessions,
@@ -170,19 +174,19 @@ export async function stopStream(
   const name = streamName(direction);
   const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryIfThere);
   if (sender instanceof RollgateError && receiver instanceof RollgateError) throw receiver;
-  if (!(sender instanceof RollgateError)) await requireNotWaitedFor(sender, name);
+  if (!(sender instanceof RollgateError)) await requireAsynchronous(sender, name);
   if (!(receiver instanceof RollgateError)) await stopReceiving(sessions, receiver, direction, ctx);
   if (sender instanceof RollgateError) return;
   await stopSending(sender, direction, ctx);
-  // Only now: with a slot left over the next start must know that it has been read.
+  // Do this last. While the slot exists, `canResume` must know that a subscription has used it.
   if (!(receiver instanceof RollgateError)) {
     await receiver.on((client) => forgetSubscription(client, name));
   }
 }
 
 /**
- * What the source has of both streams. Nothing is changed on the destination, which may be in another migration by now.
- * Idempotent.
+ * Removes the source's part of both streams. The target is not touched, because it may be in another upgrade
+ * by now. Idempotent.
  */
 export async function leaveStreams(sessions: Sessions, source: Server, ctx: EffectContext): Promise<void> {
   await stopReceiving(sessions, source, 'back', ctx);
@@ -195,7 +199,7 @@ async function stopReceiving(
   direction: Direction,
   ctx: EffectContext,
 ): Promise<void> {
-  await receiver.on((client) => dropSubscription(client, streamName(direction)), patient);
+  await receiver.on((client) => dropSubscription(client, streamName(direction)), longTimeout);
   await flushAsBefore(sessions, receiver, ctx);
   // The audit ends with the subscription. If a fence created the slot, reverting that fence still needs it.
   await receiver.on(async (client) => {
@@ -214,8 +218,10 @@ const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): 
     await client.query(`BEGIN; ${passGuard}; DROP PUBLICATION IF EXISTS ${publications.join(', ')}; COMMIT`);
   });
 
-/** Every commit on the sender would hang, ours first. */
-async function requireNotWaitedFor({ node, on }: Server, name: string): Promise<void> {
+/**
+ * Stopping a synchronous subscription would hang every commit on the sender, including those of this cleanup.
+ */
+async function requireAsynchronous({ node, on }: Server, name: string): Promise<void> {
   const [names = ''] = await on((client) => currentSettings(client, 'synchronous_standby_names'));
   if (!names.includes(name)) return;
   throw new RollgateError(
@@ -225,18 +231,21 @@ async function requireNotWaitedFor({ node, on }: Server, name: string): Promise<
   );
 }
 
-/** How long a worker that has failed before is watched for failing again, ms. */
+/** How long an apply worker with earlier errors is watched for another failure. */
 const watchMs = 200;
 
-/** https://www.postgresql.org/docs/18/monitoring-stats.html#WAIT-EVENT-IPC-TABLE */
+/**
+ * Selects the longest current wait for a synchronous standby, in milliseconds.
+ * https://www.postgresql.org/docs/18/monitoring-stats.html#WAIT-EVENT-IPC-TABLE
+ */
 const longestWait = `SELECT extract(epoch FROM max(clock_timestamp() - query_start))::float8 * 1000
   FROM pg_stat_activity WHERE wait_event = 'SyncRep'`;
 
 /**
- * The sender reports how far the receiver is behind, the receiver whether it fails. Counters:
+ * Returns the status of a stream. The lag comes from the sender, and apply errors come from the receiver.
  * https://www.postgresql.org/docs/18/monitoring-stats.html#MONITORING-PG-STAT-SUBSCRIPTION-STATS
  */
-async function streamView(
+async function observeStream(
   sessions: Sessions,
   pair: Pair,
   direction: Direction,
@@ -256,14 +265,17 @@ async function streamView(
     receiver instanceof RollgateError
       ? known(false)
       : await observe(receiver, (client) => isReplaced(client, receiver.node, name));
-  const waited = await observe(sender, async (client) => (await scalar<number>(client, longestWait)) ?? 0);
-  const hushed = valueOf(await observe(sender, (client) => isOpenAndMute(client, direction))) === true;
-  const error = hushed
+  const commitWait = await observe(
+    sender,
+    async (client) => (await scalar<number>(client, longestWait)) ?? 0,
+  );
+  const isMuted = valueOf(await observe(sender, (client) => isOpenAndMute(client, direction))) === true;
+  const error = isMuted
     ? openAndMute(pair[senderOf(direction)].name, direction)
-    : await errorOf(name, { sender, receiver, slot, subscription }, ctx);
+    : await currentError(name, { sender, receiver, slot, subscription }, ctx);
   return {
-    ...(waited.kind === 'known' && { commitWaitMs: waited.value }),
-    flowing: hushed ? known(false) : flowing(slot, subscription),
+    ...(commitWait.kind === 'known' && { commitWaitMs: commitWait.value }),
+    flowing: isMuted ? known(false) : flowing(slot, subscription),
     lag:
       replaced.kind === 'unknown'
         ? replaced
@@ -277,12 +289,12 @@ async function streamView(
 }
 
 async function observe<T>(
-  at: Server | RollgateError,
-  look: (client: ClientBase) => Promise<T>,
+  server: Server | RollgateError,
+  read: (client: ClientBase) => Promise<T>,
 ): Promise<Observed<T>> {
-  if (at instanceof RollgateError) return unknown(at.message);
+  if (server instanceof RollgateError) return unknown(server.message);
   try {
-    return known(await at.on(look));
+    return known(await server.on(read));
   } catch (error) {
     if (isUnreachable(error)) return unknown(error.message);
     throw error;
@@ -302,30 +314,39 @@ function flowing(
 
 function lag(
   name: string,
-  { sender, slot, subscription }: Omit<Seen, 'receiver'>,
+  { sender, slot, subscription }: Omit<StreamState, 'receiver'>,
   dropped: string | undefined,
 ): Observed<number> {
   if (slot.kind === 'unknown') return slot;
   const bytes = slot.value?.lag;
   if (bytes !== undefined && bytes !== null) return known(bytes);
-  // Slots do not follow a failover: https://www.postgresql.org/docs/17/logical-replication-failover.html
-  const fed = slot.value === undefined && subscription.kind === 'known' && subscription.value !== undefined;
-  if (!fed || sender instanceof RollgateError) return unknown(`replication slot ${name} does not exist yet`);
+  // Slots are lost in a failover. https://www.postgresql.org/docs/17/logical-replication-failover.html
+  const isSlotMissing =
+    slot.value === undefined && subscription.kind === 'known' && subscription.value !== undefined;
+  if (!isSlotMissing || sender instanceof RollgateError)
+    return unknown(`replication slot ${name} does not exist yet`);
   return unknown(
     `replication slot ${name} is missing on ${sender.node} (${dropped ?? 'it was dropped or lost in a failover'}), so replication cannot resume${name === streamName('forward') ? ' and you must roll back and start the upgrade again' : ''}`,
   );
 }
 
-interface Seen {
+interface StreamState {
   readonly sender: Server | RollgateError;
   readonly receiver: Server | RollgateError;
   readonly slot: Observed<StreamSlot | undefined>;
   readonly subscription: Observed<StreamSubscription | undefined>;
 }
 
-/** What is in the way now; a failure of the past that has been overcome is none. */
-async function errorOf(name: string, seen: Seen, ctx: EffectContext): Promise<string | undefined> {
-  const { sender, receiver, slot, subscription } = seen;
+/**
+ * Describes the error that currently stops replication, if any. Errors from which it has recovered are
+ * ignored.
+ */
+async function currentError(
+  name: string,
+  state: StreamState,
+  ctx: EffectContext,
+): Promise<string | undefined> {
+  const { sender, receiver, slot, subscription } = state;
   if (!(sender instanceof RollgateError) && slot.kind === 'known' && slot.value?.lost === true)
     return `${sender.node} removed WAL that replication slot ${name} still needs (see max_slot_wal_keep_size)`;
   if (receiver instanceof RollgateError || subscription.kind === 'unknown' || !subscription.value)
@@ -335,16 +356,17 @@ async function errorOf(name: string, seen: Seen, ctx: EffectContext): Promise<st
     receiver.on((client) => readSubscription(client, name));
   const briefly = { timeoutMs: watchMs, pollMs: 50 };
   if (before.errors === undefined) {
-    // A worker that fails is begun again only after seconds. Where the sender has its slot, that is why there is none.
+    // Before PostgreSQL 15, errors are not counted. A failed worker restarts only after several seconds, so a
+    // missing worker with an intact slot indicates a failure.
     if (!before.enabled || valueOf(slot) === undefined) return undefined;
-    const runs = async (): Promise<boolean> => (await read())?.running !== false;
-    if (before.running || (await waitUntil(runs, briefly, ctx))) return undefined;
+    const isRunning = async (): Promise<boolean> => (await read())?.running !== false;
+    if (before.running || (await waitUntil(isRunning, briefly, ctx))) return undefined;
     return `the apply worker for subscription ${name} on ${receiver.node} exited (see the server log for the cause)`;
   }
   if (before.errors === 0) return undefined;
-  const now = await poll(read, (s) => s?.running !== true || s.errors !== before.errors, briefly, ctx);
-  if (!now || (now.running && now.errors === before.errors)) return undefined;
-  const conflicts = Object.entries(now.conflicts).map(([kind, count]) => `${kind} ${count}`);
+  const current = await poll(read, (s) => s?.running !== true || s.errors !== before.errors, briefly, ctx);
+  if (!current || (current.running && current.errors === before.errors)) return undefined;
+  const conflicts = Object.entries(current.conflicts).map(([kind, count]) => `${kind} ${count}`);
   const detail = conflicts.length > 0 ? ` (conflicts: ${conflicts.join(', ')})` : '';
-  return `subscription ${name} on ${receiver.node} had ${counted(now.errors ?? before.errors, 'apply error')}${detail}; see the server log for the cause`;
+  return `subscription ${name} on ${receiver.node} had ${counted(current.errors ?? before.errors, 'apply error')}${detail}; see the server log for the cause`;
 }

@@ -8,17 +8,19 @@ import { applicationName, type Sessions, settingsOf } from '../../server/session
 import type { PostgresSettings } from '../../settings.js';
 import { dropFacts, hasBookkeeping, readFact, unlogged, writeFact } from '../bookkeeping.js';
 
-/** What the receiver has: https://www.postgresql.org/docs/17/catalog-pg-subscription.html */
+/* Manages the subscriber's part of a major upgrade's logical replication. */
+
+/** The state of a subscription. https://www.postgresql.org/docs/17/catalog-pg-subscription.html */
 export interface StreamSubscription {
   readonly enabled: boolean;
   readonly slot: string | null;
   readonly synchronousCommit: string;
   readonly conninfo: string;
-  /** Its leading apply worker runs. */
+  /** Whether the leader apply worker is running. */
   readonly running: boolean;
-  /** How often it could not apply, since it was made; `undefined`: the server does not count that (before 15). */
+  /** The total number of apply errors, or `undefined` before PostgreSQL 15, which does not count them. */
   readonly errors: number | undefined;
-  /** Kinds of conflict and how often, as far as the version counts them (18 does). */
+  /** The number of conflicts by type. Only PostgreSQL 18 and later count them. */
   readonly conflicts: Readonly<Record<string, number>>;
 }
 
@@ -26,14 +28,14 @@ export async function readSubscription(
   client: ClientBase,
   name: string,
 ): Promise<StreamSubscription | undefined> {
-  const counts = (await majorVersion(client)) >= 15;
-  // As documents, because `leader_pid` and the columns for conflicts are not there in every version.
+  const hasStats = (await majorVersion(client)) >= 15;
+  // The views are read as JSON, because older versions lack `leader_pid` and the conflict columns.
   const { rows } = await client.query<
     Omit<StreamSubscription, 'errors' | 'conflicts'> & { stats: Record<string, unknown> | null }
   >(
     `SELECT s.subenabled AS enabled, s.subslotname::text AS slot, s.subsynccommit AS "synchronousCommit",
             s.subconninfo AS conninfo, 
-            ${counts ? '(SELECT to_jsonb(c) FROM pg_stat_subscription_stats c WHERE c.subid = s.oid)' : 'NULL'} AS stats,
+            ${hasStats ? '(SELECT to_jsonb(c) FROM pg_stat_subscription_stats c WHERE c.subid = s.oid)' : 'NULL'} AS stats,
             EXISTS (SELECT FROM pg_stat_subscription w
                      WHERE w.subid = s.oid AND w.pid IS NOT NULL AND w.relid IS NULL 
                        AND to_jsonb(w) ->> 'leader_pid' IS NULL) AS running
@@ -44,107 +46,116 @@ export async function readSubscription(
   const [row] = rows;
   if (!row) return undefined;
   const { stats, ...rest } = row;
-  const counted = Object.entries(stats ?? {}).filter(
+  const counters = Object.entries(stats ?? {}).filter(
     (entry): entry is [string, number] => typeof entry[1] === 'number' && entry[1] > 0,
   );
   return {
     ...rest,
-    errors: counts ? (counted.find(([key]) => key === 'apply_error_count')?.[1] ?? 0) : undefined,
+    errors: hasStats ? (counters.find(([key]) => key === 'apply_error_count')?.[1] ?? 0) : undefined,
     conflicts: Object.fromEntries(
-      counted.flatMap(([key, value]) =>
+      counters.flatMap(([key, value]) =>
         key.startsWith('confl_') ? [[key.slice('confl_'.length), value]] : [],
       ),
     ),
   };
 }
 
-/** That a subscription was made here once: its slot cannot be begun anew, because some of it may have been applied. */
+/**
+ * The bookkeeping fact that records a subscription's creation. A later subscription must not reuse the slot,
+ * because some of its changes may already have been applied.
+ */
 export const subscribedFact = (name: string): string => `stream/${name}`;
 
-/** By which server the fact was written. */
-interface Receiver {
+/** The value of {@link subscribedFact}: the primary on which the subscription was created. */
+interface SubscribedPrimary {
   readonly node: string;
   readonly timeline: number;
 }
 
 /**
- * Whether a replica has taken the place of the server that has confirmed what it applied. It may lack the last of that, and a
- * slot does not send again what was confirmed. One promotion of the same server is no such thing: Patroni restarts it so.
+ * Returns whether the subscriber has failed over since the subscription was created. The new primary may lack
+ * acknowledged changes, which the slot never sends again. A single promotion of the same node does not count,
+ * because Patroni restarts a primary that way.
  */
 export async function isReplaced(client: ClientBase, node: string, name: string): Promise<boolean> {
-  const before = await readFact<Partial<Receiver>>(client, subscribedFact(name));
-  if (before?.timeline === undefined) return false;
-  const promotions = ((await timelineOf(client)) ?? Infinity) - before.timeline;
-  return promotions > (before.node === node ? 1 : 0);
+  const recorded = await readFact<Partial<SubscribedPrimary>>(client, subscribedFact(name));
+  if (recorded?.timeline === undefined) return false;
+  const promotions = ((await timelineOf(client)) ?? Infinity) - recorded.timeline;
+  return promotions > (recorded.node === node ? 1 : 0);
 }
 
-interface Wanted {
+interface SubscriptionSpec {
   readonly name: string;
   readonly conninfo: string;
-  /** Its worker flushes each commit before it applies the next one. A commit is reported when it is flushed in any case. */
-  readonly waits: boolean;
+  /**
+   * Whether the apply worker flushes each commit before the next. Either way, only flushed commits are
+   * acknowledged.
+   */
+  readonly flushesEach: boolean;
 }
 
 /**
- * Subscribe to a slot that is there, from where it stands: https://www.postgresql.org/docs/17/sql-createsubscription.html.
- * Not with `disable_on_error`, by which a crash of the sender could disable it for good. Without its own slot it can be made in
- * one transaction with the fact of it.
+ * Subscribes to an existing slot. No slot is created, so the subscription and its fact can commit together.
+ * `disable_on_error` is not used, because a publisher crash could then disable the subscription permanently.
+ * https://www.postgresql.org/docs/17/sql-createsubscription.html
  */
 export async function createSubscription(
   client: ClientBase,
   node: string,
-  wanted: Wanted,
+  spec: SubscriptionSpec,
   sender: { readonly version: number; readonly publications: readonly string[] },
 ): Promise<void> {
-  const name = client.escapeIdentifier(wanted.name);
+  const name = client.escapeIdentifier(spec.name);
   const version = await majorVersion(client);
   const options = [
     `slot_name = ${name}, create_slot = false, copy_data = false, enabled = true`,
-    `synchronous_commit = '${levelOf(wanted.waits)}'`,
+    `synchronous_commit = '${commitLevel(spec.flushesEach)}'`,
     ...(version >= 14 ? [`streaming = ${version >= 16 ? 'parallel' : 'on'}`] : []),
-    // A second bolt against rows that come back. Towards an older sender it is taken without a word, and does nothing.
+    // This is a second safeguard against loops, after muting.ts. It is silently ignored with an older
+    // publisher.
     ...(Math.min(version, sender.version) >= 16 ? ['origin = none'] : []),
   ];
-  await changing(client, async () => {
-    // The password is in the text of the statement.
+  await runDdl(client, async () => {
+    // The statement contains the password.
     await client.query(unlogged);
     await client.query(
-      `CREATE SUBSCRIPTION ${name} CONNECTION ${client.escapeLiteral(wanted.conninfo)}
+      `CREATE SUBSCRIPTION ${name} CONNECTION ${client.escapeLiteral(spec.conninfo)}
          PUBLICATION ${sender.publications.join(', ')} WITH (${options.join(', ')})`,
     );
-    await writeFact(client, subscribedFact(wanted.name), { node, timeline: await timelineOf(client) });
+    await writeFact(client, subscribedFact(spec.name), { node, timeline: await timelineOf(client) });
   });
 }
 
-/** Give one that is there the options that are wanted now; what is so already is not touched. */
+/** Enables an existing subscription and updates the options that differ. */
 export async function alterSubscription(
   client: ClientBase,
-  now: StreamSubscription,
-  wanted: Wanted,
+  current: StreamSubscription,
+  spec: SubscriptionSpec,
 ): Promise<void> {
-  const name = client.escapeIdentifier(wanted.name);
+  const name = client.escapeIdentifier(spec.name);
   const statements = [
-    ...(now.conninfo === wanted.conninfo ? [] : [`CONNECTION ${client.escapeLiteral(wanted.conninfo)}`]),
-    ...(now.synchronousCommit === levelOf(wanted.waits)
+    ...(current.conninfo === spec.conninfo ? [] : [`CONNECTION ${client.escapeLiteral(spec.conninfo)}`]),
+    ...(current.synchronousCommit === commitLevel(spec.flushesEach)
       ? []
-      : [`SET (synchronous_commit = '${levelOf(wanted.waits)}')`]),
-    ...(now.enabled ? [] : ['ENABLE']),
+      : [`SET (synchronous_commit = '${commitLevel(spec.flushesEach)}')`]),
+    ...(current.enabled ? [] : ['ENABLE']),
   ];
   if (statements.length === 0) return;
-  await changing(client, async () => {
+  await runDdl(client, async () => {
     await client.query(unlogged);
     for (const statement of statements) await client.query(`ALTER SUBSCRIPTION ${name} ${statement}`);
   });
 }
 
 /**
- * Drop it without a word to its sender, who may be gone; the slot is dropped over there, by itself. Idempotent.
+ * Drops a subscription without contacting the publisher, which may be unreachable. The caller must drop the
+ * slot. Idempotent.
  * https://www.postgresql.org/docs/17/logical-replication-subscription.html#LOGICAL-REPLICATION-SUBSCRIPTION-SLOT
  */
 export async function dropSubscription(client: ClientBase, name: string): Promise<void> {
   if ((await readSubscription(client, name)) === undefined) return;
   const subscription = client.escapeIdentifier(name);
-  await changing(client, async () => {
+  await runDdl(client, async () => {
     await client.query(`ALTER SUBSCRIPTION ${subscription} DISABLE`);
     await client.query(`ALTER SUBSCRIPTION ${subscription} SET (slot_name = NONE)`);
     await client.query(`DROP SUBSCRIPTION IF EXISTS ${subscription}`);
@@ -155,7 +166,7 @@ export async function forgetSubscription(client: ClientBase, name: string): Prom
   if (await hasBookkeeping(client)) await dropFacts(client, [subscribedFact(name)]);
 }
 
-const levelOf = (waits: boolean): string => (waits ? 'on' : 'off');
+const commitLevel = (flushesEach: boolean): string => (flushesEach ? 'on' : 'off');
 
 /** Before PostgreSQL 14, a failure to connect to the publisher has no specific SQLSTATE. */
 const isConnectionFailure = (error: unknown): boolean =>
@@ -167,7 +178,8 @@ const isConnectionFailure = (error: unknown): boolean =>
   ) ||
   (hasSqlState(error, 'internal_error') && messageOf(error).includes('could not connect to the publisher'));
 
-async function changing(client: ClientBase, body: () => Promise<void>): Promise<void> {
+/** Runs subscription DDL past the DDL guard, and translates failures to connect to the publisher. */
+async function runDdl(client: ClientBase, body: () => Promise<void>): Promise<void> {
   try {
     await transaction(client, async () => {
       await client.query(passGuard);
@@ -183,26 +195,27 @@ async function changing(client: ClientBase, body: () => Promise<void>): Promise<
       );
     }
     throw new RollgateError(
-      // Where there was no answer there may be one later; an answer stays the same.
-      isRefusal(messageOf(error)) ? 'SYSTEM_REFUSED' : 'SYSTEM_UNREACHABLE',
+      // An unreachable publisher is worth a retry, but a rejected login is not.
+      isRejection(messageOf(error)) ? 'SYSTEM_REFUSED' : 'SYSTEM_UNREACHABLE',
       `could not set up the subscription: ${messageOf(error)}`,
       'Make sure that the source and target primaries can connect to each other with the addresses and roles in the cluster files.',
     );
   }
 }
 
-/** The sender has answered, and with more than that it is not ready yet. */
-const isRefusal = (message: string): boolean =>
+/**
+ * Returns whether the publisher rejected the connection for a reason other than startup, shutdown or
+ * recovery.
+ */
+const isRejection = (message: string): boolean =>
   message.includes('FATAL:') && !/starting up|shutting down|recovery/.test(message);
 
 /**
- * How the receiving server itself connects to the sending one. PostgreSQL keeps it, the password included, in
- * pg_subscription, a column of which is for superusers alone; dropped with the subscription. Files of TLS are read
- * by the receiving server, so they must be there under the same paths as on the worker's host.
- * https://www.postgresql.org/docs/17/catalog-pg-subscription.html and
+ * Returns the connection string with which a subscriber connects to a node. It contains the password, so
+ * never log it or include it in an activity result. PostgreSQL stores it in a superuser-only column of
+ * `pg_subscription` until the subscription is dropped. The TLS files must exist at the same paths on the
+ * subscriber as on the worker. See https://www.postgresql.org/docs/17/catalog-pg-subscription.html and
  * https://www.postgresql.org/docs/17/libpq-connect.html#LIBPQ-PARAMKEYWORDS
- *
- * Never log or return it.
  */
 export async function subscriptionConninfo(
   sessions: Sessions,
@@ -218,19 +231,19 @@ export async function subscriptionConninfo(
       ['dbname', database],
       ['user', user],
       ...(typeof password === 'string' ? [['password', password] as const] : []),
-      // Below 2 s libpq waits for 2 s.
+      // The minimum timeout of libpq is 2 s.
       ['connect_timeout', String(Math.max(2, Math.ceil(connectTimeout / 1000)))],
-      ...tlsOf(tls),
+      ...tlsParameters(tls),
     ]),
   );
 }
 
-function tlsOf(tls: PostgresSettings['tls']): (readonly [string, string])[] {
+function tlsParameters(tls: PostgresSettings['tls']): (readonly [string, string])[] {
   if (tls === undefined) return [['sslmode', 'disable']];
   const { ca, cert, key } = tls;
   return [
     ['sslmode', tls.rejectUnauthorized ? 'verify-full' : 'require'],
-    // Without a file of its own the worker trusts what its system trusts.
+    // Without a CA file, use the system trust store, as the worker does.
     ...(tls.rejectUnauthorized ? [['sslrootcert', ca ?? 'system'] as const] : []),
     ...(cert === undefined ? [] : [['sslcert', cert] as const]),
     ...(key === undefined ? [] : [['sslkey', key] as const]),

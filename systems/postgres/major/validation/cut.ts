@@ -23,8 +23,9 @@ import { cutLock, type Exported, openLockSession } from './locked-moment.js';
 import { readSnapshot } from './row-hash.js';
 
 /**
- * Cuts of a migration, and their release. A cut is what the destination has a record of: without it the snapshots of
- * that name are left over from an attempt that was broken off, and are released.
+ * Creates and releases cuts. A cut (consistency point) is a pair of held snapshots, one on each cluster, that
+ * must contain the same rows, so validation can compare them while writes continue. A cut exists only once it
+ * is recorded on the target. Unrecorded snapshots are left over from an interrupted attempt and are released.
  */
 export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationFacet, 'cut' | 'releaseCut'> {
   return {
@@ -38,12 +39,14 @@ export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationF
       }
       const servers = await pairPrimaries(sessions, pair);
       const { name, direction, export: exported } = options;
-      return asOneAttempt(servers.destination, options, ctx, async () => {
-        const found = await heldCut(servers, name);
-        if (found) return found;
+      return withCutLock(servers.destination, options, ctx, async () => {
+        const existing = await findHeldCut(servers, name);
+        if (existing) return existing;
         await releaseBoth(servers, name);
         if (direction) {
-          return exactCut(servers, { ...options, direction }, ctx, (seen) => keep(servers, name, seen, ctx));
+          return exactCut(servers, { ...options, direction }, ctx, (exact) =>
+            holdAndRecord(servers, name, exact, ctx),
+          );
         }
         if (exported) return cutAtExport(servers, name, exported, ctx);
         throw new RollgateError(
@@ -67,8 +70,8 @@ async function releaseBoth({ source, destination }: Servers, name: string): Prom
   await releaseHeld(destination, name);
 }
 
-/** A cut that was made before and of which both sides still hold the snapshots. */
-async function heldCut({ source, destination }: Servers, name: string): Promise<Cut | undefined> {
+/** Returns a recorded cut, or `undefined` unless both of its snapshots are still held. */
+async function findHeldCut({ source, destination }: Servers, name: string): Promise<Cut | undefined> {
   const cut = await destination.on((client) => readCut(client, name));
   if (!cut) return undefined;
   const onSource = [await findHeld(source, name), await findHeld(source, exportName)];
@@ -76,19 +79,24 @@ async function heldCut({ source, destination }: Servers, name: string): Promise<
   return (await findHeld(destination, name)) === cut.snapshots.destination.id ? cut : undefined;
 }
 
-/** Have both servers hold what was exported, and put down that these two belong together. */
-async function keep(servers: Servers, name: string, seen: ExactCut, ctx: EffectContext): Promise<Cut> {
+/** Makes both servers hold their exported snapshots, and records them as a cut. */
+async function holdAndRecord(
+  servers: Servers,
+  name: string,
+  exact: ExactCut,
+  ctx: EffectContext,
+): Promise<Cut> {
   const hold = async (side: Side): Promise<HeldSnapshot> => ({
-    id: await holdExactly(servers[side], name, seen.exported[side], ctx),
+    id: await holdExactly(servers[side], name, exact.exported[side], ctx),
   });
   const [source, destination] = await Promise.allSettled([hold('source'), hold('destination')]);
   if (source.status === 'fulfilled' && destination.status === 'fulfilled') {
     const cut: Cut = {
       name,
-      position: parseLsn(seen.position),
+      position: parseLsn(exact.position),
       snapshots: { source: source.value, destination: destination.value },
-      writePauseMs: Math.round(seen.writePauseMs * 10) / 10,
-      at: seen.at,
+      writePauseMs: Math.round(exact.writePauseMs * 10) / 10,
+      at: exact.at,
     };
     await servers.destination.on((client) => recordCut(client, cut));
     return cut;
@@ -97,7 +105,10 @@ async function keep(servers: Servers, name: string, seen: ExactCut, ctx: EffectC
   throw source.status === 'rejected' ? source.reason : (destination as PromiseRejectedResult).reason;
 }
 
-/** Holding by name finds what another attempt at the same time holds; that would be another position. */
+/**
+ * Holds a snapshot and verifies it, because a concurrent attempt may hold a different one under the same
+ * name.
+ */
 async function holdExactly(
   server: Server,
   name: string,
@@ -105,10 +116,10 @@ async function holdExactly(
   ctx: EffectContext,
 ): Promise<string> {
   const id = await holdSnapshot(server, name, ctx, { import: exported.id });
-  const sees = await readSnapshot(server, id, ctx, (client) =>
+  const visibility = await readSnapshot(server, id, ctx, (client) =>
     scalar<string>(client, 'SELECT pg_current_snapshot()::text'),
   );
-  if (sees === exported.sees) return id;
+  if (visibility === exported.sees) return id;
   throw new RollgateError(
     'CUT_REFUSED',
     `another attempt already holds a snapshot named ${name} on ${server.node}`,
@@ -116,7 +127,9 @@ async function holdExactly(
   );
 }
 
-/** The source as it was exported, and the destination as it is: nothing flows to it yet. */
+/**
+ * Pairs the snapshot of the initial copy with the target's current state. Replication must not have started.
+ */
 async function cutAtExport(
   { source, destination }: Servers,
   name: string,
@@ -130,7 +143,7 @@ async function cutAtExport(
       'Retry the run to copy all data again from a new snapshot.',
     );
   }
-  const flows = await destination.on((client) =>
+  const isReplicating = await destination.on((client) =>
     finds(
       client,
       `SELECT FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid AND d.datname = current_database()
@@ -138,7 +151,7 @@ async function cutAtExport(
       [streamName('forward')],
     ),
   );
-  if (flows) {
+  if (isReplicating) {
     throw new RollgateError(
       'CUT_REFUSED',
       `cannot validate ${destination.node} against the initial snapshot: subscription ${streamName('forward')} is already applying changes`,
@@ -157,47 +170,45 @@ async function cutAtExport(
   return cut;
 }
 
-const Held = z.object({ id: z.string() });
+const SnapshotId = z.object({ id: z.string() });
 const RecordedCut = z.object({
   name: z.string(),
   position: z.object({ offset: z.number(), text: z.string() }),
-  snapshots: z.object({ source: Held, destination: Held }),
+  snapshots: z.object({ source: SnapshotId, destination: SnapshotId }),
   writePauseMs: z.number(),
   at: z.string(),
 }) satisfies z.ZodType<Cut>;
 
-const factOf = (name: string): string => `cut/${name}`;
+const cutFact = (name: string): string => `cut/${name}`;
 
-/**
- * What is known of a cut besides its two snapshots, kept on the destination: without it two snapshots of a name would
- * not be known to belong together.
- */
+/** Reads the record on the target that ties the two snapshots of a cut together. */
 async function readCut(client: ClientBase, name: string): Promise<Cut | undefined> {
-  const value = await readFact(client, factOf(name));
+  const value = await readFact(client, cutFact(name));
   return value === undefined ? undefined : RecordedCut.parse(value);
 }
 
-const recordCut = (client: ClientBase, cut: Cut): Promise<void> => writeFact(client, factOf(cut.name), cut);
+const recordCut = (client: ClientBase, cut: Cut): Promise<void> => writeFact(client, cutFact(cut.name), cut);
 
 async function forgetCut(client: ClientBase, name: string): Promise<void> {
-  if (await hasBookkeeping(client)) await dropFacts(client, [factOf(name)]);
+  if (await hasBookkeeping(client)) await dropFacts(client, [cutFact(name)]);
 }
 
-/** What an attempt needs after its time is over, ms: to hold the snapshots, or to let go of everything. */
-const afterwardsMs = 120_000;
+/** The extra time that an attempt may need after its timeout, to hold or release its snapshots. */
+const cleanupMs = 120_000;
 
 /**
- * Make a cut while nobody else makes one of that name: an attempt of a worker that was given up may still be at it, and
- * would release what this one holds. The lock goes with its session, so that it does not outlive our process.
- * @throws CUT_REFUSED when somebody else is at it all the time; SYSTEM_UNREACHABLE
+ * Runs `body` under an advisory lock on the cut's name. Otherwise, a timed-out attempt that is still running
+ * could release this attempt's snapshots. The lock is released if the worker dies.
+ * @throws CUT_REFUSED if the lock is not granted in time
+ * @throws SYSTEM_UNREACHABLE
  */
-async function asOneAttempt<T>(
+async function withCutLock<T>(
   server: Server,
   { name, timeoutMs }: { name: string; timeoutMs: number },
   ctx: EffectContext,
   body: () => Promise<T>,
 ): Promise<T> {
-  const { client, end } = await openLockSession(server, timeoutMs + afterwardsMs);
+  const { client, end } = await openLockSession(server, timeoutMs + cleanupMs);
   try {
     const lock = async (): Promise<boolean> =>
       (await scalar<boolean>(client, 'SELECT pg_try_advisory_lock($1, hashtext($2))', [

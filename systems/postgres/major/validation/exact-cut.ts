@@ -35,33 +35,37 @@ interface CutOptions {
   readonly timeoutMs: number;
 }
 
-/** Both copies at one position, as long as the sessions that have exported them are open. */
+/** Snapshots of both clusters at the same LSN. They are valid only while the exporting sessions are open. */
 export interface ExactCut {
   readonly position: string;
   readonly exported: Readonly<Record<Side, Exported>>;
-  /** The longest that writers have waited, ms; attempts that were given up count. */
+  /** The longest time for which writes were blocked, including in failed attempts. */
   readonly writePauseMs: number;
   readonly at: string;
 }
 
-/** A transaction of ordinary length, ms; behind one that has taken longer nobody is made to queue. */
-const ordinaryMs = 20;
+/** The duration of a typical transaction. Initially, locks are not requested while an older one is open. */
+const typicalTxMs = 20;
 /**
- * All locks are had by then or given up, ms: a writer that waits for us while we wait for it must not wait for
- * `deadlock_timeout` (1 s by default), or the server may end the writer instead.
+ * The time limit for acquiring all locks. It is below the default `deadlock_timeout` of 1 s, so that a
+ * deadlock aborts this attempt instead of a client's transaction.
  */
-const mostLockMs = 800;
-/** A session of ours that we neither use nor end: the server ends it after so long, and what it has locked is free. */
-const forgottenMs = 10_000;
+const maxLockMs = 800;
+/**
+ * The idle time after which the server terminates the session of a stalled worker, which releases its lock.
+ */
+const idleTimeoutMs = 10_000;
 
 /**
- * Both sides at exactly the same position while the stream flows. Writers of the sender wait while its tables are
- * locked, its snapshot is taken and a marker is written; the receiver stands at the marker while its snapshot is taken.
- * Everything that was committed before the lock comes before the marker, and the receiver applies in that order:
- * https://www.postgresql.org/docs/17/logical-replication.html
+ * Takes a cut, a pair of snapshots with identical data, while replication is running.
  *
- * @param keep is given the cut while the snapshots are there
- * @throws CUT_REFUSED when there was no such moment in time; SYSTEM_UNREACHABLE
+ * Writes on the sender are blocked briefly while its tables are locked, its snapshot is exported and a marker
+ * row is inserted. The receiver's apply worker then pauses at that marker while its snapshot is exported.
+ * Transactions are applied in commit order, so both snapshots contain exactly those before the marker.
+ * https://www.postgresql.org/docs/17/logical-replication.html
+ * @param keep called with the cut while the snapshots can still be imported
+ * @throws CUT_REFUSED if no attempt succeeds in time
+ * @throws SYSTEM_UNREACHABLE
  */
 export async function exactCut<T>(
   servers: Servers,
@@ -72,144 +76,145 @@ export async function exactCut<T>(
   const { direction, maxWritePauseMs, timeoutMs } = options;
   const stream = streamName(direction);
   const [sender, receiver] = [servers[senderOf(direction)], servers[receiverOf(direction)]];
-  const until = performance.now() + timeoutMs;
+  const deadline = performance.now() + timeoutMs;
 
   const slot = await sender.on((client) => readSlot(client, stream));
-  // A marker would never arrive, though a worker of the receiver goes on trying to connect.
+  // Without the slot, no marker can arrive, even though the apply worker keeps trying to connect.
   if (!slot)
-    throw refused(
+    throw cutError(
       options,
       `replication slot ${stream} is missing on ${sender.node} (it was dropped or lost in a failover), so replication cannot resume${direction === 'forward' ? ' and you must roll back and start the upgrade again' : ''}`,
     );
   const markers = await sender.on((client) => markersOf(client, direction));
   await receiver.on((client) => ensureCutTrigger(client, markers));
   const isRunning = (): Promise<boolean> => receiver.on((client) => isApplying(client, stream));
-  const flows = await waitUntil(isRunning, { timeoutMs, pollMs: 20 }, ctx);
-  if (!flows) throw refused(options, `subscription ${stream} is not applying changes on ${receiver.node}`);
+  const isStreaming = await waitUntil(isRunning, { timeoutMs, pollMs: 20 }, ctx);
+  if (!isStreaming)
+    throw cutError(options, `subscription ${stream} is not applying changes on ${receiver.node}`);
   const tables = await sender.on(async (client) => {
-    // Of cuts before, also of those that were given up.
+    // Delete the markers of earlier cuts and failed attempts.
     await client.query(`DELETE FROM ${markers} WHERE starts_with(name, $1)`, [markerPrefix]);
     return publishedTables(client, stream);
   });
-  if (tables.length === 0) throw refused(options, `publication ${stream} on ${sender.node} has no tables`);
+  if (tables.length === 0) throw cutError(options, `publication ${stream} on ${sender.node} has no tables`);
 
   let longestMs = 0;
   for (let tries = 0; ; tries++) {
-    const mostMs = maxWritePauseMs / 4;
-    const patienceMs = Math.min(mostMs, ordinaryMs * 2 ** tries);
-    const writer = await waitForQuiet(sender, tables, { patienceMs, mostMs, until }, ctx);
-    if (writer) throw refused(options, describe(writer, sender.node));
+    const maxAgeMs = maxWritePauseMs / 4;
+    const minAgeMs = Math.min(maxAgeMs, typicalTxMs * 2 ** tries);
+    const writer = await waitForQuiet(sender, tables, { minAgeMs, maxAgeMs, deadline }, ctx);
+    if (writer) throw cutError(options, describeWriter(writer, sender.node));
     const attempt = await attemptCut(
       { sender, receiver },
-      { tables, markers, maxWritePauseMs, lockTimeoutMs: Math.max(ordinaryMs, patienceMs), until },
+      { tables, markers, maxWritePauseMs, lockTimeoutMs: Math.max(typicalTxMs, minAgeMs), deadline },
       ctx,
-      (moment, stood, pauseMs) =>
+      (locked, applied, pauseMs) =>
         keep({
-          position: moment.position,
+          position: locked.position,
           exported:
             direction === 'forward'
-              ? { source: moment, destination: stood }
-              : { source: stood, destination: moment },
+              ? { source: locked, destination: applied }
+              : { source: applied, destination: locked },
           writePauseMs: Math.max(longestMs, pauseMs),
           at: new Date().toISOString(),
         }),
     );
     if (attempt.kind === 'made') return attempt.value;
     longestMs = Math.max(longestMs, attempt.pauseMs);
-    if (performance.now() >= until) throw refused(options, attempt.why);
-    // Whoever was in the way, and whoever has waited for us, goes first.
-    await sleep(ordinaryMs + 5 * attempt.pauseMs * Math.random(), ctx.signal);
+    if (performance.now() >= deadline) throw cutError(options, attempt.reason);
+    // Back off, so that the blocking transaction and the queued writers can finish.
+    await sleep(typicalTxMs + 5 * attempt.pauseMs * Math.random(), ctx.signal);
   }
 }
 
-/** By this, markers of cuts are known among others. */
+/** Distinguishes validation markers from those of the cutover. */
 const markerPrefix = 'cut/';
 
 type Attempt<T> =
   | { readonly kind: 'made'; readonly value: T }
-  | { readonly kind: 'given-up'; readonly why: string; readonly pauseMs: number };
+  | { readonly kind: 'given-up'; readonly reason: string; readonly pauseMs: number };
 
 async function attemptCut<T>(
   { sender, receiver }: { sender: Server; receiver: Server },
-  options: LockOptions & { maxWritePauseMs: number; until: number },
+  options: LockOptions & { maxWritePauseMs: number; deadline: number },
   ctx: EffectContext,
-  keep: (moment: LockedMoment, stood: Exported, pauseMs: number) => Promise<T>,
+  keep: (locked: LockedMoment, applied: Exported, pauseMs: number) => Promise<T>,
 ): Promise<Attempt<T>> {
-  const { maxWritePauseMs, until } = options;
+  const { maxWritePauseMs, deadline } = options;
   const opened: OwnSession[] = [];
-  const open = async (on: Server, bounds: Record<string, number>): Promise<OwnSession> => {
-    const session = await openCutSession(on, bounds);
+  const open = async (server: Server, timeouts: Record<string, number>): Promise<OwnSession> => {
+    const session = await openCutSession(server, timeouts);
     opened.push(session);
     return session;
   };
   try {
-    // What stays locked when our process stops answering ends with these bounds of the server.
-    const lockBounds = {
-      statement_timeout: Math.min(mostLockMs, maxWritePauseMs / 2),
+    // These server-side timeouts release the table locks if the worker stalls.
+    const lockTimeouts = {
+      statement_timeout: Math.min(maxLockMs, maxWritePauseMs / 2),
       idle_in_transaction_session_timeout: maxWritePauseMs / 2,
       transaction_timeout: maxWritePauseMs,
     };
-    const snapshotBounds = { idle_in_transaction_session_timeout: 0, transaction_timeout: 0 };
-    const gate = await openLockSession(receiver, forgottenMs);
+    const noTimeouts = { idle_in_transaction_session_timeout: 0, transaction_timeout: 0 };
+    const gate = await openLockSession(receiver, idleTimeoutMs);
     opened.push(gate);
-    const reader = await open(receiver, snapshotBounds);
-    const exporter = await open(sender, snapshotBounds);
-    const locker = await open(sender, lockBounds);
-    // One name for each attempt: a marker of one that was given up holds up nobody.
+    const reader = await open(receiver, noTimeouts);
+    const exporter = await open(sender, noTimeouts);
+    const locker = await open(sender, lockTimeouts);
+    // Each attempt uses a new name, so that the apply worker does not stop at the marker of a failed one.
     const marker = `${markerPrefix}${randomInt(2 ** 47).toString(36)}`;
     // The apply worker waits at this marker until the lock is released.
     await gate.client.query('SELECT pg_advisory_lock($1, hashtext($2))', [cutLock, marker]);
     await exporter.client.query(beginSnapshot);
 
-    const began = performance.now();
-    const moment = await lockAndMark({ locker, exporter }, marker, options);
-    const pauseMs = performance.now() - began;
-    if (!moment) {
+    const startedAt = performance.now();
+    const locked = await lockAndMark({ locker, exporter }, marker, options);
+    const pauseMs = performance.now() - startedAt;
+    if (!locked) {
       return {
         kind: 'given-up',
-        why: `the tables on ${sender.node} could not be locked within ${maxWritePauseMs} ms`,
+        reason: `the tables on ${sender.node} could not be locked within ${maxWritePauseMs} ms`,
         pauseMs,
       };
     }
     await flushLog(locker);
-    const stood = await snapshotAtMarker({ gate, reader }, { marker, until }, ctx);
-    if (!stood) {
-      const why = `${receiver.node} did not catch up with ${sender.node} in time, because replication is lagging or has stopped`;
-      return { kind: 'given-up', why, pauseMs };
+    const applied = await snapshotAtMarker({ gate, reader }, { marker, deadline }, ctx);
+    if (!applied) {
+      const reason = `${receiver.node} did not catch up with ${sender.node} in time, because replication is lagging or has stopped`;
+      return { kind: 'given-up', reason, pauseMs };
     }
-    return { kind: 'made', value: await keep(moment, stood, pauseMs) };
+    return { kind: 'made', value: await keep(locked, applied, pauseMs) };
   } finally {
     await Promise.all(opened.map((session) => session.end()));
   }
 }
 
-function refused({ name, timeoutMs }: CutOptions, why: string): RollgateError {
+function cutError({ name, timeoutMs }: CutOptions, reason: string): RollgateError {
   return new RollgateError(
     'CUT_REFUSED',
-    `could not take matching snapshots of both clusters (consistency point ${name}) within ${timeoutMs} ms: ${why}`,
+    `could not take matching snapshots of both clusters (consistency point ${name}) within ${timeoutMs} ms: ${reason}`,
     'rollgate has released its table locks. Fix the reported cause, wait for lower write traffic, or raise cutover.maxWritePause. Then retry.',
   );
 }
 
-function describe({ pid, application, ageMs }: Writer, node: string): string {
-  const who = pid === null ? application : `pid ${pid} (${application})`;
-  return `${who} on ${node} holds a table lock in a transaction that has been open for ${formatMs(ageMs)}, and waiting for that lock would block other writes`;
+function describeWriter({ pid, application, ageMs }: Writer, node: string): string {
+  const subject = pid === null ? application : `pid ${pid} (${application})`;
+  return `${subject} on ${node} holds a table lock in a transaction that has been open for ${formatMs(ageMs)}, and waiting for that lock would block other writes`;
 }
 
-/** A transaction that holds what a SHARE lock has to wait for. */
+/** A transaction that holds a lock that conflicts with a SHARE lock. */
 interface Writer {
-  /** `null`: a prepared transaction, which has no session. */
+  /** The backend's PID, or `null` for a prepared transaction. */
   readonly pid: number | null;
   readonly application: string;
   readonly ageMs: number;
-  /** An automatic VACUUM or ANALYZE that makes room for whoever waits for it. */
+  /** Whether it is an autovacuum worker that may be interrupted. */
   readonly yields: boolean;
 }
 
-/** How long an automatic VACUUM is waited for before it is asked to go, ms: as PostgreSQL itself does by default. */
+/** How long autovacuum may run before it is terminated. This matches the default `deadlock_timeout`. */
 const vacuumMs = 1000;
 
-/** The oldest transaction that a SHARE lock on any of the tables would have to wait for now. */
+/** Returns the oldest transaction that would block a SHARE lock on any of the tables. */
 async function oldestWriter(client: ClientBase, tables: readonly string[]): Promise<Writer | undefined> {
   const { rows } = await client.query<Writer>(
     `SELECT l.pid, coalesce(nullif(a.application_name, ''), a.backend_type, 'prepared transaction') AS application,
@@ -229,44 +234,43 @@ async function oldestWriter(client: ClientBase, tables: readonly string[]): Prom
 }
 
 /**
- * Wait until nobody has been writing for longer than a while, so that a lock that is asked for then is had at once:
- * every other writer queues behind one that waits. The while gets longer, from 20 ms to `mostMs`, when there is no such
- * moment.
- * @returns the writer that was still there at the end of the time, if any
+ * Waits until all write transactions are young enough for a lock to be granted quickly, because other writers
+ * queue behind a pending lock. The tolerated age doubles every 500 ms, from `minAgeMs` up to `maxAgeMs`.
+ * @returns the writer that still blocks at the deadline, if any
  */
 function waitForQuiet(
   server: Server,
   tables: readonly string[],
-  { patienceMs, mostMs, until }: { patienceMs: number; mostMs: number; until: number },
+  { minAgeMs, maxAgeMs, deadline }: { minAgeMs: number; maxAgeMs: number; deadline: number },
   ctx: EffectContext,
 ): Promise<Writer | undefined> {
-  const began = performance.now();
+  const startedAt = performance.now();
   const findBlocker = async (): Promise<Writer | undefined> => {
     const writer = await server.on((client) => oldestWriter(client, tables));
     const now = performance.now();
-    const patience = Math.min(mostMs, patienceMs * 2 ** Math.floor((now - began) / 500));
-    if (writer === undefined || writer.ageMs <= patience) return undefined;
-    if (now < until && writer.yields && writer.ageMs > vacuumMs)
-      await server.on((client) => endVacuum(client, writer));
+    const toleratedMs = Math.min(maxAgeMs, minAgeMs * 2 ** Math.floor((now - startedAt) / 500));
+    if (writer === undefined || writer.ageMs <= toleratedMs) return undefined;
+    if (now < deadline && writer.yields && writer.ageMs > vacuumMs)
+      await server.on((client) => terminateAutovacuum(client, writer));
     return writer;
   };
   const details = (writer?: Writer): unknown => ({ waitsFor: writer?.pid });
-  return poll(findBlocker, (writer) => !writer, { timeoutMs: until - began, pollMs: 5, details }, ctx);
+  return poll(findBlocker, (writer) => !writer, { timeoutMs: deadline - startedAt, pollMs: 5, details }, ctx);
 }
 
 /**
- * As the server does it for whoever waits for such a lock longer than `deadlock_timeout`; we never wait that long. A
- * function of the table's owner may go on after a request to cancel, but not after one to end.
+ * PostgreSQL cancels autovacuum only after a lock wait of `deadlock_timeout`, which a cut never reaches. The
+ * worker is terminated, because a function of the table owner can ignore a cancellation.
  * https://www.postgresql.org/docs/17/routine-vacuuming.html#AUTOVACUUM
  */
-async function endVacuum(client: ClientBase, { pid }: Writer): Promise<void> {
+async function terminateAutovacuum(client: ClientBase, { pid }: Writer): Promise<void> {
   await client.query(
     "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = $1 AND backend_type = 'autovacuum worker'",
     [pid],
   );
 }
 
-/** Whether a subscription is there and its worker at work. */
+/** Returns whether the subscription has a running worker. */
 const isApplying = (client: ClientBase, subscription: string): Promise<boolean> =>
   finds(
     client,
@@ -277,12 +281,13 @@ const isApplying = (client: ClientBase, subscription: string): Promise<boolean> 
   );
 
 /**
- * Wait until the receiver stands at the marker, take its snapshot there, and let it go on.
- * @returns `undefined` when it has not come to the marker in time
+ * Waits until the apply worker blocks on the advisory lock that `gate` holds for the marker, exports the
+ * receiver's snapshot, and releases the lock.
+ * @returns `undefined` if the marker does not arrive in time
  */
 async function snapshotAtMarker(
   { gate, reader }: { gate: OwnSession; reader: OwnSession },
-  { marker, until }: { marker: string; until: number },
+  { marker, deadline }: { marker: string; deadline: number },
   ctx: EffectContext,
 ): Promise<Exported | undefined> {
   await reader.client.query(beginSnapshot);
@@ -292,19 +297,22 @@ async function snapshotAtMarker(
     return isWaiting(gate, marker);
   };
   const options = {
-    timeoutMs: until - performance.now(),
+    timeoutMs: deadline - performance.now(),
     pollMs: 2,
     details: () => ({ waitsFor: 'marker' }),
   };
   if (!(await waitUntil(hasArrived, options, ctx))) return undefined;
   const exported = await exportSnapshot(reader);
   const unlock = 'SELECT pg_advisory_unlock($1, hashtext($2))';
-  const stood = await scalar<boolean>(gate.client, unlock, [cutLock, marker]);
-  // It was closed until now: nothing was applied while the snapshot was taken.
-  return stood === true ? exported : undefined;
+  const wasHeld = await scalar<boolean>(gate.client, unlock, [cutLock, marker]);
+  // A successful unlock proves that the lock was held throughout, so nothing was applied during the export.
+  return wasHeld === true ? exported : undefined;
 }
 
-/** https://www.postgresql.org/docs/17/view-pg-locks.html: the two keys of an advisory lock are classid and objid. */
+/**
+ * Returns whether the apply worker is waiting at a marker. `classid` and `objid` are the advisory lock's two
+ * keys. https://www.postgresql.org/docs/17/view-pg-locks.html
+ */
 const isWaiting = ({ client }: OwnSession, marker: string): Promise<boolean> =>
   finds(
     client,

@@ -13,12 +13,13 @@ import {
 } from './row-hash.js';
 import { cutShort, rowsAt, rowsByKey, type ShownRow, tellApart } from './shown-row.js';
 
-/** How many rows of one side are taken into memory at once, unless one bucket has more. */
-const rowsAtOnce = 200_000;
+/** The most rows to load from one cluster at a time, unless a single bucket has more. */
+const maxBatchRows = 200_000;
 
 /**
- * The rows that differ: both sides are hashed into buckets by their key, the rows of buckets that differ are compared by
- * their hash, and what is left over on either side is paired by its key, in the whole table and not in its bucket alone.
+ * Implements the search for mismatched rows in a table that failed validation, using the cut (a pair of
+ * matching snapshots). Both clusters hash their rows into buckets by key. The rows of differing buckets are
+ * then compared by hash, and each unmatched row is looked up by key in the other cluster's whole table.
  */
 export function createLocate({ sessions }: { sessions: Sessions }): MigrationFacet['locate'] {
   return async (pair, cut, table, { limit, values }, ctx) => {
@@ -37,30 +38,36 @@ export function createLocate({ sessions }: { sessions: Sessions }): MigrationFac
       const [source, destination] = await Promise.all([read('source', body), read('destination', body)]);
       return { source, destination };
     };
-    const key = await read('source', keyOf);
-    const by = keyedBy(key, await onBoth(({ columns }) => Promise.resolve(columns)));
-    const buckets = await onBoth((scan) => bucketsOf(scan, by(scan.columns)));
-    const differ = differing(buckets.source, buckets.destination);
-    const found: Mismatch[] = [];
-    const seen: Record<Side, Set<string>> = { source: new Set(), destination: new Set() };
-    const step = bucketsAtOnce(buckets, limit);
-    for (let at = 0; at < differ.length && found.length < limit; at += step) {
-      const batch = differ.slice(at, at + step);
-      const rows = await onBoth((scan) => rowsOf(scan, by(scan.columns), batch));
-      const left = {
+    const key = await read('source', readKey);
+    const pickKey = keySelector(key, await onBoth(({ columns }) => Promise.resolve(columns)));
+    const buckets = await onBoth((scan) => readBuckets(scan, pickKey(scan.columns)));
+    const changed = diffBuckets(buckets.source, buckets.destination);
+    const mismatches: Mismatch[] = [];
+    const reported: Record<Side, Set<string>> = { source: new Set(), destination: new Set() };
+    const step = batchSize(buckets, limit);
+    for (let start = 0; start < changed.length && mismatches.length < limit; start += step) {
+      const batch = changed.slice(start, start + step);
+      const rows = await onBoth((scan) => readBucketRows(scan, pickKey(scan.columns), batch));
+      const unmatched = {
         source: surplus(rows.source, rows.destination),
         destination: surplus(rows.destination, rows.source),
       };
-      found.push(
-        ...(await pairRows(read, { table, key, values }, left, { limit: limit - found.length, seen })),
+      mismatches.push(
+        ...(await pairRows(read, { table, key, values }, unmatched, {
+          limit: limit - mismatches.length,
+          reported,
+        })),
       );
     }
-    return found;
+    return mismatches;
   };
 }
 
-/** By which columns rows are in buckets: those of the key, or all of them where not both sides have it. */
-function keyedBy(
+/**
+ * Returns a selector for the columns that determine a row's bucket: the key, or all columns if a cluster
+ * lacks it.
+ */
+function keySelector(
   key: readonly string[],
   columns: Record<Side, readonly TableColumn[]>,
 ): (columns: readonly TableColumn[]) => readonly TableColumn[] {
@@ -69,16 +76,19 @@ function keyedBy(
   return (all) => all.filter((column) => key.includes(column.name));
 }
 
-/** No more than can be shown: a row that differs is in two of them, one by each of its hashes. */
-function bucketsAtOnce(buckets: Record<Side, ReadonlyMap<number, Bucket>>, limit: number): number {
+/**
+ * Returns how many buckets to fetch at a time. A mismatch affects at most two, so `2 * limit` buckets are
+ * enough.
+ */
+function batchSize(buckets: Record<Side, ReadonlyMap<number, Bucket>>, limit: number): number {
   const rows = Math.max(
     1,
     ...[...buckets.source.values(), ...buckets.destination.values()].map((b) => b.rows),
   );
-  return Math.max(1, Math.min(2 * limit, Math.floor(rowsAtOnce / rows)));
+  return Math.max(1, Math.min(2 * limit, Math.floor(maxBatchRows / rows)));
 }
 
-/** Reads one table of one side, each time in a transaction of its own. */
+/** Reads the table on one cluster, in a new transaction for each call. */
 type TableReader = <T>(side: Side, body: (scan: TableScan) => Promise<T>) => Promise<T>;
 
 interface Comparison {
@@ -89,39 +99,39 @@ interface Comparison {
 }
 
 /**
- * Rows that one side has and the other has not, each reported as what it is: `differs` when the other one has a row of the
- * same key, wherever that is. `seen` has the places of rows that have been reported already, and is added to.
+ * Converts unmatched rows into mismatches. A row whose key exists on the other cluster `differs`, and any
+ * other is `missing` or `extra`. `reported` holds the CTIDs of the rows already reported, and is updated.
  */
 async function pairRows(
   read: TableReader,
   comparison: Comparison,
-  left: Readonly<Record<Side, readonly PlacedRow[]>>,
-  { limit, seen }: { limit: number; seen: Readonly<Record<Side, Set<string>>> },
+  unmatched: Readonly<Record<Side, readonly HashedRow[]>>,
+  { limit, reported }: { limit: number; reported: Readonly<Record<Side, Set<string>>> },
 ): Promise<Mismatch[]> {
-  const found: Mismatch[] = [];
+  const mismatches: Mismatch[] = [];
   for (const side of ['source', 'destination'] as const) {
-    const places = left[side]
+    const ctids = unmatched[side]
       .map((row) => row.place)
-      .filter((place) => !seen[side].has(place))
-      .slice(0, limit - found.length);
-    if (places.length === 0) continue;
-    const rows = await read(side, (scan) => rowsAt(scan, comparison.key, places));
+      .filter((ctid) => !reported[side].has(ctid))
+      .slice(0, limit - mismatches.length);
+    if (ctids.length === 0) continue;
+    const rows = await read(side, (scan) => rowsAt(scan, comparison.key, ctids));
     const partners = await read(otherSide(side), (scan) => rowsByKey(scan, comparison.key, rows));
     for (const row of rows) {
       const partner = partners.get(row);
-      seen[side].add(row.place);
-      if (partner) seen[otherSide(side)].add(partner.place);
-      found.push(describe({ ...comparison, [side]: row, [otherSide(side)]: partner }));
+      reported[side].add(row.place);
+      if (partner) reported[otherSide(side)].add(partner.place);
+      mismatches.push(toMismatch({ ...comparison, [side]: row, [otherSide(side)]: partner }));
     }
   }
-  return found;
+  return mismatches;
 }
 
 /**
- * Columns of the replica identity where it is an index, else of the primary key; none: rows have no key.
- * https://www.postgresql.org/docs/17/sql-altertable.html#SQL-ALTERTABLE-REPLICA-IDENTITY
+ * Returns the columns of the replica identity index, or else of the primary key. The list is empty if there
+ * is neither. https://www.postgresql.org/docs/17/sql-altertable.html#SQL-ALTERTABLE-REPLICA-IDENTITY
  */
-const keyOf = ({ client, table }: TableScan): Promise<string[]> =>
+const readKey = ({ client, table }: TableScan): Promise<string[]> =>
   columnOf(
     client,
     `SELECT a.attname
@@ -135,7 +145,7 @@ const keyOf = ({ client, table }: TableScan): Promise<string[]> =>
     [table],
   );
 
-function describe(pair: Comparison & Partial<Record<Side, ShownRow>>): Mismatch {
+function toMismatch(pair: Comparison & Partial<Record<Side, ShownRow>>): Mismatch {
   const { table, source, destination, values } = pair;
   const row = source ?? destination;
   const names = [...(row?.values.keys() ?? [])];
@@ -149,10 +159,10 @@ function describe(pair: Comparison & Partial<Record<Side, ShownRow>>): Mismatch 
     columns:
       kind === 'differs'
         ? names.flatMap((name) => {
-            const [one, other] = [source?.values.get(name), destination?.values.get(name)];
-            if (one?.hash === other?.hash) return [];
+            const [first, second] = [source?.values.get(name), destination?.values.get(name)];
+            if (first?.hash === second?.hash) return [];
             if (!values) return [{ name }];
-            const [a, b] = tellApart(one, other);
+            const [a, b] = tellApart(first, second);
             return [{ name, source: a, destination: b }];
           })
         : others.map((name) => ({
@@ -165,71 +175,74 @@ function describe(pair: Comparison & Partial<Record<Side, ShownRow>>): Mismatch 
   };
 }
 
-/** Rows of a bucket and the sum of their hashes. */
+/** The row count of a bucket and the sum of its row hashes. */
 interface Bucket {
   readonly rows: number;
   readonly sum: string;
 }
 
-/** One row by what it hashes to and where it is in storage, which holds as long as its snapshot. */
-interface PlacedRow {
+/** A row's hash and its CTID (`place`), which is stable while the snapshot is held. */
+interface HashedRow {
   readonly hash: string;
   readonly place: string;
 }
 
 const bucketCount = 1024;
 
-const bucketOf = (columns: readonly TableColumn[]): string =>
+const bucketSql = (columns: readonly TableColumn[]): string =>
   `(${rowHash(columns)} & ${bucketCount - 1})::int`;
 
 /**
- * All rows of a table in buckets, in one pass.
- * @param by the columns that say in which bucket a row is: few are hashed faster than all when its rows are fetched
+ * Summarizes a table into buckets in one scan.
+ * @param keyColumns the columns that determine the bucket. Using few makes fetching a bucket's rows faster.
  */
-async function bucketsOf(
+async function readBuckets(
   { client, table, columns }: TableScan,
-  by: readonly TableColumn[],
+  keyColumns: readonly TableColumn[],
 ): Promise<ReadonlyMap<number, Bucket>> {
-  // Without OFFSET the inner select is merged into the outer one, and every row is hashed twice.
+  // OFFSET 0 keeps the planner from flattening the subquery, which would hash every row twice.
   const { rows } = await client.query<{ bucket: number; rows: string; sum: string }>(
     `SELECT bucket, count(*)::text AS rows, sum(h)::text AS sum
-       FROM (SELECT ${rowHash(columns)} AS h, ${bucketOf(by)} AS bucket FROM ONLY ${table} AS t OFFSET 0) AS hashed
+       FROM (SELECT ${rowHash(columns)} AS h, ${bucketSql(keyColumns)} AS bucket FROM ONLY ${table} AS t OFFSET 0) AS hashed
       GROUP BY 1`,
   );
   return new Map(rows.map(({ bucket, rows: count, sum }) => [bucket, { rows: Number(count), sum }]));
 }
 
-/** The rows of some buckets, made by the same columns. */
-const rowsOf = (
+/** Returns the rows of some buckets. `keyColumns` must be the same as for {@link readBuckets}. */
+const readBucketRows = (
   { client, table, columns }: TableScan,
-  by: readonly TableColumn[],
+  keyColumns: readonly TableColumn[],
   buckets: readonly number[],
-): Promise<PlacedRow[]> =>
+): Promise<HashedRow[]> =>
   queryRows(
     client,
     `SELECT ${rowHash(columns)}::text AS hash, t.ctid::text AS place
-       FROM ONLY ${table} AS t WHERE ${bucketOf(by)} = ANY ($1::int[])`,
+       FROM ONLY ${table} AS t WHERE ${bucketSql(keyColumns)} = ANY ($1::int[])`,
     [buckets],
   );
 
-/** Buckets that are not the same on both sides, in their order. */
-function differing(one: ReadonlyMap<number, Bucket>, other: ReadonlyMap<number, Bucket>): readonly number[] {
-  const all = new Set([...one.keys(), ...other.keys()]);
+/** Returns the sorted numbers of the buckets that differ. */
+function diffBuckets(
+  first: ReadonlyMap<number, Bucket>,
+  second: ReadonlyMap<number, Bucket>,
+): readonly number[] {
+  const all = new Set([...first.keys(), ...second.keys()]);
   return [...all]
     .filter((bucket) => {
-      const [a, b] = [one.get(bucket), other.get(bucket)];
+      const [a, b] = [first.get(bucket), second.get(bucket)];
       return a?.rows !== b?.rows || a?.sum !== b?.sum;
     })
     .sort((a, b) => a - b);
 }
 
-/** Rows of one side that the other one has not, or has fewer times. */
-function surplus(of: readonly PlacedRow[], over: readonly PlacedRow[]): PlacedRow[] {
-  const left = new Map<string, number>();
-  for (const { hash } of over) left.set(hash, (left.get(hash) ?? 0) + 1);
-  return of.filter(({ hash }) => {
-    const count = left.get(hash) ?? 0;
-    left.set(hash, count - 1);
+/** Returns the `rows` that have no counterpart in `others`, counting duplicates. */
+function surplus(rows: readonly HashedRow[], others: readonly HashedRow[]): HashedRow[] {
+  const counts = new Map<string, number>();
+  for (const { hash } of others) counts.set(hash, (counts.get(hash) ?? 0) + 1);
+  return rows.filter(({ hash }) => {
+    const count = counts.get(hash) ?? 0;
+    counts.set(hash, count - 1);
     return count <= 0;
   });
 }

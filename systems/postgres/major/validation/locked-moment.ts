@@ -4,14 +4,19 @@ import type { Server } from '../../server/primary.js';
 import { finds, hasSqlState, queryRow, sqlState } from '../../server/query.js';
 import { applicationName, keepalives, type OwnSession } from '../../server/sessions.js';
 
-/** A snapshot that a session of ours has exported and still holds. */
+/*
+ * The locking primitives with which exact-cut.ts takes matching snapshots of both clusters. The publisher's
+ * snapshot is taken under table locks and followed by a marker row, at which a trigger pauses the subscriber.
+ */
+
+/** A snapshot whose exporting transaction is still open. */
 export interface Exported {
   readonly id: string;
-  /** Which transactions it sees, by `pg_current_snapshot`: the same text, the same rows. */
+  /** The value of `pg_current_snapshot()`. Snapshots with the same value see the same rows. */
   readonly sees: string;
 }
 
-/** A moment at which nobody was writing: the sender's snapshot of it, and the marker that comes right after it. */
+/** A snapshot with the LSN at which it was taken. */
 export interface LockedMoment extends Exported {
   readonly position: string;
 }
@@ -24,9 +29,9 @@ export interface LockOptions {
 }
 
 /**
- * Lock all tables against writers, have the exporter take its snapshot, write the marker, and let go. What writers wait
- * for is in between; `exporter` is in a transaction already and has taken no snapshot.
- * @returns `undefined` when the locks were not to be had in time
+ * Locks all tables against writes, exports a snapshot, inserts the marker and commits. Writes are blocked
+ * only during this call. `exporter` must be in a transaction that has not taken its snapshot yet.
+ * @returns `undefined` if the locks were not granted in time
  */
 export async function lockAndMark(
   { locker, exporter }: { locker: OwnSession; exporter: OwnSession },
@@ -35,16 +40,17 @@ export async function lockAndMark(
 ): Promise<LockedMoment | undefined> {
   const { client } = locker;
   try {
-    // Nobody may wait for the disk or for a standby: the marker need not outlive a crash, after which it means nothing.
+    // Commit asynchronously, so that blocked writers do not wait for a flush. The marker is useless after a
+    // crash.
     await client.query(
       `BEGIN; SET LOCAL synchronous_commit = off; SET LOCAL lock_timeout = ${Math.ceil(lockTimeoutMs)};
        LOCK TABLE ${tables.map((table) => `ONLY ${table}`).join(', ')} IN SHARE MODE`,
     );
-    const moment = await exportSnapshot(exporter);
+    const snapshot = await exportSnapshot(exporter);
     await client.query(
       `INSERT INTO ${markers} (name, at) VALUES (${escapeLiteral(marker)}, clock_timestamp()); COMMIT`,
     );
-    return moment;
+    return snapshot;
   } catch (error) {
     if (isLockFailure(sqlState(locker.lost()) ? locker.lost() : error)) return undefined;
     throw error;
@@ -56,7 +62,7 @@ const isLockFailure = (error: unknown): boolean =>
   hasSqlState(error, 'lock_not_available', 'query_canceled', 'deadlock_detected') ||
   hasSqlState(error, 'idle_in_transaction_session_timeout', 'transaction_timeout');
 
-/** One with the snapshot that its transaction takes now. */
+/** Exports the snapshot of the session's transaction. */
 export const exportSnapshot = ({ client }: OwnSession): Promise<LockedMoment> =>
   queryRow(
     client,
@@ -64,13 +70,13 @@ export const exportSnapshot = ({ client }: OwnSession): Promise<LockedMoment> =>
             pg_current_wal_insert_lsn()::text AS position`,
   );
 
-/** Have the log written to disk up to here: until then a marker is not sent. */
+/** Flushes the WAL, because a marker is not replicated until it is on disk. */
 export async function flushLog({ client }: OwnSession): Promise<void> {
   await client.query("SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'rollgate', '')");
 }
 
-/** A server that vanishes without a word must not be waited for longer than this, ms. */
-const answerMs = 15_000;
+/** The client-side timeout, for a server that disappears without closing the connection. */
+const queryTimeoutMs = 15_000;
 
 /**
  * @param timeouts the server's timeout settings in milliseconds, which release the locks of a stalled worker
@@ -79,12 +85,12 @@ const answerMs = 15_000;
 export function openCutSession(server: Server, timeouts: Record<string, number>): Promise<OwnSession> {
   const settings = { ...keepalives };
   for (const [name, ms] of Object.entries(timeouts)) settings[name] = `${Math.ceil(ms)}ms`;
-  return server.open({ name: `${applicationName} cut`, config: { query_timeout: answerMs }, settings });
+  return server.open({ name: `${applicationName} cut`, config: { query_timeout: queryTimeoutMs }, settings });
 }
 
 /**
- * A session for advisory locks, which the server ends when we have not used it for so long. It is in a transaction: for a session
- * outside of one 13 has no such bound.
+ * Opens a session for advisory locks, which the server terminates after `idleMs` of inactivity. It stays in a
+ * transaction, because PostgreSQL 13 has no `idle_session_timeout`.
  */
 export async function openLockSession(server: Server, idleMs: number): Promise<OwnSession> {
   const session = await openCutSession(server, {
@@ -100,26 +106,28 @@ export async function openLockSession(server: Server, idleMs: number): Promise<O
   }
 }
 
-/** First key of our advisory locks; the second one is `hashtext` of a marker's name. */
+/**
+ * The arbitrary first key of the advisory locks for cuts. The second is the `hashtext` of a marker's name.
+ */
 export const cutLock = 1_919_708_263;
 
 const trigger = 'rollgate_stand_at_marker';
 const body = `BEGIN PERFORM pg_advisory_xact_lock_shared(${cutLock}, hashtext(NEW.name)); RETURN NEW; END`;
 
 /**
- * On the receiver: whoever applies a marker waits while somebody holds the lock of its name, so that the receiver
- * stands exactly there. Markers that nobody waits for pass. Made if it is not there.
- * It fires for the changes that replication applies and for nobody else:
+ * Creates the subscriber's trigger on the marker table, if it is missing. The trigger makes the apply worker
+ * wait at a marker for as long as another session holds the advisory lock for its name. It fires only for
+ * replicated rows.
  * https://www.postgresql.org/docs/17/sql-altertable.html#SQL-ALTERTABLE-DESC-DISABLE-ENABLE-TRIGGER
  */
 export async function ensureCutTrigger(client: ClientBase, markers: string): Promise<void> {
-  const there = await finds(
+  const exists = await finds(
     client,
     `SELECT FROM pg_trigger g JOIN pg_proc p ON p.oid = g.tgfoid
       WHERE g.tgrelid = to_regclass($1) AND g.tgname = $2 AND g.tgenabled = 'R' AND p.prosrc = $3`,
     [markers, trigger, body],
   );
-  if (there) return;
+  if (exists) return;
   const routine = `${bookkeeping}.stand_at_marker`;
   await client.query(`
     BEGIN;

@@ -15,12 +15,18 @@ import { importSnapshot } from '../held-snapshot.js';
 import { backendExists } from '../long-session.js';
 import { rowsIn, wasRewritten } from '../pages.js';
 
-/** One column as it is hashed, shown and looked up. */
+/*
+ * Computes the table checksums with which a major upgrade validates its copy. Each server hashes its own rows
+ * at a held snapshot, in a way that gives equal results across PostgreSQL versions.
+ */
+
 export interface TableColumn {
   readonly name: string;
-  /** What a text is cast to so that it becomes a value of this column. */
+  /** The type name, for casting text to a value of this column. */
   readonly type: string;
-  /** Its binary form is not the same on two servers, or it has none: it is hashed as its text. */
+  /**
+   * Whether the column is hashed as text, because its binary format is missing or differs between servers.
+   */
   readonly byText: boolean;
 }
 
@@ -32,14 +38,14 @@ export interface TableScan {
 }
 
 /**
- * Oids below are written into the source of PostgreSQL and are the same in every version; those above are given by
- * each server itself. https://www.postgresql.org/docs/17/system-catalog-initial-data.html#SYSTEM-CATALOG-OID-ASSIGNMENT
+ * Lower OIDs are fixed in the PostgreSQL source code. Higher ones can differ between clusters.
+ * https://www.postgresql.org/docs/17/system-catalog-initial-data.html#SYSTEM-CATALOG-OID-ASSIGNMENT
  */
-const firstOwnOid = 10_000;
+const firstUnstableOid = 10_000;
 
 /**
- * The columns of a table by name, as the session's snapshot has them: generated ones too, dropped ones not. A text search
- * vector that is generated is each server's own: its dictionaries change with the version.
+ * Returns the columns to compare, sorted by name. Generated columns are included, except `tsvector` ones,
+ * because text search dictionaries change between versions.
  */
 export const columnsOf = (client: ClientBase, table: string): Promise<TableColumn[]> =>
   queryRows(
@@ -54,34 +60,39 @@ export const columnsOf = (client: ClientBase, table: string): Promise<TableColum
         AND NOT (a.attgenerated <> '' AND a.atttypid = 'tsvector'::regtype)
       GROUP BY a.attname, a.atttypid
       ORDER BY a.attname`,
-    [table, firstOwnOid],
+    [table, firstUnstableOid],
   );
 
-/** What the type itself prints. A cast to text would not do: it may be the user's own, and trims `character`. */
+/**
+ * Returns SQL that prints a column with its type's output function. A cast to text could be user-defined, and
+ * trims `character` values.
+ */
 export const asText = (column: TableColumn): string => {
-  const value = valueOf(column);
+  const value = columnRef(column);
   return `CASE WHEN num_nulls(${value}) = 0 THEN concat(${value}) END`;
 };
 
 /**
- * The 64-bit hash of one row of the table `t`: of the binary form of its columns by name, so that neither their order
- * nor how values are printed matters. Equal on two servers of one byte order when, and but for 2⁻⁶⁴ only when, the
- * rows are. To be used with the pinned settings of {@link readSnapshot}.
+ * Returns SQL for the 64-bit hash of row `t`. It hashes the binary format of the columns in name order, so it
+ * does not depend on their physical order or display format. Equal rows have equal hashes on servers with the
+ * same byte order, and different rows collide with a probability of 2⁻⁶⁴. It requires the settings of
+ * {@link readSnapshot}.
  * https://www.postgresql.org/docs/17/functions-comparisons.html#COMPOSITE-TYPE-COMPARISON
  */
 export const rowHash = (columns: readonly TableColumn[]): string => {
-  const values = columns.map((column) => (column.byText ? asText(column) : valueOf(column)));
-  // 13 hashes no record. An array adds 31 to the hash of its one element: without it workers of all releases agree.
+  const values = columns.map((column) => (column.byText ? asText(column) : columnRef(column)));
+  // PostgreSQL 13 cannot hash a record, so an array is used. That adds 31, which is subtracted to match the
+  // hashes of earlier rollgate releases.
   return `(hash_array_extended(ARRAY[record_send(ROW(${values.join(', ')}))], 0) - 31)`;
 };
 
-const valueOf = (column: TableColumn): string => `t.${escapeIdentifier(column.name)}`;
+const columnRef = (column: TableColumn): string => `t.${escapeIdentifier(column.name)}`;
 
 /**
- * What a value prints as must not depend on the server or the role. Each of these can be set for a transaction:
+ * Transaction-local settings that make the text of a value independent of the server and the role.
  * https://www.postgresql.org/docs/17/runtime-config-client.html
  */
-const pinned: Readonly<Record<string, string>> = {
+const readSettings: Readonly<Record<string, string>> = {
   bytea_output: 'hex',
   datestyle: 'ISO',
   extra_float_digits: '1',
@@ -98,14 +109,15 @@ const pinned: Readonly<Record<string, string>> = {
   lock_timeout: '0',
 };
 
-/** A bound for a statement over the largest table; whether it is still at work is watched meanwhile. */
-const longestMs = 24 * 3_600_000;
+/** The timeout must allow a scan of the largest table. `watchBackend` detects a lost session much sooner. */
+const scanTimeoutMs = 24 * 3_600_000;
 const watchMs = 2000;
 
 /**
- * Read in a transaction of its own at a held snapshot, with pinned settings. Nothing stays locked afterwards.
- * @param snapshot id of the held snapshot
- * @throws CUT_LOST when the snapshot is held no more; SYSTEM_UNREACHABLE
+ * Runs `body` in a read-only transaction at a held snapshot, with fixed output settings.
+ * @param snapshot the ID of the held snapshot
+ * @throws CUT_LOST if the snapshot is no longer held
+ * @throws SYSTEM_UNREACHABLE
  */
 export async function readSnapshot<T>(
   server: Server,
@@ -116,31 +128,32 @@ export async function readSnapshot<T>(
   ctx.signal.throwIfAborted();
   return server.on(
     async (client) => {
-      const pid = await begin(client, server.node, snapshot);
+      const pid = await beginRead(client, server.node, snapshot);
       const done = new AbortController();
       try {
-        const answer = await Promise.race([body(client), watch(server, pid, ctx, done.signal)]);
+        const result = await Promise.race([body(client), watchBackend(server, pid, ctx, done.signal)]);
         await client.query('COMMIT');
-        return answer;
+        return result;
       } catch (error) {
-        // Who is called off says so by the reason that it was given.
+        // If the activity was canceled, report the cancellation instead of the error that it caused.
         ctx.signal.throwIfAborted();
         throw error;
       } finally {
         done.abort();
       }
     },
-    { statementTimeoutMs: longestMs },
+    { statementTimeoutMs: scanTimeoutMs },
   );
 }
 
-/** @returns the server's number of the session */
-async function begin(client: ClientBase, node: string, snapshot: string): Promise<number> {
-  await importSnapshot(client, snapshot, (cause) => lost(node, snapshot, cause));
-  const settings = Object.entries(pinned).map(
+/** Imports the snapshot, applies the settings and returns the backend's PID. */
+async function beginRead(client: ClientBase, node: string, snapshot: string): Promise<number> {
+  await importSnapshot(client, snapshot, (cause) => snapshotLost(node, snapshot, cause));
+  const settings = Object.entries(readSettings).map(
     ([name, value]) => `SET LOCAL ${name} = ${escapeLiteral(value)};`,
   );
-  // A reader that nobody waits for any more must not go on: it would hold up a TRUNCATE. 13 reads its range to the end.
+  // The connection check stops an abandoned query, which would block TRUNCATE. PostgreSQL 13 lacks it and
+  // finishes the range.
   const results = (await client.query(
     `${settings.join(' ')}
      SELECT set_config('client_encoding', CASE current_setting('server_encoding')
@@ -155,12 +168,12 @@ async function begin(client: ClientBase, node: string, snapshot: string): Promis
                  AND right(application_name, ${snapshot.length + 1}) = ' ' || ${escapeLiteral(snapshot)}) AS held`,
   )) as unknown as QueryResult<{ pid: number; held: boolean }>[];
   const row = results.at(-1)?.rows[0];
-  // After a restart the server gives the same ids again: it may be the snapshot of somebody else.
-  if (row?.held !== true) throw lost(node, snapshot);
+  // Snapshot IDs are reused after a restart, so verify that a rollgate session holds this one.
+  if (row?.held !== true) throw snapshotLost(node, snapshot);
   return row.pid;
 }
 
-function lost(node: string, snapshot: string, cause?: unknown): RollgateError {
+function snapshotLost(node: string, snapshot: string, cause?: unknown): RollgateError {
   return new RollgateError(
     'CUT_LOST',
     `snapshot ${snapshot} no longer exists on ${node}`,
@@ -169,8 +182,8 @@ function lost(node: string, snapshot: string, cause?: unknown): RollgateError {
   );
 }
 
-/** Never resolves unless it is aborted: a server that vanished without a word must not be waited for. */
-async function watch(
+/** Sends heartbeats, and rejects if the backend disappears or the activity is canceled. Never resolves. */
+async function watchBackend(
   { node, on }: Server,
   pid: number,
   ctx: EffectContext,
@@ -189,17 +202,17 @@ async function watch(
   }
 }
 
-const nothingKnown: RangeHash = { rows: 0, sum: '0', void: true };
+const unreadableRange: RangeHash = { rows: 0, sum: '0', void: true };
 
 /**
- * Rows of one range and the sum of their hashes, at a cut, in a transaction as short as the range: the user's TRUNCATE
- * waits for it. A sum and not an exclusive or, in which two equal rows would be none.
+ * Implements the checksum of a page range: its row count and the sum of its row hashes. With XOR, duplicate
+ * rows would cancel out. Each range has its own short transaction, because it blocks the user's TRUNCATE.
  */
 export function createHashRange({ sessions }: { sessions: Sessions }): MigrationFacet['hashRange'] {
   return async (pair, cut, side, range, ctx) => {
     const server = await primaryOf(sessions, pair[side]);
     return readSnapshot(server, cut.snapshots[side].id, ctx, async (client) => {
-      if (!(await isReadable(client, range.table))) return nothingKnown;
+      if (!(await isReadable(client, range.table))) return unreadableRange;
       const columns = await columnsOf(client, range.table);
       const { rows } = await client.query<{ rows: string; sum: string }>(
         `SELECT count(*)::text AS rows, coalesce(sum(${rowHash(columns)}), 0)::text AS sum
@@ -211,11 +224,10 @@ export function createHashRange({ sessions }: { sessions: Sessions }): Migration
 }
 
 /**
- * Keep a table from being emptied or rewritten until the transaction ends, and find out whether that has happened since
- * its snapshot: TRUNCATE and what rewrites a table are not seen by snapshots, the rows are simply gone. The catalog
- * as the snapshot sees it names the file of then, `pg_relation_filenode` the file of now.
+ * Locks a table against TRUNCATE and rewrites until the transaction ends, and returns whether the snapshot
+ * can still read it. These commands are not MVCC-safe, so they hide rows from older snapshots.
  * https://www.postgresql.org/docs/17/mvcc-caveats.html
- * @param table as SQL has it, schema included
+ * @param table the quoted, qualified name
  */
 export async function isReadable(client: ClientBase, table: string): Promise<boolean> {
   if (!(await scalar<boolean>(client, 'SELECT to_regclass($1) IS NOT NULL', [table]))) return false;
@@ -223,7 +235,7 @@ export async function isReadable(client: ClientBase, table: string): Promise<boo
   return !(await wasRewritten(client, table));
 }
 
-/** The user's tables that a stream carries, by its publication on the sender. */
+/** Returns the quoted names of the user tables in a publication. */
 export const publishedTables = (client: ClientBase, publication: string): Promise<string[]> =>
   columnOf(
     client,

@@ -1,72 +1,78 @@
 import { escapeIdentifier } from 'pg';
 import { asText, rowHash, type TableColumn, type TableScan } from './row-hash.js';
 
-/** A value as it is reported: what it prints, and what it is. */
+/* Fetches and formats the rows that validation reports as mismatched. */
+
+/** The display text of a column value, with the length and hash of the whole value. */
 interface ShownValue {
-  /** Its beginning; of a key column all of it; `null` for NULL. */
+  /** The text, truncated unless the column is part of the key, or `null` for NULL. */
   readonly text: string | null;
-  /** In characters. */
+  /** The length in characters. */
   readonly length: number | null;
   readonly hash: string;
 }
 
-/** A row with its values by column. */
+/** A row's CTID (`place`) and its values by column name. */
 export interface ShownRow {
   readonly place: string;
   readonly values: ReadonlyMap<string, ShownValue>;
 }
 
-/** Characters of a value that are reported at most. */
+/** The maximum number of characters reported for a value. */
 const shownLength = 200;
 
 export const cutShort = (text: string | null): string | null => text?.slice(0, shownLength) ?? null;
 
-/** Rows by their place. */
+/** Fetches rows by CTID. */
 export async function rowsAt(
   { client, table, columns }: TableScan,
   key: readonly string[],
-  places: readonly string[],
+  ctids: readonly string[],
 ): Promise<ShownRow[]> {
   const { rows } = await client.query<SelectedRow>(
-    `SELECT ${shown(columns, key)} FROM ONLY ${table} AS t WHERE t.ctid = ANY ($1::tid[])`,
-    [places],
+    `SELECT ${selectList(columns, key)} FROM ONLY ${table} AS t WHERE t.ctid = ANY ($1::tid[])`,
+    [ctids],
   );
-  return rows.map((row) => readRow(row, columns));
+  return rows.map((row) => toShownRow(row, columns));
 }
 
 /**
- * For each row the one of the same key in this table. Keys are compared as their type compares them, so that an index
- * can be used and 1.10 finds 1.100; those of a user's type, whose operators are not to be relied on, by what they print.
+ * Maps each row from the other cluster to the row with the same key in this table. Keys are compared with
+ * their type's equality operator, so that an index can be used and 1.10 matches 1.100. User-defined types are
+ * compared as text, because their operators cannot be trusted.
  */
 export async function rowsByKey(
   { client, table, columns }: TableScan,
   key: readonly string[],
-  of: readonly ShownRow[],
+  otherRows: readonly ShownRow[],
 ): Promise<ReadonlyMap<ShownRow, ShownRow>> {
-  const found = new Map<ShownRow, ShownRow>();
+  const matches = new Map<ShownRow, ShownRow>();
   const keyColumns = key.flatMap((name) => columns.filter((column) => column.name === name));
-  if (of.length === 0 || keyColumns.length === 0 || keyColumns.length < key.length) return found;
-  const wanted = keyColumns.map((_, i) => `k${i}`);
+  if (otherRows.length === 0 || keyColumns.length === 0 || keyColumns.length < key.length) return matches;
+  const keyAliases = keyColumns.map((_, i) => `k${i}`);
   const equal = keyColumns.map((column, i) =>
     column.byText
       ? `${asText(column)} = k.k${i}`
       : `t.${escapeIdentifier(column.name)} = k.k${i}::${column.type}`,
   );
   const { rows } = await client.query<SelectedRow & { wanted: string }>(
-    `SELECT k.i::text AS wanted, ${shown(columns, key)}
+    `SELECT k.i::text AS wanted, ${selectList(columns, key)}
        FROM unnest(${keyColumns.map((_, i) => `$${i + 1}::text[]`).join(', ')})
-            WITH ORDINALITY AS k (${[...wanted, 'i'].join(', ')})
+            WITH ORDINALITY AS k (${[...keyAliases, 'i'].join(', ')})
        JOIN ONLY ${table} AS t ON ${equal.join(' AND ')}`,
-    key.map((name) => of.map((row) => row.values.get(name)?.text ?? null)),
+    key.map((name) => otherRows.map((row) => row.values.get(name)?.text ?? null)),
   );
   for (const row of rows) {
-    const asked = of[Number(row.wanted) - 1];
-    if (asked) found.set(asked, readRow(row, columns));
+    const otherRow = otherRows[Number(row.wanted) - 1];
+    if (otherRow) matches.set(otherRow, toShownRow(row, columns));
   }
-  return found;
+  return matches;
 }
 
-/** In arrays: a SELECT has fewer columns than three times the columns of a table. */
+/**
+ * The values are selected as arrays, because three result columns for each table column could exceed the
+ * limit.
+ */
 interface SelectedRow {
   readonly place: string;
   readonly texts: readonly (string | null)[];
@@ -74,9 +80,9 @@ interface SelectedRow {
   readonly hashes: readonly string[];
 }
 
-function shown(columns: readonly TableColumn[], key: readonly string[]): string {
-  const array = (of: (column: TableColumn) => string, as: string, type = 'text'): string =>
-    `ARRAY[${columns.map(of).join(', ')}]::${type}[] AS ${as}`;
+function selectList(columns: readonly TableColumn[], key: readonly string[]): string {
+  const array = (expression: (column: TableColumn) => string, alias: string, type = 'text'): string =>
+    `ARRAY[${columns.map(expression).join(', ')}]::${type}[] AS ${alias}`;
   return [
     't.ctid::text AS place',
     array((c) => (key.includes(c.name) ? asText(c) : `left(${asText(c)}, ${shownLength})`), 'texts'),
@@ -85,7 +91,10 @@ function shown(columns: readonly TableColumn[], key: readonly string[]): string 
   ].join(', ');
 }
 
-function readRow({ place, texts, lengths, hashes }: SelectedRow, columns: readonly TableColumn[]): ShownRow {
+function toShownRow(
+  { place, texts, lengths, hashes }: SelectedRow,
+  columns: readonly TableColumn[],
+): ShownRow {
   const values = columns.map(({ name }, i): [string, ShownValue] => [
     name,
     { text: texts[i] ?? null, length: lengths[i] ?? null, hash: hashes[i] ?? '' },
@@ -93,13 +102,15 @@ function readRow({ place, texts, lengths, hashes }: SelectedRow, columns: readon
   return { place, values: new Map(values) };
 }
 
-/** Two values that differ, shown so that the difference can be seen, also behind their first characters. */
+/**
+ * Formats two different values. If their truncated texts are equal, their lengths and hashes are appended.
+ */
 export function tellApart(
-  one: ShownValue | undefined,
-  other: ShownValue | undefined,
+  first: ShownValue | undefined,
+  second: ShownValue | undefined,
 ): [string | null, string | null] {
-  const [a, b] = [cutShort(one?.text ?? null), cutShort(other?.text ?? null)];
-  return a === b ? [withHash(one), withHash(other)] : [a, b];
+  const [a, b] = [cutShort(first?.text ?? null), cutShort(second?.text ?? null)];
+  return a === b ? [withHash(first), withHash(second)] : [a, b];
 }
 
 function withHash(value: ShownValue | undefined): string | null {

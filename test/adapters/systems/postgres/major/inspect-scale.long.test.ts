@@ -54,9 +54,9 @@ it('no check of the source processes more than 100 catalog rows per table', asyn
       return look.client.query(config);
     };
     const explained = { ...look, client: { query } as unknown as Look['client'] };
-    for (const { what, ask } of sourceQuestions(two.sessions, explained, explained)) {
+    for (const { what, run } of sourceQuestions(two.sessions, explained, explained)) {
       check = what;
-      await ask();
+      await run();
     }
   });
   expect(work.length).toBeGreaterThan(20);

@@ -26,6 +26,6 @@ it.each([
   [150_018, undefined, []],
   [160_014, {}, []],
 ])('R-MIG-4: a source of %i and a destination with tls %j: %j', async (version, tls, codes) => {
-  const found = await Promise.all(oldSourceQuestions(look(version), look(180_004, tls)).map((q) => q.ask()));
+  const found = await Promise.all(oldSourceQuestions(look(version), look(180_004, tls)).map((q) => q.run()));
   expect(found.flat().map((o) => o.code)).toEqual(codes);
 });

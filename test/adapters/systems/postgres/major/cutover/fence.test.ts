@@ -346,7 +346,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
 
   it('FENCE_LATE: who comes to lock after the time has ended locks nothing, though nobody is in the way', async () => {
     const client = await two.login('source', 'owner');
-    const over = { pauseMs: 300, end: Date.now() - 1 };
+    const over = { pauseMs: 300, deadline: Date.now() - 1 };
     await expect(lockOut(client, ['notes'], over, two.ctx)).rejects.toMatchObject({ code: 'FENCE_LATE' });
     await client.end();
   });
@@ -425,7 +425,7 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
     const proof = await close();
     await two.sql('source', 'SELECT pg_current_xact_id()');
     await expect(
-      cutOver(two.sessions, two.pair, 'forward', proof, passed, two.ctx, { lookMs: 1 }),
+      cutOver(two.sessions, two.pair, 'forward', proof, passed, two.ctx, { decodeMs: 1 }),
     ).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringContaining('within 1 ms') as string,
