@@ -2,19 +2,24 @@ import { type EffectContext, messageOf, type MigrationFacet, type Pair, type Sid
 import { auditKey, type FenceAudit } from '../core/kinds/major-upgrade/fence-audit.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 
+/*
+ * During a major upgrade, the cluster that receives replicated changes is fenced against clients. An audit
+ * reads that cluster's WAL to detect writes that bypassed the fence.
+ */
+
 type Dependencies = Pick<ActivityDependencies, 'secrets'>;
 
 /**
- * A failed audit of the destination throws, because the next step may cut over to it or empty it. The source may be lost for good,
- * and finalization checks it again.
- * @returns `null` if there is nothing to audit
+ * Audits one cluster, or returns `null` if there is nothing to audit. A failed audit of the target throws,
+ * because the next step may cut over to it or empty it. A failed audit of the source does not, because the
+ * source may be permanently lost and finalization checks it again.
  */
 export const auditFence: typeof tryAudit = async (deps, facet, input, ctx) =>
   input.side === 'source'
     ? tryAudit(deps, facet, input, ctx)
     : ((await facet.auditFence?.(input.pair, input.side, ctx)) ?? null);
 
-/** A failure becomes the result `unverified`. */
+/** Runs an audit, and reports a failure as the result `unverified`. */
 async function tryAudit(
   { secrets }: Dependencies,
   facet: MigrationFacet,
@@ -30,7 +35,9 @@ async function tryAudit(
   }
 }
 
-/** Repeats the audit until its key differs from `known`. @returns `null` if the system has no audit */
+/**
+ * Repeats the audit until its key differs from `known`. Returns `null` if the system does not support audits.
+ */
 export async function watchFence(
   deps: Dependencies,
   facet: MigrationFacet,
@@ -42,7 +49,7 @@ export async function watchFence(
     const startedAt = performance.now();
     const audit = await tryAudit(deps, facet, input, ctx);
     if (audit && auditKey(audit) !== input.known) return audit;
-    // Each audit rereads some of the log, so a busy server is audited less often.
+    // Each audit rereads some WAL, so a busy server is audited less often.
     await sleep(Math.min(60_000, Math.max(3000, 5 * (performance.now() - startedAt))), ctx.signal);
   }
 }

@@ -19,25 +19,32 @@ import { pauseAfter } from '../core/soon.js';
 import { type ActivityDependencies, needed, sleep } from './effect.js';
 import { observed } from './observed.js';
 
+/*
+ * Waits for gates, the conditions (such as health or replication lag) that must be true before a run takes
+ * its next step. Some gates require a soak, a period during which a node has been continuously healthy.
+ */
+
 type Input = Parameters<ReadingActivities['awaitGates']>[0];
 
-/** A hold must last this long before it is reported back, so that a flapping gate does not fill the history. */
+/**
+ * Changed verdicts are reported only after this long, so that a flapping gate does not fill the workflow
+ * history.
+ */
 const reportAfterMs = 1000;
 
-/** The part of an attempt's time after which it ends by itself: one that Temporal ends has no result. */
-const partOfAttempt = 0.8;
+/** An attempt returns after this share of its timeout, because one that times out has no result. */
+const usableShareOfAttempt = 0.8;
 
-/** What the next attempt needs when this one dies, and what Temporal's UI shows meanwhile. */
-interface Details {
+/** The heartbeat details, which the Temporal UI displays. A retry resumes the soak from `held`. */
+interface GateProgress {
   readonly held?: Soak | undefined;
   readonly waitingFor: readonly GateVerdict[];
 }
 
 /**
- * Observe, evaluate, wait, again: until all gates pass, a verdict differs from what was reported last, or the
- * time is over. An observation that fails makes every gate `unknown`, which never passes.
- *
- * @param attemptMs how long Temporal lets an attempt run; a gate may take many of them
+ * Polls the cluster until all gates pass, the verdicts differ from those last reported, or the timeout
+ * expires. A failed observation makes every gate `unknown`, which never passes.
+ * @param attemptMs Temporal's timeout for one attempt. A wait can span many attempts.
  */
 export async function awaitGates(
   deps: ActivityDependencies,
@@ -45,46 +52,49 @@ export async function awaitGates(
   ctx: EffectContext,
   attemptMs = Number.POSITIVE_INFINITY,
 ): Promise<GateWait> {
-  const began = performance.now();
-  const ahead = ctx.clockAheadMs ?? 0;
+  const startedAt = performance.now();
+  const clockAheadMs = ctx.clockAheadMs ?? 0;
   const gates = input.gates.map((gate) =>
-    'since' in gate ? { ...gate, since: later(gate.since, ahead) } : gate,
+    'since' in gate ? { ...gate, since: shiftTime(gate.since, clockAheadMs) } : gate,
   );
-  // A soak goes on if the look before is no older than one poll and the age at which an observation is stale.
+  // A longer gap between two observations restarts the soak.
   const maxGapMs = input.maxAgeMs + input.pollMs;
-  // Clocks of workers differ: the times that one worker hands to the next are by Temporal's clock.
-  let held = heldLater((ctx.resumed as Details | undefined)?.held ?? input.held, ahead);
+  // Worker clocks differ, so timestamps that pass between workers use Temporal's clock.
+  let soak = shiftSoak((ctx.resumed as GateProgress | undefined)?.held ?? input.held, clockAheadMs);
   for (;;) {
     const { view, failure } = await tryObserve(deps, input, ctx);
-    const routing = await routingStates(deps, input, ctx);
-    held = soakAfter(held, view, maxGapMs);
+    const routing = await readRoutingStates(deps, input, ctx);
+    soak = soakAfter(soak, view, maxGapMs);
     const verdicts = evaluateGates(gates, view, {
       now: new Date().toISOString(),
       maxAgeMs: input.maxAgeMs,
       drained: input.drained,
       routing,
-      heldSince: held?.since,
+      heldSince: soak?.since,
       failure,
     });
-    const handedOn = heldLater(held, -ahead);
-    const seen = { verdicts, view, held: handedOn };
-    if (allPass(verdicts)) return { ...seen, result: 'passed' };
-    const details: Details = { held: handedOn, waitingFor: verdicts.filter((v) => v.verdict !== 'pass') };
+    const storedSoak = shiftSoak(soak, -clockAheadMs);
+    const outcome = { verdicts, view, held: storedSoak };
+    if (allPass(verdicts)) return { ...outcome, result: 'passed' };
+    const details: GateProgress = {
+      held: storedSoak,
+      waitingFor: verdicts.filter((v) => v.verdict !== 'pass'),
+    };
     ctx.heartbeat(details);
-    const waited = performance.now() - began;
-    if (waited >= input.timeoutMs - (ctx.spentMs ?? 0)) return { ...seen, result: 'timed-out' };
-    const changed = waited >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
-    if (changed || waited >= attemptMs * partOfAttempt) return { ...seen, result: 'ask-again' };
-    await sleep(pauseAfter(waited, input.pollMs), ctx.signal);
+    const waitedMs = performance.now() - startedAt;
+    if (waitedMs >= input.timeoutMs - (ctx.spentMs ?? 0)) return { ...outcome, result: 'timed-out' };
+    const changed = waitedMs >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
+    if (changed || waitedMs >= attemptMs * usableShareOfAttempt) return { ...outcome, result: 'ask-again' };
+    await sleep(pauseAfter(waitedMs, input.pollMs), ctx.signal);
   }
 }
 
-const later = (at: string, ms: number): string => new Date(Date.parse(at) + ms).toISOString();
+const shiftTime = (time: string, ms: number): string => new Date(Date.parse(time) + ms).toISOString();
 
-const heldLater = (held: Soak | undefined, ms: number): Soak | undefined =>
-  held && {
-    lookedAt: later(held.lookedAt, ms),
-    since: Object.fromEntries(Object.entries(held.since).map(([node, at]) => [node, later(at, ms)])),
+const shiftSoak = (soak: Soak | undefined, ms: number): Soak | undefined =>
+  soak && {
+    lookedAt: shiftTime(soak.lookedAt, ms),
+    since: Object.fromEntries(Object.entries(soak.since).map(([node, time]) => [node, shiftTime(time, ms)])),
   };
 
 async function tryObserve(
@@ -93,16 +103,22 @@ async function tryObserve(
   ctx: EffectContext,
 ): Promise<{ view?: Observation; failure?: string }> {
   const { cluster, gates } = input;
-  // Gates on streams alone need no look at the cluster: a stream is asked for at both its ends.
+  // Stream gates query both ends of the replication stream themselves, and need no observation of the
+  // cluster.
   const observe = (): Promise<ClusterView> | ClusterView =>
     gates.every((g) => g.gate === 'stream-caught-up')
-      ? nothingBut(cluster, deps.system(cluster).positionUnit)
+      ? emptyView(cluster, deps.system(cluster).positionUnit)
       : deps.system(cluster).observe(cluster, ctx);
-  const [seen, streams] = await Promise.all([learn(deps, ctx, observe), streamViews(deps, input, ctx)]);
-  return seen.kind === 'known' ? { view: { ...seen.value, streams } } : { failure: seen.reason };
+  const [observation, streams] = await Promise.all([
+    tryRead(deps, ctx, observe),
+    observeStreams(deps, input, ctx),
+  ]);
+  return observation.kind === 'known'
+    ? { view: { ...observation.value, streams } }
+    : { failure: observation.reason };
 }
 
-const nothingBut = ({ name, system }: ClusterSpec, positionUnit: string): ClusterView => ({
+const emptyView = ({ name, system }: ClusterSpec, positionUnit: string): ClusterView => ({
   cluster: name,
   system,
   observedAt: new Date().toISOString(),
@@ -111,17 +127,17 @@ const nothingBut = ({ name, system }: ClusterSpec, positionUnit: string): Cluste
   obstacles: [],
 });
 
-/** A look that fails gives `unknown`, with the reason, and the next poll looks again. */
-async function learn<T>(
+/** Returns the result of `read`, or `unknown` with the redacted error message. */
+async function tryRead<T>(
   deps: ActivityDependencies,
   ctx: EffectContext,
-  look: () => Promise<T> | T,
+  read: () => Promise<T> | T,
 ): Promise<Observed<T>> {
-  const result = await observed(async () => look(), ctx);
+  const result = await observed(async () => read(), ctx);
   return result.kind === 'known' ? result : unknown(deps.secrets.redact(result.reason));
 }
 
-async function routingStates(
+async function readRoutingStates(
   deps: ActivityDependencies,
   input: Input,
   ctx: EffectContext,
@@ -130,25 +146,25 @@ async function routingStates(
   const router = deps.router(input.cluster);
   const states = await Promise.all(
     input.cluster.nodes.map(async (node): Promise<[NodeId, RoutingState]> => {
-      const seen = await learn(deps, ctx, () => router.state(input.cluster, node, ctx));
-      return [node.id, seen.kind === 'known' ? seen.value : 'unknown'];
+      const observation = await tryRead(deps, ctx, () => router.state(input.cluster, node, ctx));
+      return [node.id, observation.kind === 'known' ? observation.value : 'unknown'];
     }),
   );
   return Object.fromEntries(states);
 }
 
-async function streamViews(
+async function observeStreams(
   deps: ActivityDependencies,
   { gates, pair }: Input,
   ctx: EffectContext,
 ): Promise<Partial<Record<Direction, Observed<StreamView>>>> {
   if (!pair) return {};
-  const asked = gates.flatMap((g) => (g.gate === 'stream-caught-up' ? [g.direction] : []));
+  const directions = gates.flatMap((g) => (g.gate === 'stream-caught-up' ? [g.direction] : []));
   const views = await Promise.all(
-    asked.map(async (direction) => {
-      const look = (): Promise<StreamView> =>
+    directions.map(async (direction) => {
+      const read = (): Promise<StreamView> =>
         needed(deps.system(pair.source), 'migration').stream(pair, direction, ctx);
-      return [direction, await learn(deps, ctx, look)] as const;
+      return [direction, await tryRead(deps, ctx, read)] as const;
     }),
   );
   return Object.fromEntries(views);

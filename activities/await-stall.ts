@@ -2,21 +2,21 @@ import { type StreamView, valueOf } from '../core/index.js';
 import { sleep } from './effect.js';
 
 /**
- * Look until a commit on the sender has waited for the receiver for `forMs`.
+ * Polls the synchronous replication stream of a major upgrade until a commit on the publisher has waited
+ * `forMs` for the subscriber, and returns the most likely reason.
  *
- * A server says when a statement began, not since when its commit waits. So a long statement counts from the look before
- * the one that sees it wait; and where the receiver has everything, it is another standby that is waited for.
- *
- * @returns the reason, as far as it is known
+ * The server reports when a statement started, not when its commit began to wait. A long statement therefore
+ * counts only from the poll before the one that finds it waiting. If the subscriber has no lag, the commit is
+ * waiting for another standby and does not count.
  */
 export async function awaitStall(
-  look: () => Promise<StreamView>,
+  observeStream: () => Promise<StreamView>,
   forMs: number,
   signal: AbortSignal,
 ): Promise<string> {
   let since = performance.now();
   for (;;) {
-    const { commitWaitMs, lag, flowing, error } = await look();
+    const { commitWaitMs, lag, flowing, error } = await observeStream();
     const now = performance.now();
     if (valueOf(lag) === 0) since = now;
     else if (commitWaitMs !== undefined) since = Math.max(since, now - commitWaitMs);

@@ -5,8 +5,8 @@ import { nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { compareVersions } from '../core/plan/version-path.js';
 
 /**
- * Commit the entry by which all nodes go to a feature level, up or down, unless they are there already.
- * Whether every node is on it afterwards is asked by the gates of the run.
+ * Raises or lowers the cluster's feature level (the protocol and storage version that all nodes agree to
+ * use), unless it is already `to`. The run's gates later verify that every node has applied the change.
  */
 export async function changeLevel(
   system: DataSystem,
@@ -25,12 +25,12 @@ export async function changeLevel(
       'This attempt made no changes. Make sure that the worker can reach the cluster, then retry the step.',
     );
   }
-  // Another node may have been started since the gates were asked.
-  const unfit = nodesOf(view).flatMap((n) => whyUnreachable(n) ?? whyLevelUnsupported(n, to) ?? []);
-  if (unfit.length > 0) {
+  // A node may have been restarted with another version since the gates were evaluated.
+  const problems = nodesOf(view).flatMap((n) => whyUnreachable(n) ?? whyLevelUnsupported(n, to) ?? []);
+  if (problems.length > 0) {
     throw new RollgateError(
       'GATE_HELD',
-      `not all nodes support feature level ${to}: ${unfit.map((u) => u.observed).join('; ')}`,
+      `not all nodes support feature level ${to}: ${problems.map((problem) => problem.observed).join('; ')}`,
       `The feature level was not changed. Install a version that supports feature level ${to} on every node, then retry the step.`,
     );
   }
@@ -40,7 +40,7 @@ export async function changeLevel(
       await change(cluster, to, ctx);
       return;
     } catch (error) {
-      requireSure(error, ctx);
+      throwIfUncertain(error, ctx);
       throw error;
     }
   }
@@ -52,10 +52,11 @@ export async function changeLevel(
 }
 
 /**
- * A refusal is final only in a first attempt: what an earlier one asked for may still come, for minutes.
- * @throws SYSTEM_UNREACHABLE
+ * Makes a rejection retryable after the first attempt, because an earlier request can take effect minutes
+ * later.
+ * @throws `SYSTEM_UNREACHABLE`.
  */
-function requireSure(error: unknown, { spentMs = 0 }: EffectContext): void {
+function throwIfUncertain(error: unknown, { spentMs = 0 }: EffectContext): void {
   if (spentMs === 0 || !(error instanceof RollgateError) || error.code !== 'SYSTEM_REFUSED') return;
   const message = `${error.message} (an earlier request to change the feature level may still take effect)`;
   throw new RollgateError('SYSTEM_UNREACHABLE', message, error.remedy, { cause: error });

@@ -10,10 +10,17 @@ import { outliveStart } from './outlive-start.js';
 import { requireRehearsed } from './rehearsals.js';
 import { settlePrimary } from './settle-primary.js';
 
-/** For a node to hand over what it leads, where the step names no time, ms. */
+/** The default time for a node to transfer its leaderships to other nodes. */
 const handOverMs = 30_000;
 
-/** Activities that change something: each observes first, acts only if needed and verifies after. */
+/**
+ * Creates the general activities that change a cluster, such as draining, stopping and starting a node.
+ * Temporal may retry any of them, so each checks the current state, acts only if needed, and verifies the
+ * result.
+ *
+ * Activity names are stored in histories. "Scratch" means the temporary objects for canary writes, "borrow"
+ * and "give back" mean override and restore, and the probe is a process that writes throughout the run.
+ */
 export const createChangingActivities = (deps: ActivityDependencies) =>
   changing(deps, {
     holdData: (input, ctx) => lockData(deps, input, ctx),
@@ -26,19 +33,23 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       deps.probe.start(cluster, runId, { ...probe, also, place }, ctx),
     stopProbe: ({ runId, place }, ctx) => deps.probe.stop(runId, ctx, place),
 
-    proveReplication: async ({ cluster, token, from, on, timeoutMs, pollMs }, ctx) => {
-      const { seenOn, ms, why } = await deps
+    proveReplication: async ({ cluster, token, from, on: replicas, timeoutMs, pollMs }, ctx) => {
+      const {
+        seenOn,
+        ms,
+        why: reason,
+      } = await deps
         .system(cluster)
-        .scratch.prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx);
-      const missing = on.filter((id) => !seenOn.includes(id));
+        .scratch.prove(cluster, { token, from, on: replicas, timeoutMs, pollMs }, ctx);
+      const missing = replicas.filter((id) => !seenOn.includes(id));
       return {
         name: 'canary-replicated',
         verdict: missing.length === 0 ? 'pass' : 'hold',
         observed:
           missing.length === 0
-            ? `the canary write reached ${on.join(', ')} in ${ms} ms`
-            : `the canary write was not found on ${missing.join(', ')}${why === undefined ? '' : `: ${deps.secrets.redact(why)}`}`,
-        required: `a canary write on ${from} reaches ${on.join(', ')} within ${timeoutMs} ms`,
+            ? `the canary write reached ${replicas.join(', ')} in ${ms} ms`
+            : `the canary write was not found on ${missing.join(', ')}${reason === undefined ? '' : `: ${deps.secrets.redact(reason)}`}`,
+        required: `a canary write on ${from} reaches ${replicas.join(', ')} within ${timeoutMs} ms`,
         at: new Date().toISOString(),
       };
     },
@@ -59,15 +70,16 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       await verifyRouting(deps, cluster, node, ['routed'], ctx);
     },
 
-    borrowSetting: async ({ cluster, borrowed }, ctx) => {
-      if (borrowed.node === undefined) return;
-      await deps.system(cluster).settings.write(cluster, borrowed.node, borrowed.name, borrowed.value, ctx);
+    borrowSetting: async ({ cluster, borrowed: override }, ctx) => {
+      if (override.node === undefined) return;
+      await deps.system(cluster).settings.write(cluster, override.node, override.name, override.value, ctx);
     },
-    giveBackSetting: async ({ cluster, borrowed }, ctx) => {
-      const { node, name, value, formerValue, opens } = borrowed;
+    giveBackSetting: async ({ cluster, borrowed: override }, ctx) => {
+      const { node, name, value, formerValue, opens } = override;
       if (node === undefined) return;
       const { settings } = deps.system(cluster);
-      // A setting that somebody has changed since, so that writers need not wait, counts as given back.
+      // `opens` marks an override that was made to unblock writers. If an operator has since changed the
+      // setting, that value is kept.
       if (opens !== undefined && (await settings.read(cluster, node, name, ctx)) !== value) return;
       await settings.write(cluster, node, name, formerValue, ctx);
     },
@@ -78,12 +90,13 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const launch = system.launch(cluster, node);
       const status = await deps.host(spec).lifecycle.status(launch, ctx);
       if (status.kind === 'stopped') return;
-      await untilNotNeeded(deps, cluster, node, accept, timeoutMs, ctx);
-      // Somebody may have given the node its clients back while the run was blocked.
+      await awaitSafeToStop(deps, cluster, node, accept, timeoutMs, ctx);
+      // An operator may have routed clients to the node again while the run was blocked.
       await drain(deps, cluster, node, timeoutMs, ctx);
       const limits = { timeoutMs, pollMs };
       const { switchover } = system;
-      // Somebody may promote the node at this very moment: then the guard says that it is ours to start again.
+      // The node could be promoted concurrently. `restrain` leaves a guard, a record that rollgate stopped
+      // the node and may restart it.
       if (switchover?.kind === 'fence') await switchover.restrain(cluster, node, limits, ctx);
       else await deps.host(spec).lifecycle.stop(launch, limits, ctx);
     },
@@ -114,7 +127,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
         const view = await system.observe(cluster, ctx);
         const { groups } = view;
         const primary = groups.find((g) => g.id === spec.group && g.primaries.length === 1)?.primaries[0];
-        // The node may have been the last primary, whose writes nobody else has.
+        // The node may be the most recent primary, with writes that no other node has.
         if (primary === undefined && system.switchover?.kind === 'fence') {
           throw new RollgateError(
             'PRIMARY_MOVED',
@@ -122,9 +135,9 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
             'The node was not started. The run continues once the group has a single primary.',
           );
         }
-        const former = upstream === undefined ? undefined : findNode(view, upstream);
-        const follows = former && !whyUnreachable(former) ? former.id : primary;
-        await system.startAsReplica(cluster, node, follows, ctx);
+        const previous = upstream === undefined ? undefined : findNode(view, upstream);
+        const newUpstream = previous && !whyUnreachable(previous) ? previous.id : primary;
+        await system.startAsReplica(cluster, node, newUpstream, ctx);
       }
       await deps.host(spec).lifecycle.start(launch, ctx);
       await outliveStart(deps, cluster, node, ctx);
@@ -132,8 +145,8 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
 
     prepareSwitchover: async ({ cluster, from, candidates, staying, accept }, ctx) => {
       const switchover = switchoverBy('fence', deps.system(cluster));
-      // The old primary comes back as a replica.
-      const back = ['drainNode', 'stopNode', 'startNode'] as const;
+      // The old primary will be restarted as a replica, so check those activities too.
+      const restart = ['drainNode', 'stopNode', 'startNode'] as const;
       await Promise.all([
         requireRehearsed(
           deps,
@@ -142,7 +155,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
           { nodes: candidates, versions: [], staying, accept },
           ctx,
         ),
-        requireRehearsed(deps, cluster, back, { nodes: [from], versions: [] }, ctx),
+        requireRehearsed(deps, cluster, restart, { nodes: [from], versions: [] }, ctx),
       ]);
       const consumers = await deps.system(cluster).consumers?.list(cluster, from, ctx);
       await switchover.prepare(cluster, from, candidates, ctx, staying);
@@ -164,8 +177,11 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     writeReport: ({ state }) => deps.writeArtifacts(state),
   });
 
-/** Another node may be away for a moment since the gates passed: its service was restarted, or a connection was cut. */
-async function untilNotNeeded(
+/**
+ * Retries {@link requireSafeToStop} while it throws `GATE_HELD`. Another node may be briefly unavailable
+ * because of a service restart or a dropped connection.
+ */
+async function awaitSafeToStop(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   node: NodeId,
@@ -174,7 +190,7 @@ async function untilNotNeeded(
   ctx: EffectContext,
 ): Promise<void> {
   const check = (): Promise<RollgateError | undefined> =>
-    requireNotNeeded(deps, cluster, node, accept, ctx).then(
+    requireSafeToStop(deps, cluster, node, accept, ctx).then(
       () => undefined,
       (error: unknown) => {
         if (error instanceof RollgateError && error.code === 'GATE_HELD') return error;
@@ -187,10 +203,11 @@ async function untilNotNeeded(
 }
 
 /**
- * A node that is the only primary, or whose role cannot be learned, is not stopped outside a fence; nor one without
- * which no write would be acknowledged: another may have been lost since the gates were asked.
+ * Throws if the node is or may be the primary, which only a switchover may stop, or if commits depend on its
+ * acknowledgment. The gates checked this too, but another node may have failed since.
+ * @param accept The acknowledged risks, which may include the risk of stopping this node (`stop.window`).
  */
-async function requireNotNeeded(
+async function requireSafeToStop(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   node: NodeId,
@@ -198,10 +215,10 @@ async function requireNotNeeded(
   ctx: EffectContext,
 ): Promise<void> {
   const view = await deps.system(cluster).observe(cluster, ctx);
-  const elsewhere = view.obstacles.find((o) => o.code === otherServer && o.node === node);
-  if (elsewhere) {
-    const remedy = `The node was not stopped. ${elsewhere.remedy}`;
-    throw new RollgateError('IDENTITY_CHANGED', elsewhere.message, remedy);
+  const wrongServer = view.obstacles.find((o) => o.code === otherServer && o.node === node);
+  if (wrongServer) {
+    const remedy = `The node was not stopped. ${wrongServer.remedy}`;
+    throw new RollgateError('IDENTITY_CHANGED', wrongServer.message, remedy);
   }
   const stop = findNode(view, node)?.stop;
   const role = valueOf(findNode(view, node)?.role ?? { kind: 'unknown', reason: 'not observed' });
@@ -214,7 +231,7 @@ async function requireNotNeeded(
   }
   if (role !== undefined) requireSameIdentity(view, node);
   const accepted = stop?.window !== undefined && accept.includes(stop.window.name);
-  // A node that does not answer the worker may still be the standby that acknowledges commits.
+  // A node that the worker cannot reach may still be the standby that acknowledges commits.
   if ((role !== undefined || stop?.acknowledgesWrites) && stop?.verdict !== 'pass' && !accepted) {
     throw new RollgateError(
       'GATE_HELD',
@@ -222,8 +239,8 @@ async function requireNotNeeded(
       'The node was not stopped. Wait until the other nodes are healthy, then retry the step.',
     );
   }
-  // A process that does not answer at all (it never became healthy) serves no client: stopping it is safe as
-  // long as another node of its group is the primary.
+  // An unresponsive node, such as one that never became healthy, serves no clients. Stopping it is safe if
+  // another node of its group is the primary.
   const hasOtherPrimary = groupOf(view, node)?.primaries.some((p) => p !== node) === true;
   if (role === undefined && !hasOtherPrimary) {
     throw new RollgateError(
@@ -237,20 +254,20 @@ async function requireNotNeeded(
 const groupOf = ({ groups }: ClusterView, node: NodeId): ClusterView['groups'][number] | undefined =>
   groups.find((g) => g.nodes.some((n) => n.id === node));
 
-/** The server behind the node's address still belongs to the cluster of its primary. */
+/** Throws unless the server at the node's address has the same cluster identifier as its primary. */
 function requireSameIdentity(view: ClusterView, node: NodeId): void {
   const group = groupOf(view, node);
   const identityOf = (id: NodeId | undefined): string | undefined => {
-    const seen = id === undefined ? undefined : findNode(view, id);
-    return seen && valueOf(seen.identity);
+    const nodeView = id === undefined ? undefined : findNode(view, id);
+    return nodeView && valueOf(nodeView.identity);
   };
   const primary = group?.primaries.find((p) => p !== node);
-  const [mine, theirs] = [identityOf(node), identityOf(primary)];
-  // Without another primary there is nothing to compare with; a node that answers and hides its data is not stopped.
-  if (primary === undefined || (mine !== undefined && mine === theirs)) return;
+  const [actual, expected] = [identityOf(node), identityOf(primary)];
+  // Without a primary there is nothing to compare. An unknown identifier counts as a mismatch.
+  if (primary === undefined || (actual !== undefined && actual === expected)) return;
   throw new RollgateError(
     'IDENTITY_CHANGED',
-    `the cluster identifier of ${node} (${mine ?? 'unknown'}) does not match that of primary ${primary} (${theirs ?? 'unknown'})`,
+    `the cluster identifier of ${node} (${actual ?? 'unknown'}) does not match that of primary ${primary} (${expected ?? 'unknown'})`,
     `The node was not stopped. Correct the address of ${node} in the cluster file, then start a new run.`,
   );
 }
@@ -262,9 +279,9 @@ async function requireServing(
   ctx: EffectContext,
 ): Promise<void> {
   const view = await deps.system(cluster).observe(cluster, ctx);
-  const seen = findNode(view, node);
+  const nodeView = findNode(view, node);
   const primaries = groupOf(view, node)?.primaries ?? [];
-  // As a node is that starts alone, and has not been attached: what it took from clients would be lost.
+  // A node that starts standalone is a second primary until it is attached, and writes to it would be lost.
   if (primaries.length > 1 && primaries.includes(node)) {
     throw new RollgateError(
       'NODE_UNHEALTHY',
@@ -272,15 +289,16 @@ async function requireServing(
       'Keep the node that clients have written to as the primary, and reconfigure any other primary as its replica. Then retry the step.',
     );
   }
-  const unwell = seen ? whyUnhealthy(seen) : notKnown(`no status is available for ${node}`);
-  if (!unwell) return;
+  const problem = nodeView ? whyUnhealthy(nodeView) : notKnown(`no status is available for ${node}`);
+  if (!problem) return;
   throw new RollgateError(
     'NODE_UNHEALTHY',
-    `cannot route client traffic to ${node}: ${unwell.observed}`,
+    `cannot route client traffic to ${node}: ${problem.observed}`,
     `Check the server log on ${node} and fix the problem. Then retry the step, or re-enable the node in the proxy manually.`,
   );
 }
 
+/** Moves client traffic and leaderships off a node. Returns `unnoticed` if the cluster manages neither. */
 async function drain(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
@@ -290,7 +308,8 @@ async function drain(
 ): Promise<Drained> {
   const spec = nodeSpec(cluster, node);
   const router = deps.router(cluster);
-  // A node that is out is drained again: of several routers the last may not have done its part.
+  // Drain even a node that appears drained, because an earlier attempt may have updated only some of the
+  // routers.
   await router.drain(cluster, spec, ctx);
   const state = await verifyRouting(deps, cluster, node, ['drained', 'not-managed'], ctx);
   const { leadership } = deps.system(cluster);
@@ -302,14 +321,14 @@ async function verifyRouting(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   node: NodeId,
-  wanted: readonly string[],
+  expected: readonly string[],
   ctx: EffectContext,
 ): Promise<string> {
   const state = await deps.router(cluster).state(cluster, nodeSpec(cluster, node), ctx);
-  if (wanted.includes(state)) return state;
+  if (expected.includes(state)) return state;
   throw new RollgateError(
     'HOST_UNKNOWN',
-    `the routing state of ${node} in the proxy is "${state}", expected "${wanted.join('" or "')}"`,
+    `the routing state of ${node} in the proxy is "${state}", expected "${expected.join('" or "')}"`,
     'Check the connection pooler or load balancer. If the automatic retries also fail, retry the step.',
   );
 }

@@ -1,77 +1,89 @@
 import type { ClusterSpec, EffectContext, NodeId, Router } from '../core/index.js';
 import { nodeSpec } from '../core/index.js';
 
-/** Clients that write to a cluster while its primary moves: if its router can, they wait and see no error. */
+/**
+ * Controls client traffic during one attempt of a switchover or cutover. If the router (a connection pooler
+ * or load balancer) can pause clients, they experience a delay instead of errors.
+ */
 export interface Clients {
-  /** Whether clients write to this node, as far as this call has seen to it. */
-  areAt(node: NodeId): boolean;
-  /** Whether the router can let clients wait. */
-  readonly canWait: boolean;
-  /** Whether clients wait because of this call. */
-  readonly wait: boolean;
-  /** They will be sent to this node in a moment: the router does beforehand what it can. */
-  expect(heir: NodeId): Promise<void>;
-  /** @throws CLIENTS_NOT_HELD, ROUTER_UNREACHABLE, ROUTER_REFUSED; no client waits then */
+  /** Returns whether this attempt has routed the clients to `node`, or they need no routing. */
+  areRoutedTo(node: NodeId): boolean;
+  /** Whether the router can pause clients. */
+  readonly canPause: boolean;
+  /** Whether this attempt has paused the clients and not yet resumed them. */
+  readonly arePaused: boolean;
+  /** Lets the router do its slow work in advance, shortly before the clients are sent to `candidate`. */
+  prepareRelease(candidate: NodeId): Promise<void>;
+  /**
+   * Pauses the clients, and keeps renewing the pause.
+   * @throws `CLIENTS_NOT_HELD`, `ROUTER_UNREACHABLE` or `ROUTER_REFUSED`, in which case no client is paused.
+   */
   hold(primary: NodeId): Promise<void>;
-  /** @returns how long clients had to wait, ms; `undefined`: they did not */
+  /**
+   * Resumes the clients on `primary`. Returns the length of the pause in ms, or `undefined` if there was
+   * none.
+   */
   sendTo(primary: NodeId): Promise<number | undefined>;
-  /** Prolong their wait no more: the router lets clients go by itself. */
-  leave(): void;
+  /** Stops renewing the pause, so that the router resumes the clients when it expires. */
+  stopRenewing(): void;
 }
 
-/** A router holds clients briefly, in case we die. A fence on a busy machine takes longer: prolong it. */
-const prolongEveryMs = 1000;
-/** After so long a router may have changed, and is asked anew, ms. */
+/**
+ * A pause expires quickly in case the worker crashes. Fencing a busy host takes longer, so the pause is
+ * renewed.
+ */
+const renewEveryMs = 1000;
+/** A prepared release is discarded after this long, because the router's state may have changed. */
 const preparedForMs = 2000;
 
 export function clientsOf(router: Router, cluster: ClusterSpec, ctx: EffectContext): Clients {
-  let at: NodeId | undefined;
-  let since: number | undefined;
+  let routedTo: NodeId | undefined;
+  let pausedAt: number | undefined;
   let timer: NodeJS.Timeout | undefined;
-  let prolonging: Promise<void> | undefined;
-  let prepared: { heir: NodeId; until: number; rest: () => Promise<void> } | undefined;
-  const prolong = (): void => {
-    // A failure costs little: clients are let go early, at worst.
-    prolonging ??= router.prolong?.(cluster, ctx).then(
-      () => (prolonging = undefined),
-      () => (prolonging = undefined),
+  let renewal: Promise<void> | undefined;
+  let prepared: { candidate: NodeId; until: number; complete: () => Promise<void> } | undefined;
+  const renew = (): void => {
+    // A failure is ignored because, at worst, the clients resume early.
+    renewal ??= router.prolong?.(cluster, ctx).then(
+      () => (renewal = undefined),
+      () => (renewal = undefined),
     );
   };
-  const leave = (): void => clearInterval(timer);
+  const stopRenewing = (): void => clearInterval(timer);
   return {
-    leave,
-    canWait: router.hold !== undefined,
-    areAt: (node) => at === node || !router.release,
-    get wait() {
-      return since !== undefined;
+    stopRenewing,
+    canPause: router.hold !== undefined,
+    areRoutedTo: (node) => routedTo === node || !router.release,
+    get arePaused() {
+      return pausedAt !== undefined;
     },
-    async expect(heir) {
+    async prepareRelease(candidate) {
       const until = performance.now() + preparedForMs;
-      // What fails here is tried again by the release, which says so.
-      const rest = await router
-        .prepareRelease?.(cluster, nodeSpec(cluster, heir), ctx)
+      // After a failure, `sendTo` performs the full release and reports any error.
+      const complete = await router
+        .prepareRelease?.(cluster, nodeSpec(cluster, candidate), ctx)
         .catch(() => undefined);
-      prepared = rest && { heir, until, rest };
+      prepared = complete && { candidate, until, complete };
     },
     async hold(primary) {
       if (!router.hold) return;
-      at = undefined;
-      const began = performance.now();
+      routedTo = undefined;
+      const startedAt = performance.now();
       await router.hold(cluster, nodeSpec(cluster, primary), ctx);
-      since ??= began;
-      leave();
-      timer = setInterval(prolong, prolongEveryMs);
+      pausedAt ??= startedAt;
+      stopRenewing();
+      timer = setInterval(renew, renewEveryMs);
     },
     async sendTo(primary) {
-      leave();
-      await prolonging;
-      const rest =
-        prepared?.heir === primary && performance.now() < prepared.until ? prepared.rest : undefined;
+      stopRenewing();
+      await renewal;
+      const complete =
+        prepared?.candidate === primary && performance.now() < prepared.until ? prepared.complete : undefined;
       prepared = undefined;
-      await (rest ? rest() : router.release?.(cluster, nodeSpec(cluster, primary), ctx));
-      const waited = since === undefined ? undefined : Math.round(performance.now() - since);
-      [at, since] = [primary, undefined];
-      return waited;
+      await (complete ? complete() : router.release?.(cluster, nodeSpec(cluster, primary), ctx));
+      const pausedMs = pausedAt === undefined ? undefined : Math.round(performance.now() - pausedAt);
+      [routedTo, pausedAt] = [primary, undefined];
+      return pausedMs;
     },
   };
 }

@@ -11,22 +11,28 @@ import {
 import type { Activities, LockScope, SkippedNode, Target } from '../core/run/activities.js';
 import type { ActivityDependencies } from './effect.js';
 
-/** Why the lock that was found on a node cannot be taken over, or `undefined` if its run is known to have ended. */
+/*
+ * A run locks each node's data directory on its host. This prevents concurrent runs on the same data, even
+ * under different cluster names or Temporal namespaces.
+ */
+
+/** Returns why an existing lock cannot be taken over, or `undefined` if its run is known to have ended. */
 export async function lockConflict(
   { temporal, workflows }: Pick<ActivityDependencies, 'temporal' | 'workflows'>,
   cluster: ClusterSpec,
   node: NodeId,
-  found: Holder,
+  lock: Holder,
 ): Promise<{ readonly message: string; readonly remedy: string } | undefined> {
-  const own = { cluster: cluster.name, temporal };
-  if (isAnothers(found, own)) return describeHolder(node, found, own);
-  const workflowId = await workflows?.otherRunning(found);
-  return workflowId === undefined ? undefined : describeHolder(node, { ...found, workflowId }, own);
+  const caller = { cluster: cluster.name, temporal };
+  if (isAnothers(lock, caller)) return describeHolder(node, lock, caller);
+  const workflowId = await workflows?.otherRunning(lock);
+  return workflowId === undefined ? undefined : describeHolder(node, { ...lock, workflowId }, caller);
 }
 
 /**
- * Lock the data of every node for a run. A lock is taken over only from a run that has ended.
- * @throws DATA_HELD
+ * Locks the data of every node, and returns the nodes that `accessibleOnly` allowed it to skip. A lock is
+ * taken over only from a run that has ended.
+ * @throws `DATA_HELD`.
  */
 export async function lockData(
   deps: ActivityDependencies,
@@ -39,13 +45,13 @@ export async function lockData(
     existing.set(node.id, await deps.host(node).lock.holder(ctx));
   });
   const stale = new Map<NodeId, string>();
-  for (const [node, found] of existing) {
-    if (!found || found.runId === runId) continue;
+  for (const [node, lock] of existing) {
+    if (!lock || lock.runId === runId) continue;
     // The host rejects this case itself, and its error names the lock file that an operator may have to remove.
-    if (isAnothers(found, { cluster: cluster.name, temporal: deps.temporal })) continue;
-    const conflict = await lockConflict(deps, cluster, node, found);
+    if (isAnothers(lock, { cluster: cluster.name, temporal: deps.temporal })) continue;
+    const conflict = await lockConflict(deps, cluster, node, lock);
     if (conflict) throw new RollgateError('DATA_HELD', conflict.message, conflict.remedy);
-    stale.set(node, found.runId);
+    stale.set(node, lock.runId);
   }
   // A terminated run leaves its probe running. A probe on another host stops when its time limit expires.
   for (const ended of new Set(stale.values())) await deps.probe.stop(ended, ctx);
@@ -56,14 +62,14 @@ export async function lockData(
     workflowId: deps.workflows?.ownId(),
     since: new Date().toISOString(),
   };
-  const hold = (node: NodeSpec): Promise<void> =>
+  const acquire = (node: NodeSpec): Promise<void> =>
     deps
       .host(node)
       .lock.acquire({ ...holder, replaces: stale.get(node.id) }, ctx, { lockOnly: accessibleOnly });
   // Concurrent runs compete for one node first. Otherwise each could lock some nodes, and both would fail.
   const nodes = cluster.nodes.filter(({ id }) => existing.has(id)).sort((a, b) => (a.id < b.id ? -1 : 1));
-  await onEach(nodes.slice(0, 1), hold);
-  await onEach(nodes.slice(1), hold);
+  await onEach(nodes.slice(0, 1), acquire);
+  await onEach(nodes.slice(1), acquire);
   return skipped;
 }
 
@@ -82,7 +88,10 @@ export async function unlockData(
 
 interface HostCalls {
   readonly skipped: SkippedNode[];
-  /** Waits for every call before it throws, so that a compensation cannot overtake one. */
+  /**
+   * Calls all nodes concurrently. Waits for every call before throwing, so that an undo action cannot race
+   * with one.
+   */
   readonly onEach: (nodes: readonly NodeSpec[], call: (node: NodeSpec) => Promise<void>) => Promise<void>;
 }
 

@@ -23,16 +23,27 @@ import {
 import { poll, sleep as delay } from '../util/poll.js';
 import { requireInTime } from './not-after.js';
 
-/** How often a living effect tells Temporal so, ms: well below the shortest heartbeat timeout. */
-const heartbeatEvery = 250;
+/*
+ * Turns effects into Temporal activities. An effect is the body of an activity, written as a plain function
+ * of its input and an `EffectContext`. The wrappers here add heartbeats, cancellation, fencing tokens and
+ * error conversion.
+ */
+
+/** This interval must be well below the shortest heartbeat timeout. */
+const defaultHeartbeatMs = 250;
 
 const inProgress = new AsyncLocalStorage<EffectContext>();
 
-/** The effect in progress, for code that is not handed its context. */
+/**
+ * Returns the context with the current fencing token, or `undefined` outside an activity that makes changes.
+ */
 export const effectInProgress = (): EffectContext | undefined => inProgress.getStore();
 
-/** Run an effect that changes something; it changes nothing once a newer attempt has begun. */
-const change = <T>(
+/**
+ * Runs an effect with the attempt's scheduling time as its fencing token, so that its changes are rejected
+ * once a newer attempt has started.
+ */
+const fencedEffect = <T>(
   input: RunReference,
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,
@@ -41,38 +52,41 @@ const change = <T>(
     withToken({ ...ctx, token: Context.current().info.currentAttemptScheduledTimestampMs }, run),
   );
 
-/** All that `run` changes carries the token, also where the context is not handed on. */
+/**
+ * Applies the fencing token to every change that `run` makes, including in code that does not receive `ctx`.
+ */
 export const withToken = <T>(
   ctx: EffectContext & { readonly token: number },
   run: (ctx: EffectContext) => Promise<T>,
 ): Promise<T> => inProgress.run(ctx, () => run(ctx));
 
 /**
- * Run one effect for a Temporal activity: it heartbeats as long as it runs, is cancelled with the activity, and
- * its errors become failures whose type is the code of the error catalogue, with every secret taken out.
+ * Runs an effect in the current Temporal activity, sending heartbeats until it ends and forwarding
+ * cancellation. Errors are converted with {@link toFailure}.
  */
 export async function effect<T>(
   { runId, identities }: RunReference,
   secrets: SecretResolver,
   run: (ctx: EffectContext) => Promise<T>,
-  heartbeatEveryMs = heartbeatEvery,
+  heartbeatEveryMs = defaultHeartbeatMs,
 ): Promise<T> {
   const context = Context.current();
   let details: unknown = context.info.heartbeatDetails;
   const timer = setInterval(() => context.heartbeat(details), heartbeatEveryMs);
   try {
-    const { scheduledTimestampMs: first, currentAttemptScheduledTimestampMs: handedOut } = context.info;
+    const { scheduledTimestampMs: firstScheduledAt, currentAttemptScheduledTimestampMs: scheduledAt } =
+      context.info;
     return await run({
       runId,
       identities,
       warn: (message) => void context.log.warn(secrets.redact(message)),
-      spentMs: Math.max(0, handedOut - first),
-      clockAheadMs: Date.now() - handedOut,
+      spentMs: Math.max(0, scheduledAt - firstScheduledAt),
+      clockAheadMs: Date.now() - scheduledAt,
       resumed: context.info.heartbeatDetails as unknown,
       signal: context.cancellationSignal,
-      heartbeat: (seen) => {
-        details = seen;
-        context.heartbeat(seen);
+      heartbeat: (latest) => {
+        details = latest;
+        context.heartbeat(latest);
       },
     });
   } catch (error) {
@@ -96,10 +110,10 @@ type Effects<A> = {
 
 export type RehearsedActivities = ChangingActivities & MigrationChangingActivities;
 
-type Made<A, E> = Pick<A, keyof E & keyof A>;
-type Needed = Pick<ActivityDependencies, 'secrets' | 'system' | 'router'>;
+type Implemented<A, E> = Pick<A, keyof E & keyof A>;
+type WrapperDeps = Pick<ActivityDependencies, 'secrets' | 'system' | 'router'>;
 
-const asActivities = <A, E>(deps: Needed, run: typeof effect, effects: E): Made<A, E> =>
+const asActivities = <A, E>(deps: WrapperDeps, run: typeof effect, effects: E): Implemented<A, E> =>
   Object.fromEntries(
     Object.entries(effects as Readonly<Record<string, AnyEffect>>).map(([name, body]) => [
       name,
@@ -109,17 +123,20 @@ const asActivities = <A, E>(deps: Needed, run: typeof effect, effects: E): Made<
           return body(input, ctx);
         }),
     ]),
-  ) as Made<A, E>;
+  ) as Implemented<A, E>;
 
-/** Effects that change nothing, as Temporal calls them; also those that may run twice at the same time. */
-export const looking = <E extends Partial<Effects<Activities>>>(deps: Needed, effects: E) =>
+/** Creates activities without a fencing token, for effects that are read-only or safe to run concurrently. */
+export const looking = <E extends Partial<Effects<Activities>>>(deps: WrapperDeps, effects: E) =>
   asActivities<Activities, E>(deps, effect, effects);
 
-/** Effects that change something, as Temporal calls them: see {@link change}. Each has its rehearsal in `rehearsals.ts`. */
-export const changing = <E extends Partial<Effects<RehearsedActivities>>>(deps: Needed, effects: E) =>
-  asActivities<RehearsedActivities, E>(deps, change, effects);
+/** Creates activities with a fencing token. Each must declare its preflight checks in `preflight.ts`. */
+export const changing = <E extends Partial<Effects<RehearsedActivities>>>(deps: WrapperDeps, effects: E) =>
+  asActivities<RehearsedActivities, E>(deps, fencedEffect, effects);
 
-/** Details of a failure: `[{ remedy }]`. `final`: not to be tried again, whatever its code says. */
+/**
+ * Converts an error to a Temporal failure with secrets redacted. Its type is the error code, and its details
+ * are `[{ remedy }]`. Setting `final` prevents retries regardless of the code.
+ */
 export function toFailure(
   error: unknown,
   secrets: SecretResolver,
@@ -159,14 +176,14 @@ export const pollInActivity: typeof poll = (observe, isDone, options, ctx = {}) 
     rethrowAsCanceled(error, ctx.signal),
   );
 
-/** What the activities act through; wired by the worker, faked by tests of the activities' own logic. */
+/** The services that activities use. The worker supplies them, and unit tests replace them with fakes. */
 export interface ActivityDependencies {
   readonly system: (cluster: ClusterSpec) => DataSystem;
   readonly host: HostLookup;
   readonly router: (cluster: ClusterSpec) => Router;
   readonly probe: ProbeRunner;
   readonly secrets: SecretResolver;
-  /** The id of the Temporal namespace that gives out the work. */
+  /** The ID of the Temporal namespace that schedules the activities. */
   readonly temporal: string;
   /** Absent where no Temporal server runs the activities. */
   readonly workflows?: {
@@ -175,47 +192,58 @@ export interface ActivityDependencies {
     /** The workflow ID of the lock's run, if that run is still open and is not the caller's own. */
     otherRunning(lock: Holder): Promise<string | undefined>;
   };
-  /** See `findStandBys`; absent: there are none. */
+  /** Lists the backup workers that can take over a switchover. Absent if there are none. */
   readonly standBys?: () => Promise<readonly string[]>;
-  /** Where a backup of a run is to be, in a directory that exists. `name` is a plain word. */
+  /** Returns the path for a run's backup, in an existing directory. `name` must be a single word. */
   readonly backupFile: (runId: string, name: string) => Promise<string>;
-  /** Write summary and report of a run; returns the directory. */
+  /** Writes a run's summary and report, and returns their directory. */
   readonly writeArtifacts: (state: RunState) => Promise<{ directory: string }>;
 }
 
 type Facet =
   'backup' | 'consumers' | 'membership' | 'formation' | 'migration' | 'standbyStart' | 'growth' | 'storage';
 
-/** A facet that the plan has found. @throws SYSTEM_REFUSED */
+/**
+ * Returns a facet (an optional capability of a system) that the plan relies on.
+ * @throws `SYSTEM_REFUSED` if the system lacks it.
+ */
 export function needed<F extends Facet>(system: DataSystem, facet: F): NonNullable<DataSystem[F]> {
-  return system[facet] ?? refuseFor(system, `the "${facet}" capability`);
+  return system[facet] ?? throwUnsupported(system, `the "${facet}" capability`);
 }
 
-/** How the plan has found that the feature level changes. @throws SYSTEM_REFUSED */
+/**
+ * Returns the system's mechanism for changing the feature level.
+ * @throws `SYSTEM_REFUSED` unless it is of the planned kind.
+ */
 export function versionSwitchBy<K extends VersionSwitchFacet['kind']>(
   kind: K,
   { versionSwitch, name }: Pick<DataSystem, 'versionSwitch' | 'name'>,
 ): Extract<VersionSwitchFacet, { kind: K }> {
-  const isIt = (found: VersionSwitchFacet): found is Extract<VersionSwitchFacet, { kind: K }> =>
-    found.kind === kind;
-  return versionSwitch && isIt(versionSwitch)
+  const hasKind = (facet: VersionSwitchFacet): facet is Extract<VersionSwitchFacet, { kind: K }> =>
+    facet.kind === kind;
+  return versionSwitch && hasKind(versionSwitch)
     ? versionSwitch
-    : refuseFor({ name }, `version switches of type "${kind}"`);
+    : throwUnsupported({ name }, `version switches of type "${kind}"`);
 }
 
-/** The way to move the primary that the plan has found. @throws SYSTEM_REFUSED */
+/**
+ * Returns the system's switchover mechanism.
+ * @throws `SYSTEM_REFUSED` unless it is of the planned kind.
+ */
 export function switchoverBy<K extends Switchover['kind']>(
   kind: K,
   { switchover, name }: Pick<DataSystem, 'switchover' | 'name'>,
 ): Extract<Switchover, { kind: K }> {
-  const isIt = (found: Switchover): found is Extract<Switchover, { kind: K }> => found.kind === kind;
-  return switchover && isIt(switchover) ? switchover : refuseFor({ name }, `switchovers of type "${kind}"`);
+  const hasKind = (facet: Switchover): facet is Extract<Switchover, { kind: K }> => facet.kind === kind;
+  return switchover && hasKind(switchover)
+    ? switchover
+    : throwUnsupported({ name }, `switchovers of type "${kind}"`);
 }
 
-function refuseFor({ name }: Pick<DataSystem, 'name'>, what: string): never {
+function throwUnsupported({ name }: Pick<DataSystem, 'name'>, feature: string): never {
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `${name} does not support ${what}`,
+    `${name} does not support ${feature}`,
     'This step is not available for this system. Create a new plan.',
   );
 }

@@ -21,7 +21,13 @@ import { emptyOnes, observeMembers, sha256 } from './plan-facts.js';
 import { onHost } from './rehearsals.js';
 import { systemForPlan } from './required-ports.js';
 
-/** What a formation is decided from (R-FORM); changes nothing. */
+/*
+ * Cluster formation converts a standalone node, the seed, into the first member of a cluster and then adds
+ * the other members. A mode file next to each data directory records the progress. See R-FORM in
+ * test/RULES.md.
+ */
+
+/** Creates the read-only activities that inspect and plan a formation. */
 export function createFormationReading(deps: ActivityDependencies) {
   return looking(deps, {
     inspectFormation: (input, ctx) => inspect(deps, input, ctx),
@@ -32,7 +38,7 @@ export function createFormationReading(deps: ActivityDependencies) {
       const serviceNode = cluster.nodes.find((node) => deps.host(node).lifecycle.usesServiceConfig);
       const system = systemForPlan(deps, cluster, serviceNode ? [] : ['data', 'copies']);
       const artifact = cluster.artifacts[formation.version];
-      const [artifacts, rehearsed] = await Promise.all([
+      const [artifacts, hostObstacles] = await Promise.all([
         Promise.all(
           cluster.nodes.map((node) => deps.host(node).software.verify(formation.version, artifact, ctx)),
         ),
@@ -45,7 +51,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         stages,
         view: await inspect(deps, input, ctx),
         artifacts: pinned.reports,
-        rehearsed: rehearsed.flat(),
+        rehearsed: hostObstacles.flat(),
         startsAsBefore: serviceNode?.id,
         capabilities: {
           formation: system.formation !== undefined && system.membership !== undefined,
@@ -62,10 +68,13 @@ export function createFormationReading(deps: ActivityDependencies) {
   });
 }
 
-/** The steps of a formation: each observes first, acts only if needed and verifies after. */
+/**
+ * Creates the activities that perform a formation. Each checks the current state first, so it is safe to
+ * retry.
+ */
 export function createFormationChanging(deps: ActivityDependencies) {
-  const forming = (cluster: ClusterSpec) => needed(deps.system(cluster), 'formation');
-  const members = (cluster: ClusterSpec) => needed(deps.system(cluster), 'membership');
+  const formation = (cluster: ClusterSpec) => needed(deps.system(cluster), 'formation');
+  const membership = (cluster: ClusterSpec) => needed(deps.system(cluster), 'membership');
 
   return changing(deps, {
     writeMode: async ({ cluster, runId, node, to, from, checkpoint, resumeHint }, ctx) => {
@@ -81,7 +90,8 @@ export function createFormationChanging(deps: ActivityDependencies) {
           'No changes were made. Check the state of the node with `rollgate form status`.',
         );
       }
-      // Whether the standalone ran is seen only before the first change; every later record carries it on.
+      // Whether the standalone node was running can be observed only before the first change, so later
+      // records copy it.
       const wasRunning =
         to !== 'preparing'
           ? undefined
@@ -101,22 +111,22 @@ export function createFormationChanging(deps: ActivityDependencies) {
     },
 
     snapshotStandalone: ({ cluster, seed, version }, ctx) =>
-      forming(cluster).snapshot(cluster, seed, version, ctx),
+      formation(cluster).snapshot(cluster, seed, version, ctx),
     restoreSeed: ({ cluster, seed, ...options }, ctx) =>
-      forming(cluster).restore(cluster, seed, options, ctx),
+      formation(cluster).restore(cluster, seed, options, ctx),
     verifySeed: async ({ cluster, seed, ...options }, ctx) => ({
       name: 'seed-verified',
       node: seed,
-      ...(await forming(cluster).verify(cluster, seed, options, ctx)),
+      ...(await formation(cluster).verify(cluster, seed, options, ctx)),
       at: new Date().toISOString(),
     }),
     finalizeSeed: async ({ cluster, seed, version }, ctx) => {
       const spec = nodeSpec(cluster, seed);
       await requirePreparing(deps.host(spec), ctx);
-      return forming(cluster).finalize(cluster, seed, version, ctx);
+      return formation(cluster).finalize(cluster, seed, version, ctx);
     },
 
-    restoreStandalone: async ({ cluster, seed, start, ...within }, ctx) => {
+    restoreStandalone: async ({ cluster, seed, start, ...limits }, ctx) => {
       const spec = nodeSpec(cluster, seed);
       const host = deps.host(spec);
       const mode = (await host.data.readMode(ctx))?.mode;
@@ -127,30 +137,30 @@ export function createFormationChanging(deps: ActivityDependencies) {
           'The original standalone data is retained next to the data directory. Restoring it manually discards all writes made since the conversion.',
         );
       }
-      await forming(cluster).discard(cluster, seed, ctx);
+      await formation(cluster).discard(cluster, seed, ctx);
       if (mode !== undefined) await host.data.writeMode(undefined, ctx);
       if (!start) return;
       await host.lifecycle.start(deps.system(cluster).launch(cluster, seed), ctx);
-      await requireAnswer(() => forming(cluster).inspect(cluster, seed, ctx), seed, within, ctx);
+      await awaitStandalone(() => formation(cluster).inspect(cluster, seed, ctx), seed, limits, ctx);
     },
 
-    addLearner: ({ cluster, node }, ctx) => members(cluster).addLearner(cluster, node, ctx),
-    startMember: ({ cluster, node }, ctx) => members(cluster).startMember(cluster, node, ctx),
-    promoteLearner: ({ cluster, node }, ctx) => members(cluster).promoteLearner(cluster, node, ctx),
+    addLearner: ({ cluster, node }, ctx) => membership(cluster).addLearner(cluster, node, ctx),
+    startMember: ({ cluster, node }, ctx) => membership(cluster).startMember(cluster, node, ctx),
+    promoteLearner: ({ cluster, node }, ctx) => membership(cluster).promoteLearner(cluster, node, ctx),
     removeMember: ({ cluster, node, timeoutMs, pollMs }, ctx) =>
-      members(cluster).removeMember(cluster, node, { timeoutMs, pollMs }, ctx),
+      membership(cluster).removeMember(cluster, node, { timeoutMs, pollMs }, ctx),
   });
 }
 
-/** A process that lives is not enough: clients must find the data that they had. */
-async function requireAnswer(
-  look: () => Promise<StandaloneView>,
+/** Waits until the restarted seed serves consistent data, which a running process alone does not prove. */
+async function awaitStandalone(
+  observe: () => Promise<StandaloneView>,
   seed: NodeId,
   { timeoutMs, pollMs }: { timeoutMs: number; pollMs: number },
   ctx: EffectContext,
 ): Promise<void> {
   const isCoherent = (view: StandaloneView): boolean => valueOf(view.coherent) === true;
-  const view = await pollInActivity(look, isCoherent, { timeoutMs, pollMs }, ctx);
+  const view = await pollInActivity(observe, isCoherent, { timeoutMs, pollMs }, ctx);
   if (isCoherent(view)) return;
   const { content } = view;
   throw new RollgateError(
@@ -170,7 +180,7 @@ async function requirePreparing(host: NodeHost, ctx: EffectContext): Promise<voi
   );
 }
 
-async function modeOf(
+async function readMode(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   node: string,
@@ -185,7 +195,7 @@ async function inspect(
   { cluster, formation, patienceMs }: { cluster: ClusterSpec; formation: ClusterFormationSpec } & Patience,
   ctx: EffectContext,
 ): Promise<FormationView> {
-  const mode = await observed(() => modeOf(deps, cluster, formation.seed, ctx), ctx);
+  const mode = await observed(() => readMode(deps, cluster, formation.seed, ctx), ctx);
   if (valueOf(mode)?.mode === 'cluster') {
     return { mode, ...(await observeMembers(deps, cluster, formation.expand, ctx, patienceMs)) };
   }

@@ -16,43 +16,51 @@ import { onHost } from './rehearsals.js';
 import { inRouting, withLoginsAt } from './routing-obstacles.js';
 import { systemForPlan } from './required-ports.js';
 
-/** Everything that the plan of a growth is made from, and the plan. Changes nothing. */
+/**
+ * Inspects the cluster and its hosts, and plans a cluster growth without changing anything. The nodes to add
+ * or rebuild are called joiners, and `begun` lists those whose join an earlier run has started.
+ */
 export async function makeGrowthPlan(
   deps: ActivityDependencies,
   { cluster, growth }: GrowthRunSpec,
   ctx: EffectContext,
 ): Promise<Plan> {
   const system = systemForPlan(deps, cluster, ['data', 'exec']);
-  const [modes, empty, all] = await Promise.all([
+  const [modes, empty, fullView] = await Promise.all([
     modesOf(deps, cluster, [...growth.rebuild, ...growth.add], ctx),
     emptyOnes(deps, cluster, growth.add, ctx),
     system.observe(cluster, ctx),
   ]);
-  const standing = standingOf({ cluster, growth }, all, { modes, empty });
-  const { members, rebuild, begun } = standing;
-  // A server that a package has set up on a new machine is no second primary of this cluster.
-  const known = withOnly(cluster, [...members, ...rebuild, ...begun]);
+  const roles = standingOf({ cluster, growth }, fullView, { modes, empty });
+  const { members, rebuild, begun: started } = roles;
+  // Exclude untouched new hosts, where a server that a package created would look like a second primary.
+  const known = withOnly(cluster, [...members, ...rebuild, ...started]);
   const view = [0, cluster.nodes.length].includes(known.nodes.length)
-    ? all
+    ? fullView
     : await system.observe(known, ctx);
-  // Where each node says its feature level, one that is down and made anew would leave that of its group unknown.
-  const isDark = members.length > 0 && view.groups.some((g) => g.featureLevel?.active.kind === 'unknown');
-  const levels = isDark ? await system.observe(withOnly(cluster, members), ctx) : view;
+  // If each node reports its own feature level, a node that is down for a rebuild makes the group's level
+  // unknown.
+  const isLevelUnknown =
+    members.length > 0 && view.groups.some((g) => g.featureLevel?.active.kind === 'unknown');
+  const levels = isLevelUnknown ? await system.observe(withOnly(cluster, members), ctx) : view;
   const groups = view.groups.map((g) => ({
     ...g,
     featureLevel: (levels.groups.find(({ id }) => id === g.id) ?? g).featureLevel,
     nodes: g.nodes.filter((n) => members.includes(n.id)),
   }));
   const { synchronous, maxRate } = growth;
-  const wanted = { ...standing, synchronous, maxRate, version: versionOfPrimary(view) };
-  // Routers are asked about all nodes at once, with the hosts of those that join.
+  const wanted = { ...roles, synchronous, maxRate, version: versionOfPrimary(view) };
+  // Routing is omitted for the members, because `inspectJoinerHosts` checks the routers for all nodes
+  // together.
   const serving = members.length > 0 ? withOnly(cluster, members) : cluster;
-  const silent = groups.flatMap((g) => g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id));
-  const [facts, prospect, joiners, emptyOfSilent] = await Promise.all([
+  const unreachable = groups.flatMap((g) =>
+    g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id),
+  );
+  const [facts, prospect, joiners, isEmpty] = await Promise.all([
     factsOf(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
     system.growth?.inspect(cluster, wanted, ctx),
-    hostsOfJoiners(deps, cluster, wanted, ctx),
-    emptyOnes(deps, cluster, silent, ctx),
+    inspectJoinerHosts(deps, cluster, wanted, ctx),
+    emptyOnes(deps, cluster, unreachable, ctx),
   ]);
   const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
   const plan = planGrowth({
@@ -69,11 +77,12 @@ export async function makeGrowthPlan(
       installed: { ...facts.installed, ...joiners.installed },
     },
     around: joiners.obstacles,
-    forgotten: silent.filter((id) => emptyOfSilent[id] && valueOf(emptyOfSilent[id]) === true),
+    forgotten: unreachable.filter((id) => isEmpty[id] && valueOf(isEmpty[id]) === true),
   });
   return { ...plan, artifacts };
 }
 
+/** Reads each node's mode file, which records how far its join has progressed. */
 export async function modesOf(
   { host }: ActivityDependencies,
   cluster: ClusterSpec,
@@ -86,35 +95,35 @@ export async function modesOf(
   return Object.fromEntries(await Promise.all(read));
 }
 
-async function hostsOfJoiners(
+async function inspectJoinerHosts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
-  { members, add, rebuild, begun, version }: WantedGrowth,
+  { members, add, rebuild, begun: started, version }: WantedGrowth,
   ctx: EffectContext,
 ) {
   const joining = [...rebuild, ...add];
-  const [{ held, installed }, { idle, running }, routing, ...onHosts] = await Promise.all([
+  const [{ held: lockConflicts, installed }, { idle, running }, routing, ...onHosts] = await Promise.all([
     hostsOf(deps, withOnly(cluster, joining), undefined, ctx),
     servicesOf(deps, cluster, joining, ctx),
-    withLoginsAt(members, cluster, (of) => inRouting(deps, of, ctx)),
+    withLoginsAt(members, cluster, (subset) => inRouting(deps, subset, ctx)),
     ...withOnly(cluster, joining).nodes.map((node) => onHost(deps, cluster, node, ctx)),
   ]);
-  const lacking = joining.filter(
+  const toInstall = joining.filter(
     (id) => version !== '' && (installed[id] && valueOf(installed[id])) !== version,
   );
-  const { artifacts } = await hostsOf(deps, withOnly(cluster, lacking), [version], ctx);
-  // Without rights it is not known whether a node is down.
-  const closed = onHosts.flat().filter((o) => o.code === 'HOST_RIGHTS' && o.acceptAs === undefined);
-  const mayBeDown = [...idle, ...closed.map((o) => o.node)];
+  const { artifacts } = await hostsOf(deps, withOnly(cluster, toInstall), [version], ctx);
+  // Without permissions on its host, rollgate cannot determine whether a node is down.
+  const denied = onHosts.flat().filter((o) => o.code === 'HOST_RIGHTS' && o.acceptAs === undefined);
+  const mayBeDown = [...idle, ...denied.map((o) => o.node)];
   const obstacles = [
-    ...held,
+    ...lockConflicts,
     ...running
-      .filter(({ node = '' }) => add.includes(node) && !begun.includes(node))
+      .filter(({ node = '' }) => add.includes(node) && !started.includes(node))
       .map((o) => ({
         ...o,
         remedy: `If the server that is already running on the new node's host is not needed, stop it. Otherwise: ${o.remedy}`,
       })),
-    // The service of a node that is down runs nothing.
+    // The service of a node that is down is expected to have no process.
     ...onHosts.flat().filter((o) => o.code !== 'HOST_SERVICE' || !mayBeDown.includes(o.node ?? '')),
     ...routing,
   ];

@@ -16,7 +16,12 @@ import { makeGrowthPlan, modesOf } from './growth-plan.js';
 import { outliveStart } from './outlive-start.js';
 import { requireNone } from './rehearsals.js';
 
-/** The activities of a growth (R-FORM 5). */
+/**
+ * Creates the activities that add or rebuild nodes. A joining node is cleared, filled with data, started,
+ * admitted, and finally marked as proven. Checkpoints in the mode file next to its data directory let a retry
+ * or a later run resume. `withdrawNode` reverts a join, and `kept` is where previous data was moved. See
+ * R-FORM 5 in test/RULES.md.
+ */
 export const createGrowthActivities = (deps: ActivityDependencies) => ({
   ...looking(deps, {
     makeGrowthPlan: async (input, ctx) =>
@@ -24,16 +29,19 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
 
     rehearseGrowth: async ({ cluster, wanted }, ctx) => {
       const modes = Object.entries(await modesOf(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));
-      const begun = modes.flatMap(([id, mode]) => (isBegun(valueOf(mode)) ? [id] : []));
+      const started = modes.flatMap(([id, mode]) => (isBegun(valueOf(mode)) ? [id] : []));
       const facet = needed(deps.system(cluster), 'growth');
-      await requireNone(async () => (await facet.inspect(cluster, { ...wanted, begun }, ctx)).obstacles, ctx);
+      await requireNone(
+        async () => (await facet.inspect(cluster, { ...wanted, begun: started }, ctx)).obstacles,
+        ctx,
+      );
     },
   }),
 
   ...changing(deps, {
     clearNode: async (input, ctx) => {
-      const { record, reach, retire, requireUnused } = await joinerOf(deps, input, ctx);
-      // What an earlier growth has finished says nothing of this one.
+      const { record, reach, retire, requireUnused } = await openJoiner(deps, input, ctx);
+      // Ignore the checkpoint of a join that an earlier run completed.
       if (hasReached(record, 'cleared') && (isBegun(record) || record?.runId === input.runId))
         return { kept: record?.kept };
       const isNew = input.how === 'add' && !isBegun(record);
@@ -44,14 +52,14 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     },
 
     fillNode: async (input, ctx) => {
-      const { facet, isPast, reach } = await joinerOf(deps, input, ctx);
+      const { facet, isPast, reach } = await openJoiner(deps, input, ctx);
       if (isPast('cleared')) return;
       await facet.fill(input.cluster, input.joining, ctx);
       await reach('filled');
     },
 
     startJoiner: async (input, ctx) => {
-      const { facet, isPast } = await joinerOf(deps, input, ctx);
+      const { facet, isPast } = await openJoiner(deps, input, ctx);
       const hasCaughtUp = isPast('filled');
       await facet.start(input.cluster, input.joining, ctx);
       await outliveStart(deps, input.cluster, input.joining.node, ctx);
@@ -59,7 +67,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     },
 
     admitNode: async (input, ctx) => {
-      const { facet, record, isPast, reach } = await joinerOf(deps, input, ctx);
+      const { facet, record, isPast, reach } = await openJoiner(deps, input, ctx);
       if (hasReached(record, 'admitted')) return;
       if (!isPast('filled')) await reach('caught-up');
       await facet.admit(input.cluster, input.joining, ctx);
@@ -67,11 +75,11 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     },
 
     withdrawNode: async (input, ctx) => {
-      const { record, retire, reach, forget } = await joinerOf(deps, input, ctx);
+      const { record, retire, reach, forget } = await openJoiner(deps, input, ctx);
       const isAdded = input.how === 'add';
       if (!isBegun(record) && !(isAdded && record?.runId === input.runId)) return { isOut: isAdded };
       const { kept } = await retire('withdrawn', isAdded);
-      // One that was a member stays `preparing`: it has no data to be started on.
+      // A previous member stays in mode `preparing`, because it has no data from which to start.
       await (isAdded ? forget() : reach('cleared', record?.kept ?? kept));
       return { isOut: true, kept };
     },
@@ -87,8 +95,11 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
   }),
 });
 
-/** A node that joins, and the record beside its data. */
-async function joinerOf(
+/**
+ * Registers the fencing token on a joining node's host, and returns its mode record with operations to update
+ * it.
+ */
+async function openJoiner(
   deps: ActivityDependencies,
   { cluster, runId, joining, stopMs, resumeHint }: OfRun & JoiningNode,
   ctx: EffectContext,
@@ -115,7 +126,10 @@ async function joinerOf(
     reach,
     forget: () => host.data.writeMode(undefined, ctx),
 
-    /** @throws SYSTEM_REFUSED when it has not even reached that checkpoint */
+    /**
+     * Returns whether the node is beyond `checkpoint`.
+     * @throws `SYSTEM_REFUSED` if it has not reached the checkpoint.
+     */
     isPast: (checkpoint: Checkpoint): boolean => {
       if (hasReached(record, checkpoint)) return record?.checkpoint !== checkpoint;
       throw new RollgateError(
@@ -125,27 +139,28 @@ async function joinerOf(
       );
     },
 
-    retire: async (why: string, forGood: boolean): Promise<{ readonly kept?: string }> => {
+    retire: async (reason: string, permanently: boolean): Promise<{ readonly kept?: string }> => {
       await reach('clearing');
       try {
         return await facet.retire(
           cluster,
           joining,
-          { suffix: `${why}-${runId.slice(-12)}`, forGood, stopMs },
+          { suffix: `${reason}-${runId.slice(-12)}`, forGood: permanently, stopMs },
           ctx,
         );
       } catch (error) {
-        // The node was not touched, and must stay one that may be started.
+        // These errors mean that the node was not changed, so its mode file must allow it to start again.
         if (error instanceof RollgateError && ['PRIMARY_MOVED', 'GATE_HELD'].includes(error.code)) {
-          // An attempt that died has overwritten what was there. One that was added must still be known as ours.
+          // A crashed attempt may have overwritten the original record. An added node then needs a new
+          // record, so that it can still be withdrawn.
           if (record?.checkpoint !== 'clearing') await host.data.writeMode(record, ctx);
-          else await (forGood ? reach('caught-up') : host.data.writeMode(undefined, ctx));
+          else await (permanently ? reach('caught-up') : host.data.writeMode(undefined, ctx));
         }
         throw error;
       }
     },
 
-    /** The plan may be hours old. */
+    /** Checks again that the node is stopped and empty, because the plan may be hours old. */
     requireUnused: async (): Promise<void> => {
       const { kind } = await host.lifecycle.status(system.launch(cluster, node.id), ctx);
       const isEmpty = (await host.data.inspect(ctx))?.empty ?? true;

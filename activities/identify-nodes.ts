@@ -2,7 +2,10 @@ import { type Identities, identityKey } from '../core/identity.js';
 import { type EffectContext, messageOf, type ReadingActivities } from '../core/index.js';
 import type { ActivityDependencies } from './effect.js';
 
-/** Add the identities that are missing. A pinned identity is never replaced. */
+/**
+ * Returns the host and server identity of each node, which later activities use to detect that an address
+ * leads elsewhere. Only missing identities are read, so one that the run has pinned is never replaced.
+ */
 export async function identifyNodes(
   deps: Pick<ActivityDependencies, 'host' | 'system'>,
   { cluster, accessibleOnly }: Parameters<ReadingActivities['identifyNodes']>[0],

@@ -11,6 +11,10 @@ import { createWindowActivities } from './windows.js';
 
 export { type ActivityDependencies, effectInProgress } from './effect.js';
 
+/**
+ * Creates the Temporal activities for every kind of run. Release trains and backup workers register theirs
+ * separately.
+ */
 export const createActivities = (deps: ActivityDependencies): Activities => ({
   ...createReadingActivities(deps),
   ...createProbeStallActivities(deps),

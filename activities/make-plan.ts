@@ -10,7 +10,12 @@ import type { ActivityDependencies } from './effect.js';
 import { factsOf, observeMembers, seePair, servicesOf, sha256 } from './plan-facts.js';
 import { systemForPlan } from './required-ports.js';
 
-/** Everything that a plan is made from, and the plan. Changes nothing. */
+/*
+ * These functions gather facts about a cluster and pass them to the pure planners in `core`. They change
+ * nothing.
+ */
+
+/** Plans a rolling upgrade, either in place or by replacing members with new nodes (`by-membership`). */
 export async function makePlan(
   deps: ActivityDependencies,
   { cluster, upgrade }: Parameters<ReadingActivities['makePlan']>[0],
@@ -24,10 +29,10 @@ export async function makePlan(
     return { ...planRollingUpgrade({ ...facts, upgrade }), artifacts: facts.cluster.artifacts };
   }
   const joining = Object.values(upgrade.replacements).filter((id) => cluster.nodes.some((n) => n.id === id));
-  const seen: MembersView = system.membership
+  const membership: MembersView = system.membership
     ? await observeMembers(deps, cluster, joining, ctx)
     : { view: await system.observe(cluster, ctx), empty: {} };
-  const view = seen.view ?? (await system.observe(cluster, ctx));
+  const view = membership.view ?? (await system.observe(cluster, ctx));
   const ids = nodesOf(view).map((n) => n.id);
   const facts = await factsOf(deps, cluster, view, [upgrade.to], ctx);
   const { idle, running } = await servicesOf(
@@ -36,23 +41,23 @@ export async function makePlan(
     joining.filter((id) => !ids.includes(id)),
     ctx,
   );
-  // The service of a node that is to join has nothing to run yet.
-  const against = facts.view.obstacles.filter(
+  // The service of a node that has yet to join is expected to have no process.
+  const obstacles = facts.view.obstacles.filter(
     (o) => o.code !== 'HOST_SERVICE' || !idle.some((id) => id === o.node),
   );
-  // On the way back the old members join.
+  // Check the old members too, because a rollback makes them join again.
   const named = Object.entries(upgrade.replacements).flat();
   const declared = cluster.nodes.map((n) => n.id);
-  const unfit =
+  const joinObstacles =
     system.membership?.obstacles?.(
       cluster,
       declared.filter((id) => named.includes(id)),
     ) ?? [];
   const plan = planByMembership({
     ...facts,
-    view: { ...facts.view, obstacles: [...unfit, ...against, ...running] },
+    view: { ...facts.view, obstacles: [...joinObstacles, ...obstacles, ...running] },
     upgrade,
-    seen,
+    seen: membership,
     cluster: { ...facts.cluster, nodes: cluster.nodes.filter((n) => ids.includes(n.id)) },
     declared,
     file: cluster,
@@ -60,7 +65,7 @@ export async function makePlan(
   return { ...plan, artifacts: facts.cluster.artifacts };
 }
 
-/** The plan of a drain. Nothing is installed, so that no artifact is looked at. */
+/** Plans a node drain. A drain installs nothing, so no artifacts are checked. */
 export async function makeDrainPlan(
   deps: ActivityDependencies,
   { cluster, drain }: Parameters<ReadingActivities['makeDrainPlan']>[0],
@@ -70,7 +75,7 @@ export async function makeDrainPlan(
   return planNodeDrain({ ...(await factsOf(deps, cluster, view, undefined, ctx, false)), drain });
 }
 
-/** The plan of a version switch by command: no software is installed. */
+/** Plans a change of the feature level, which installs no software. */
 export async function makeSwitchPlan(
   deps: ActivityDependencies,
   { cluster, versionSwitch }: Parameters<ReadingActivities['makeSwitchPlan']>[0],
@@ -80,7 +85,9 @@ export async function makeSwitchPlan(
   return planVersionSwitch({ ...(await factsOf(deps, cluster, view, [], ctx)), versionSwitch });
 }
 
-/** The plans of all stages of a pipeline; what they share is looked at once. */
+/**
+ * Plans every stage of a pipeline. Upgrades and version switches of the same cluster share one inspection.
+ */
 export async function makePipelinePlan(
   deps: ActivityDependencies,
   { stages }: Parameters<ReadingActivities['makePipelinePlan']>[0],
@@ -88,7 +95,7 @@ export async function makePipelinePlan(
 ): Promise<PipelinePlan> {
   const facts = new Map<string, Promise<PlanFacts>>();
   const upgrades = stages.flatMap((s) => ('upgrade' in s ? s.upgrade : []));
-  const seen = stages.map(async (stage): Promise<SeenStage> => {
+  const inspected = stages.map(async (stage): Promise<SeenStage> => {
     const { cluster } = stage;
     if ('migration' in stage) {
       const { migration, destination } = stage;
@@ -98,15 +105,15 @@ export async function makePipelinePlan(
       };
     }
     const targets = upgrades.filter((u) => u.cluster === cluster.name).map((u) => u.to);
-    const look = async () => {
+    const inspect = async () => {
       const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
       return factsOf(deps, cluster, view, targets, ctx);
     };
-    const found = facts.get(cluster.name) ?? look();
-    facts.set(cluster.name, found);
+    const clusterFacts = facts.get(cluster.name) ?? inspect();
+    facts.set(cluster.name, clusterFacts);
     return 'upgrade' in stage
-      ? { upgrade: stage.upgrade, seen: await found }
-      : { versionSwitch: stage.versionSwitch, seen: await found };
+      ? { upgrade: stage.upgrade, seen: await clusterFacts }
+      : { versionSwitch: stage.versionSwitch, seen: await clusterFacts };
   });
-  return planPipeline(await Promise.all(seen), sha256);
+  return planPipeline(await Promise.all(inspected), sha256);
 }

@@ -20,25 +20,33 @@ import { seePair } from './plan-facts.js';
 import { inRouting } from './routing-obstacles.js';
 import { bothSides, fenceSide, takeClients } from './take-clients.js';
 
+/*
+ * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster
+ * (`destination`), replicates changes, compares the data and cuts over. A side is one of the two clusters,
+ * and a cut is a consistent snapshot at which data is copied or compared. See R-MIG in test/RULES.md.
+ */
+
 const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =>
   needed(deps.system(source), 'migration');
 
 const standbyOf = (deps: ActivityDependencies, { source }: Pair): StandbyStart =>
   needed(deps.system(source), 'standbyStart');
 
-/** For what a start from a standby does in another way. */
-const startOf = (deps: ActivityDependencies, { pair, start }: PairTarget): MigrationFacet | StandbyStart =>
+/**
+ * Selects the implementation of the operations that differ when the target is seeded from a physical standby.
+ */
+const seedingOf = (deps: ActivityDependencies, { pair, start }: PairTarget): MigrationFacet | StandbyStart =>
   start === 'standby' ? standbyOf(deps, pair) : facetOf(deps, pair);
 
 const verdict = (
   name: GateVerdict['name'],
-  judged: { verdict: Verdict; observed: string; required: string },
-): GateVerdict => ({ name, ...judged, at: new Date().toISOString() });
+  result: { verdict: Verdict; observed: string; required: string },
+): GateVerdict => ({ name, ...result, at: new Date().toISOString() });
 
-/** Names may be long, and a message of Temporal has at most 2 MB. */
-const mostTables = 1000;
+/** Table names can be long, and a Temporal payload is limited to 2 MB. */
+const tablesPerPage = 1000;
 
-/** What a migration is decided from (R-MIG); changes nothing. */
+/** Creates the read-only activities that plan, monitor and validate a major upgrade. */
 export const createMigrationReading = (deps: ActivityDependencies) =>
   looking(deps, {
     makeMigrationPlan: async ({ pair, migration }, ctx) =>
@@ -50,28 +58,28 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
 
     listTables: async ({ pair, side, direction, from }, ctx) => {
       const tables = await facetOf(deps, pair).tables(pair, side, direction, ctx);
-      const next = from + mostTables;
+      const next = from + tablesPerPage;
       return { tables: tables.slice(from, next), ...(next < tables.length && { next }) };
     },
 
     hashRanges: async ({ pair, cut, side, ranges }, ctx) => {
-      const resumed = hashedBefore(ctx.resumed);
+      const resumed = parseHashProgress(ctx.resumed);
       const sums = new Map<string, TableHash>(resumed.sums.map((s) => [s.table, s]));
       let { done } = resumed;
       const facet = facetOf(deps, pair);
       for (const range of ranges.slice(done)) {
-        const found = await facet.hashRange(pair, cut, side, range, {
+        const hash = await facet.hashRange(pair, cut, side, range, {
           ...ctx,
-          // The heartbeat of a range must not replace the details from which the next attempt goes on.
+          // Heartbeats sent while hashing a range must preserve the progress from which a retry resumes.
           heartbeat: () => ctx.heartbeat({ done, sums: [...sums.values()] }),
         });
         const before = sums.get(range.table);
         sums.set(range.table, {
           table: range.table,
           side,
-          rows: (before?.rows ?? 0) + found.rows,
-          sum: (BigInt(before?.sum ?? '0') + BigInt(found.sum)).toString(),
-          void: before?.void === true || found.void === true,
+          rows: (before?.rows ?? 0) + hash.rows,
+          sum: (BigInt(before?.sum ?? '0') + BigInt(hash.sum)).toString(),
+          void: before?.void === true || hash.void === true,
         });
         done++;
         ctx.heartbeat({ done, sums: [...sums.values()] });
@@ -84,24 +92,24 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
 
     compareDefinitions: async ({ pair }, ctx) => {
       const differences = await facetOf(deps, pair).compareDefinitions(pair, ctx);
-      const more = differences.length > 10 ? `; and ${differences.length - 10} more` : '';
+      const suffix = differences.length > 10 ? `; and ${differences.length - 10} more` : '';
       return verdict('definitions-equal', {
         verdict: differences.length === 0 ? 'pass' : 'hold',
         observed:
           differences.length === 0
             ? 'the schemas are identical'
-            : `${differences.slice(0, 10).join('; ')}${more}`,
+            : `${differences.slice(0, 10).join('; ')}${suffix}`,
         required: 'the source and target clusters have identical schemas',
       });
     },
 
     findObstacles: async (input, ctx) => {
       const { pair, direction, start, migration } = input;
-      // The plan could not try the routers on a destination that was not there.
+      // The plan could not check the routers against a target cluster that did not exist yet.
       const routed = start === 'standby' && direction === 'forward' ? bothSides(deps, pair) : undefined;
-      const found = await startOf(deps, input).obstacles(pair, direction, ctx);
+      const obstacles = await seedingOf(deps, input).obstacles(pair, direction, ctx);
       return withoutAccepted(
-        [...found, ...(routed ? await inRouting(deps, routed, ctx, true) : [])],
+        [...obstacles, ...(routed ? await inRouting(deps, routed, ctx, true) : [])],
         migration,
       );
     },
@@ -120,24 +128,27 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
     observeSides: ({ pair }, ctx) => facetOf(deps, pair).open(pair, ctx),
   });
 
-/** The steps of a migration: each observes first, acts only if needed and verifies after. */
+/**
+ * Creates the activities that perform a major upgrade. Each checks the current state first, so it is safe to
+ * retry.
+ */
 export const createMigrationChanging = (deps: ActivityDependencies) => {
   const facet = (pair: Pair): MigrationFacet => facetOf(deps, pair);
   return {
     ...changing(deps, {
-      prepareMigration: (input, ctx) => startOf(deps, input).prepare(input.pair, ctx),
+      prepareMigration: (input, ctx) => seedingOf(deps, input).prepare(input.pair, ctx),
       exportSource: ({ pair }, ctx) => facet(pair).exportAt(pair, ctx),
       createSchema: ({ pair }, ctx) => facet(pair).createSchema(pair, ctx),
       finishSchema: ({ pair }, ctx) => facet(pair).finishSchema(pair, ctx),
       startStream: ({ pair, direction, synchronous }, ctx) =>
         facet(pair).startStream(pair, direction, { synchronous }, ctx),
       stopStream: ({ pair, direction }, ctx) => facet(pair).stopStream(pair, direction, ctx),
-      makeCut: ({ pair, ...options }, ctx) => withinItsTime(deps, facet(pair), pair, options, ctx),
+      makeCut: ({ pair, ...options }, ctx) => cutBeforeDeadline(deps, facet(pair), pair, options, ctx),
       releaseCut: (input, ctx) => facet(input.pair).releaseCut(input.pair, input, ctx),
       fenceSide: (input, ctx) => fenceSide(deps, facet(input.pair), input, ctx),
       unfenceSide: async ({ pair, direction }, ctx) => {
         const node = await facet(pair).unfence(pair, direction, ctx);
-        // Clients were held for the side that was to open.
+        // The clients are still paused for the cutover that is being reverted.
         return { node, ...(await takeClients(deps, pair, node, ctx)) };
       },
       openSide: async ({ pair, direction, fence, validation }, ctx) => {
@@ -150,16 +161,16 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       },
       acceptMigration: async (input, ctx) => {
         const { pair, without, compared } = input;
-        await startOf(deps, input).accept(pair, { without, compared }, ctx);
+        await seedingOf(deps, input).accept(pair, { without, compared }, ctx);
         return without ? undefined : facet(pair).followUps?.(pair, ctx);
       },
       discardMigration: async (input, ctx) => {
         const deadline = performance.now() + input.patienceMs - (ctx.spentMs ?? 0);
         try {
-          await startOf(deps, input).discard(input.pair, ctx);
+          await seedingOf(deps, input).discard(input.pair, ctx);
         } catch (error) {
-          const silent = error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
-          const final = silent && performance.now() >= deadline;
+          const isUnreachable = error instanceof RollgateError && error.code === 'SYSTEM_UNREACHABLE';
+          const final = isUnreachable && performance.now() >= deadline;
           throw final ? toFailure(error, deps.secrets, { final }) : error;
         }
       },
@@ -172,7 +183,8 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       gatherStatistics: ({ pair }, ctx) => standbyOf(deps, pair).gatherStatistics(pair, ctx),
       addReplicas: ({ pair, maxRate }, ctx) => standbyOf(deps, pair).addReplicas(pair, { maxRate }, ctx),
     }),
-    // Several calls copy ranges at the same time. A late one finds its range done, in the same transaction.
+    // Copies run concurrently, so they have no fencing token. A delayed attempt detects within its
+    // transaction that the range is already copied.
     ...looking(deps, {
       copyRanges: async ({ pair, cut, ranges }, ctx) => {
         const total = { rows: 0, bytes: 0 };
@@ -188,8 +200,8 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
   };
 };
 
-/** All attempts at a cut share one time limit: when it is over, a refusal is final. */
-async function withinItsTime(
+/** Makes a cut. All attempts share one timeout, after which `CUT_REFUSED` is no longer retried. */
+async function cutBeforeDeadline(
   deps: ActivityDependencies,
   facet: MigrationFacet,
   pair: Pair,
@@ -206,15 +218,15 @@ async function withinItsTime(
   }
 }
 
-interface Hashed {
+interface HashProgress {
   readonly done: number;
   readonly sums: readonly TableHash[];
 }
 
-/** The last heartbeat of an attempt that died; anything else means that nothing was done. */
-function hashedBefore(told: unknown): Hashed {
-  if (typeof told !== 'object' || told === null || !('done' in told) || !('sums' in told)) {
+/** Reads the progress from the previous attempt's last heartbeat. Unrecognized details mean no progress. */
+function parseHashProgress(details: unknown): HashProgress {
+  if (typeof details !== 'object' || details === null || !('done' in details) || !('sums' in details)) {
     return { done: 0, sums: [] };
   }
-  return told as Hashed;
+  return details as HashProgress;
 }

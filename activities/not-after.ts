@@ -4,33 +4,39 @@ import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Rout
 import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
 import { senderOf } from '../core/kinds/major-upgrade/migration.js';
 
-interface Seeing {
+/*
+ * Prevents a step from starting after its maintenance window has closed. A step that has already made a
+ * change is allowed to finish.
+ */
+
+interface Dependencies {
   readonly system: (cluster: ClusterSpec) => DataSystem;
   readonly router: (cluster: ClusterSpec) => Router;
 }
 
-type Untouched = {
+type UnchangedChecks = {
   readonly [N in keyof Activities]?: (
-    deps: Seeing,
+    deps: Dependencies,
     input: Parameters<Activities[N]>[0],
     ctx: EffectContext,
   ) => Promise<boolean>;
 };
 
 /**
- * Whether an attempt before this one has left everything as it was. Temporal also counts one that it has handed to a worker
- * which was gone already. Of an activity that is not here that cannot be seen, so it is finished.
+ * For each activity, checks whether earlier attempts left the cluster unchanged. The attempt number is not
+ * enough, because Temporal also counts attempts assigned to a dead worker. The retry of an unlisted activity
+ * always runs.
  */
-const untouched: Untouched = {
+const unchangedChecks: UnchangedChecks = {
   drainNode: async ({ router }, { cluster, node }, ctx) =>
     ['routed', 'not-managed'].includes(await router(cluster).state(cluster, nodeSpec(cluster, node), ctx)),
   stopNode: async ({ system }, { cluster, node }, ctx) => {
-    const seen = findNode(await system(cluster).observe(cluster, ctx), node);
-    return seen !== undefined && whyUnreachable(seen) === undefined;
+    const view = findNode(await system(cluster).observe(cluster, ctx), node);
+    return view !== undefined && whyUnreachable(view) === undefined;
   },
   settlePrimary: async ({ system }, { cluster, group, move }, ctx) => {
-    const seen = (await system(cluster).observe(cluster, ctx)).groups.find((g) => g.id === group);
-    return seen !== undefined && seen.primaries.join() === move?.from && valueOf(seen.epoch) === move.epoch;
+    const view = (await system(cluster).observe(cluster, ctx)).groups.find((g) => g.id === group);
+    return view !== undefined && view.primaries.join() === move?.from && valueOf(view.epoch) === move.epoch;
   },
   changeLevel: async ({ system }, { cluster, to }, ctx) =>
     (await system(cluster).observe(cluster, ctx)).groups.every(
@@ -40,21 +46,23 @@ const untouched: Untouched = {
     const sides = await system(pair.source).migration?.open(pair, ctx);
     return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
   },
-  // Writes go on by themselves after a cut, and the run lets go of what is left of one.
+  // Writes resume automatically after a cut (a consistent snapshot), and the run releases its remaining
+  // resources.
   makeCut: () => Promise.resolve(true),
 };
 
 /**
- * A task may lie in its queue for as long as no worker is there.
- * @throws WINDOW_CLOSED when it is the first change of a step, and its window has closed since
+ * Checks the `notAfter` deadline on a step's first change, because a task stays queued while no worker is
+ * available.
+ * @throws `WINDOW_CLOSED`.
  */
-export async function requireInTime(deps: Seeing, input: NotAfter, ctx: EffectContext): Promise<void> {
+export async function requireInTime(deps: Dependencies, input: NotAfter, ctx: EffectContext): Promise<void> {
   const { notAfter } = input;
   if (notAfter === undefined || Date.now() < notAfter) return;
   const { attempt, activityType } = Context.current().info;
-  // The table has under each name the look for the input of that name.
-  const look = untouched[activityType as keyof Activities];
-  if (attempt > 1 && (await look?.(deps, input as never, ctx)) !== true) return;
+  // The casts are safe because each entry takes the input of the activity with the same name.
+  const isUnchanged = unchangedChecks[activityType as keyof Activities];
+  if (attempt > 1 && (await isUnchanged?.(deps, input as never, ctx)) !== true) return;
   throw new RollgateError(
     'WINDOW_CLOSED',
     `the maintenance window closed at ${new Date(notAfter).toISOString()}, before a worker picked up the step`,

@@ -1,9 +1,12 @@
 import { type EffectContext, known, messageOf, type Observed, unknown } from '../core/index.js';
 
-/** A fact that cannot be learned is an answer as well: the planner refuses it by name. */
-export async function observed<T>(look: () => Promise<T>, ctx: EffectContext): Promise<Observed<T>> {
+/**
+ * Returns the result of `read` as a known value, or its error as `unknown`, so that planners and gates can
+ * report which fact is missing. Cancellation still throws.
+ */
+export async function observed<T>(read: () => Promise<T>, ctx: EffectContext): Promise<Observed<T>> {
   try {
-    return known(await look());
+    return known(await read());
   } catch (error) {
     ctx.signal.throwIfAborted();
     return unknown(messageOf(error));

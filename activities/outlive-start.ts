@@ -11,14 +11,14 @@ import { pauseAfter } from '../core/soon.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
 
-/** How long a node is watched that does not answer yet, ms. Afterwards it is for the gates to wait. */
+/** How long to watch a node that is not responding yet. After that, the run's health gates wait for it. */
 const watchMs = 10_000;
 const pollMs = 200;
 
 /**
- * Returns when a node that was just started answers, or has lived for a while. A program that refuses its settings or its data
- * ends within moments, and its service may start it again and again: that is a failed start at once.
- * @throws HOST_START_FAILED
+ * Waits until a newly started node responds or has stayed up for `watchMs`. This quickly detects a server
+ * that rejects its configuration or data and exits, even if its service manager restarts it in a loop.
+ * @throws `HOST_START_FAILED`.
  */
 export async function outliveStart(
   { host, system }: Pick<ActivityDependencies, 'host' | 'system'>,
@@ -28,11 +28,11 @@ export async function outliveStart(
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
   const launch = system(cluster).launch(cluster, node);
-  // A supervisor starts and stops it as it likes, until it fits.
+  // A supervisor such as Patroni may legitimately restart the server several times.
   if (launch.supervisor !== undefined) return;
-  const begun = performance.now();
+  const startedAt = performance.now();
   const pids = new Set<number>();
-  while (performance.now() - begun < watchMs) {
+  while (performance.now() - startedAt < watchMs) {
     const status = await host(spec).lifecycle.status(launch, ctx);
     if (status.kind === 'running') pids.add(status.pid);
     if (status.kind === 'stopped' || pids.size > 1) {
@@ -43,8 +43,8 @@ export async function outliveStart(
       );
     }
     const view = valueOf(await observed(() => system(cluster).observe(cluster, ctx), ctx));
-    const seen = view && findNode(view, node);
-    if (seen && valueOf(seen.reachable) === true) return;
-    await sleep(pauseAfter(performance.now() - begun, pollMs), ctx.signal);
+    const nodeView = view && findNode(view, node);
+    if (nodeView && valueOf(nodeView.reachable) === true) return;
+    await sleep(pauseAfter(performance.now() - startedAt, pollMs), ctx.signal);
   }
 }

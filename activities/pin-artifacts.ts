@@ -3,8 +3,9 @@ import type { ArtifactReport, ArtifactSpec, ClusterSpec } from '../core/index.js
 type Artifacts = ClusterSpec['artifacts'];
 
 /**
- * The cluster file may leave out the digest of a directory, or a version altogether. Then what the first host has seen counts from
- * now on: the run installs nothing else, and the other hosts must have the same.
+ * Fixes the exact software (artifact) that a run installs for each version. If the cluster file omits a
+ * digest or a whole version, the first host's report defines it. Returns the completed artifacts, and the
+ * reports with every host that differs marked as failed.
  */
 export function pinArtifacts(
   artifacts: Artifacts,
@@ -13,11 +14,11 @@ export function pinArtifacts(
   const pinned: Record<string, ArtifactSpec> = { ...artifacts };
   const compared = reports.map((report): ArtifactReport => {
     const { version, state } = report;
-    const found: ArtifactSpec | undefined =
+    const reported: ArtifactSpec | undefined =
       state.kind === 'ok' && state.path !== undefined ? { path: state.path } : undefined;
-    const artifact = pinned[version] ?? found;
+    const artifact = pinned[version] ?? reported;
     if (state.kind === 'ok' && state.packages) {
-      const [expected, actual] = [artifact?.packages ?? state.packages, state.packages].map(textOf);
+      const [expected, actual] = [artifact?.packages ?? state.packages, state.packages].map(formatPackages);
       pinned[version] ??= { packages: state.packages };
       if (actual === expected) return report;
       const reason = `the available packages differ between hosts (${actual} on this host, ${expected} on another)`;
@@ -32,7 +33,7 @@ export function pinArtifacts(
   return { artifacts: pinned, reports: compared };
 }
 
-const textOf = (packages: Readonly<Record<string, string>>): string =>
+const formatPackages = (packages: Readonly<Record<string, string>>): string =>
   Object.entries(packages)
     .map(([name, version]) => `${name}=${version}`)
     .sort()

@@ -37,52 +37,58 @@ import { inRouting } from './routing-obstacles.js';
 import { bothSides } from './take-clients.js';
 import { systemForPlan } from './required-ports.js';
 
-/** Everything that a plan of any kind is made from. Changes nothing. */
+/* Read-only inspections of clusters and hosts that supply the planners in `core` with their input. */
+
+/**
+ * Gathers the facts common to all plans: installed software, locks, capabilities and preflight check results.
+ */
 export async function factsOf(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
-  seen: ClusterView,
-  /** `undefined`: nothing is to be installed. */
+  observation: ClusterView,
+  /** The versions to install. `undefined` skips all artifact checks. */
   targets: readonly string[] | undefined,
   ctx: EffectContext,
-  saves = true,
+  savesBackup = true,
 ): Promise<PlanFacts> {
-  const view = stillAside(seen, declaredAside(cluster));
+  const view = stillAside(observation, declaredAside(cluster));
   const system = deps.system(cluster);
   const running = nodesOf(view).flatMap((n) => valueOf(n.version) ?? []);
-  const [{ held, installed, artifacts }, rehearsed, dependents] = await Promise.all([
+  const [{ held, installed, artifacts }, preflight, dependents] = await Promise.all([
     hostsOf(deps, cluster, targets && [...targets, ...running], ctx),
-    rehearseAll(deps, cluster, view, targets ?? [], ctx, saves),
+    rehearseAll(deps, cluster, view, targets ?? [], ctx, savesBackup),
     system.dependents?.(cluster, targets ?? [], ctx),
   ]);
-  const around = [...held, ...rehearsed.others, ...(dependents?.obstacles ?? [])];
-  const against = withoutEchoes(view, around);
+  const reported = [...held, ...preflight.others, ...(dependents?.obstacles ?? [])];
+  const obstacles = withoutEchoes(view, reported);
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
   const { versionRules: rules, ...offered } = await offersOf(system, cluster, ctx);
   const groups = system.probe?.byGroup ? groupsIn(cluster).length : 1;
   const capabilities = { ...offered, ...(groups > 1 && { probedGroups: groups }) };
   return {
     cluster: { ...cluster, artifacts: pinned.artifacts },
-    view: { ...view, obstacles: [...view.obstacles, ...against] },
+    view: { ...view, obstacles: [...view.obstacles, ...obstacles] },
     artifacts: pinned.reports,
     installed,
     notes: dependents?.notes,
-    rehearsed: rehearsed.moving,
-    cutOff: await cutOffGroups(system, cluster, view, ctx),
+    rehearsed: preflight.moving,
+    cutOff: await findInterruptedGroups(system, cluster, view, ctx),
     rules,
     capabilities,
     digest: sha256,
   };
 }
 
-/** What the hosts have of these versions, and whose runs they know of. */
+/**
+ * Returns each host's installed version, its artifacts for `versions`, and any conflicting locks (`held`).
+ */
 export async function hostsOf(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   versions: readonly string[] | undefined,
   ctx: EffectContext,
 ) {
-  const seen = await Promise.all(
+  const hosts = await Promise.all(
     cluster.nodes.map(async (node) => {
       const host = deps.host(node);
       const launch = valueOf(
@@ -92,8 +98,8 @@ export async function hostsOf(
         ),
       );
       const [held, installed, ...artifacts] = await Promise.all([
-        heldByOthers(deps, cluster, node, ctx),
-        installedOn(host, ctx),
+        lockObstacles(deps, cluster, node, ctx),
+        readInstalledVersion(host, ctx),
         ...[...new Set(versions)].map((version) =>
           host.software.verify(version, cluster.artifacts[version], ctx, launch),
         ),
@@ -102,13 +108,13 @@ export async function hostsOf(
     }),
   );
   return {
-    artifacts: seen.flatMap((s) => s.artifacts),
-    installed: Object.fromEntries(seen.map((s) => [s.id, s.installed])),
-    held: seen.flatMap((s) => s.held),
+    artifacts: hosts.flatMap((s) => s.artifacts),
+    installed: Object.fromEntries(hosts.map((s) => [s.id, s.installed])),
+    held: hosts.flatMap((s) => s.held),
   };
 }
 
-/** What the system has, for a plan. */
+/** Returns the capabilities that the system reports, or derives them from the facets that it implements. */
 export const offersOf = async (
   system: DataSystem,
   cluster: ClusterSpec,
@@ -116,7 +122,7 @@ export const offersOf = async (
 ): Promise<OfferedCapabilities> =>
   (await system.offers?.(cluster, ctx)) ?? {
     versionRules: system.versionRules,
-    switchover: switchoverOf(system, cluster),
+    switchover: switchoverKind(system, cluster),
     versionSwitch: system.versionSwitch && {
       kind: system.versionSwitch.kind,
       lowers: system.versionSwitch.lower !== undefined,
@@ -126,28 +132,34 @@ export const offersOf = async (
     membership: system.membership !== undefined,
   };
 
-function switchoverOf({ switchover }: DataSystem, cluster: ClusterSpec): OfferedCapabilities['switchover'] {
+function switchoverKind({ switchover }: DataSystem, cluster: ClusterSpec): OfferedCapabilities['switchover'] {
   const isHandedOver = switchover?.kind === 'fence' && switchover.handover?.(cluster) !== undefined;
   return isHandedOver ? 'handover' : switchover?.kind;
 }
 
-/** A group with a primary whose nodes all answer was not cut off: a fenced primary that others have started is a standby. */
-async function cutOffGroups(
+/**
+ * Returns the replication groups with an interrupted switchover. A fully reachable group with a primary is
+ * skipped, because a fenced primary that was started outside rollgate runs as a standby.
+ */
+async function findInterruptedGroups(
   { switchover }: DataSystem,
   cluster: ClusterSpec,
   view: ClusterView,
   ctx: EffectContext,
 ): Promise<readonly GroupId[]> {
   if (switchover?.kind !== 'fence') return [];
-  const found = view.groups.map(async ({ id, nodes, primaries }) => {
+  const results = view.groups.map(async ({ id, nodes, primaries }) => {
     if (primaries.length > 0 && nodes.every((n) => valueOf(n.reachable) === true)) return [];
     return isCutOff(await switchover.look(cluster, id, { quick: false }, ctx)) ? [id] : [];
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(results)).flat();
 }
 
-/** The same data under two cluster names is one cluster. A host that cannot tell is refused by `installedOn`. */
-async function heldByOthers(
+/**
+ * Reports another run's lock on the node's data, even under a different cluster name. An unreadable host is
+ * reported through `readInstalledVersion`.
+ */
+async function lockObstacles(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   node: NodeSpec,
@@ -158,18 +170,22 @@ async function heldByOthers(
   return conflict ? [{ code: 'DATA_HELD', node: node.id, ...conflict }] : [];
 }
 
-/** A host that cannot tell what it has installed is one more refusal, and no failure of the planning. */
-async function installedOn(host: NodeHost, ctx: EffectContext): Promise<Observed<string | undefined>> {
+/** Returns `unknown` for an unreadable host, so that the plan shows a failed check instead of throwing. */
+async function readInstalledVersion(
+  host: NodeHost,
+  ctx: EffectContext,
+): Promise<Observed<string | undefined>> {
   try {
     return known(await host.software.installedVersion(ctx));
   } catch (error) {
-    const told = error instanceof RollgateError && ['HOST_UNKNOWN', 'HOST_USER_UNKNOWN'].includes(error.code);
-    if (told) return unknown(error.message);
+    const isHostError =
+      error instanceof RollgateError && ['HOST_UNKNOWN', 'HOST_USER_UNKNOWN'].includes(error.code);
+    if (isHostError) return unknown(error.message);
     throw error;
   }
 }
 
-/** Everything that the plan of a migration is made from. Changes nothing. */
+/** Gathers the facts about the source and target clusters for the plan of a major upgrade. */
 export async function seePair(
   deps: ActivityDependencies,
   pair: Pair,
@@ -184,10 +200,10 @@ export async function seePair(
   const views = await Promise.all(running.map((cluster) => deps.system(cluster).observe(cluster, ctx)));
   const locks = await Promise.all(
     [source, destination].flatMap((cluster) =>
-      cluster.nodes.map((node) => heldByOthers(deps, cluster, node, ctx)),
+      cluster.nodes.map((node) => lockObstacles(deps, cluster, node, ctx)),
     ),
   );
-  // A router cannot try nodes that do not run yet: it does before the cutover.
+  // A router cannot check nodes that are not running yet. Those are checked before the cutover.
   const routed = bothSides(
     deps,
     from === 'rows' ? pair : { source, destination: { ...destination, nodes: [] } },
@@ -197,7 +213,7 @@ export async function seePair(
     view: await facet?.inspect(pair, ctx),
     obstacles: [
       ...locks.flat(),
-      ...views.flatMap(unwell),
+      ...views.flatMap(healthObstacles),
       ...(routed ? await inRouting(deps, routed, ctx, true) : []),
     ],
     takesClients: routed !== undefined,
@@ -206,42 +222,42 @@ export async function seePair(
   };
 }
 
-/** A copy is not begun beside a failover. */
-const unwell = (view: ClusterView): Obstacle[] =>
+/** Reports unhealthy groups, so that a copy does not start during a failover. */
+const healthObstacles = (view: ClusterView): Obstacle[] =>
   view.groups.flatMap((group) => {
-    const found = whyGroupUnhealthy(group);
-    if (!found) return [];
+    const problem = whyGroupUnhealthy(group);
+    if (!problem) return [];
     return {
       code: 'CLUSTER_UNHEALTHY',
-      message: `${view.cluster}: ${found.observed}`,
+      message: `${view.cluster}: ${problem.observed}`,
       remedy: 'Make sure that all nodes are running and that the cluster has exactly one primary.',
     };
   });
 
-const pauseMs = 200;
+const pollMs = 200;
 
 /**
- * The member list, what each member says, and whether the directories of those that are to join are empty. A
- * cut connection or an election is no reason to stop a whole run: members are asked again for a while.
+ * Returns the member list, the members' status, and whether each joining node's data directory is empty.
+ * Retries for up to `timeoutMs`, so that a dropped connection or an election does not fail the run.
  */
 export async function observeMembers(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   joining: readonly NodeId[],
   ctx: EffectContext,
-  patienceMs = 0,
+  timeoutMs = 0,
 ): Promise<MembersView> {
   const empty = await emptyOnes(deps, cluster, joining, ctx);
-  const seen = await pollInActivity(
-    () => look(deps, cluster, ctx),
+  const membership = await pollInActivity(
+    () => readMembers(deps, cluster, ctx),
     ({ members, view }) => members.kind === 'known' && view.groups[0]?.primaries.length === 1,
-    { timeoutMs: patienceMs, pollMs: pauseMs },
+    { timeoutMs, pollMs },
     ctx,
   );
-  return { ...seen, empty };
+  return { ...membership, empty };
 }
 
-async function look(deps: ActivityDependencies, cluster: ClusterSpec, ctx: EffectContext) {
+async function readMembers(deps: ActivityDependencies, cluster: ClusterSpec, ctx: EffectContext) {
   const system = deps.system(cluster);
   const members = await observed(() => needed(system, 'membership').members(cluster, ctx), ctx);
   const nodes = cluster.nodes.filter((n) => valueOf(members)?.some((m) => m.node === n.id));
@@ -258,34 +274,37 @@ export async function emptyOnes(
   const empty: Record<NodeId, Observed<boolean>> = {};
   for (const id of joining) {
     const node = cluster.nodes.find((n) => n.id === id);
-    // A node that the cluster file does not name is refused for that.
+    // The planner rejects nodes that are missing from the cluster file.
     if (!node) continue;
     empty[id] = await observed(async () => (await deps.host(node).data.inspect(ctx))?.empty ?? true, ctx);
   }
   return empty;
 }
 
-/** What plans are hashed by: planning itself is pure and has no cryptography. */
+/** The hash function for plans. It is passed to the planners because `core` cannot import `node:crypto`. */
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-/** Services of nodes that are no members yet: the idle ones, and an obstacle for each that runs a foreign process. */
+/**
+ * Checks nodes that are not members yet. Returns the stopped nodes, and a blocker for each that already runs
+ * a server.
+ */
 export async function servicesOf(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
   ctx: EffectContext,
 ): Promise<{ idle: readonly NodeId[]; running: readonly Obstacle[] }> {
-  const asked = cluster.nodes.filter((n) => nodes.includes(n.id));
-  const found = await Promise.all(
-    asked.map(async (node) => ({
+  const specs = cluster.nodes.filter((n) => nodes.includes(n.id));
+  const results = await Promise.all(
+    specs.map(async (node) => ({
       id: node.id,
       status: await deps.host(node).lifecycle.status(deps.system(cluster).launch(cluster, node.id), ctx),
     })),
   );
   return {
-    idle: found.flatMap(({ id, status }) => (status.kind === 'stopped' ? [id] : [])),
-    // That process would be stopped when the run takes the new node out again.
-    running: found.flatMap(({ id, status }) =>
+    idle: results.flatMap(({ id, status }) => (status.kind === 'stopped' ? [id] : [])),
+    // A rollback that removes the new node would stop this unrelated process.
+    running: results.flatMap(({ id, status }) =>
       status.kind === 'running'
         ? otherServerAt(
             id,

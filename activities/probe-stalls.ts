@@ -3,6 +3,8 @@ import type { UnwritableGroup } from '../core/ports/probe.js';
 import type { Stall } from '../core/run/state.js';
 import { type ActivityDependencies, effect, looking, pollInActivity } from './effect.js';
 
+/* Detects write outages through the probe, a separate process that writes to the cluster throughout a run. */
+
 type WatchInput = Parameters<ReadingActivities['watchProbe']>[0];
 
 const pollMs = 500;
@@ -15,13 +17,16 @@ export const createProbeStallActivities = (
   watchProbe: (input) => effect(input, deps.secrets, (ctx) => watchProbe(deps, input, ctx), heartbeatMs),
   ...looking(deps, {
     tryWrites: async ({ cluster, timeoutMs }, ctx) => {
-      const stall = stallOf((await deps.probe.tryWrites?.(cluster, timeoutMs, ctx)) ?? []);
+      const stall = describeStall((await deps.probe.tryWrites?.(cluster, timeoutMs, ctx)) ?? []);
       return { stall: stall && { ...stall, what: deps.secrets.redact(stall.what) } };
     },
   }),
 });
 
-/** This fails on any host but the probe's, and Temporal retries it until a worker on that host takes it. */
+/**
+ * Polls the probe until its stall differs from `known`. This fails on any host but the probe's, and Temporal
+ * retries it until a worker on that host takes it.
+ */
 async function watchProbe(
   { probe }: ActivityDependencies,
   { runId, place, forMs, known }: WatchInput,
@@ -29,15 +34,15 @@ async function watchProbe(
 ): Promise<WatchedWriters> {
   const groups = await pollInActivity(
     () => probe.stalled?.(runId, place, forMs),
-    (stalled) => stallOf(stalled ?? [])?.what !== known?.what,
+    (stalled) => describeStall(stalled ?? [])?.what !== known?.what,
     { pollMs },
     { signal },
   );
-  const stall = stallOf(groups ?? []);
+  const stall = describeStall(groups ?? []);
   return stall ? { kind: 'stalled', stall } : { kind: groups ? 'pass' : 'unwatched' };
 }
 
-function stallOf(groups: readonly UnwritableGroup[]): Stall | undefined {
+function describeStall(groups: readonly UnwritableGroup[]): Stall | undefined {
   const [since] = groups.map((group) => group.since).sort();
   if (since === undefined) return undefined;
   const shards = groups.flatMap(({ group }) => group ?? []);

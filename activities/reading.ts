@@ -9,9 +9,13 @@ import { makeDrainPlan, makePipelinePlan, makePlan, makeSwitchPlan } from './mak
 import { rehearseAll, requireRehearsed, withoutEchoes } from './rehearsals.js';
 import { watchWriters } from './watch-writers.js';
 
-const effectsOnNode = ['drainNode', 'stopNode', 'installArtifact', 'startNode', 'restoreNode'] as const;
+const nodeActivities = ['drainNode', 'stopNode', 'installArtifact', 'startNode', 'restoreNode'] as const;
 
-/** Activities that change nothing. */
+/**
+ * Creates the general read-only activities, which observe a cluster, make plans, wait for gates and verify
+ * results. In the stored activity names, "rehearse" means a preflight check and "stand-by" means a backup
+ * worker.
+ */
 export const createReadingActivities = (deps: ActivityDependencies) =>
   looking(deps, {
     observeCluster: async ({ cluster, hosts }, ctx) => {
@@ -21,8 +25,8 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
         rehearseAll(deps, cluster, view, [], ctx),
         deps.system(cluster).dependents?.(cluster, [], ctx),
       ]);
-      const around = withoutEchoes(view, [...others, ...(dependents?.obstacles ?? []), ...moving]);
-      return { ...view, obstacles: [...view.obstacles, ...around] };
+      const obstacles = withoutEchoes(view, [...others, ...(dependents?.obstacles ?? []), ...moving]);
+      return { ...view, obstacles: [...view.obstacles, ...obstacles] };
     },
 
     makePlan: async (input, ctx) =>
@@ -56,9 +60,9 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       const node = nodeSpec(input.cluster, input.node);
       const artifact = input.cluster.artifacts[input.version];
       const report = await deps.host(node).software.verify(input.version, artifact, ctx);
-      // Asked directly before a node is taken out.
-      const of = { nodes: [node.id], versions: [input.version] };
-      await requireRehearsed(deps, input.cluster, effectsOnNode, of, ctx);
+      // This activity runs immediately before the node is drained, so repeat its preflight checks here.
+      const scope = { nodes: [node.id], versions: [input.version] };
+      await requireRehearsed(deps, input.cluster, nodeActivities, scope, ctx);
       return artifactVerdict(report, artifact?.sha256);
     },
 
@@ -72,7 +76,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
           `The node was not restarted. Install version ${version} on its host, then retry the step.`,
         );
       }
-      await requireRehearsed(deps, cluster, effectsOnNode, { nodes: [node], versions: [] }, ctx);
+      await requireRehearsed(deps, cluster, nodeActivities, { nodes: [node], versions: [] }, ctx);
     },
 
     readRouting: (input, ctx) =>

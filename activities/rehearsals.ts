@@ -21,45 +21,53 @@ import { type ActivityDependencies, type RehearsedActivities, sleep } from './ef
 import { observed } from './observed.js';
 import { inRouting } from './routing-obstacles.js';
 
+/*
+ * Preflight checks test what an activity will need without changing anything. They run during planning and
+ * again before each step, and return obstacles (blockers). The plugin interfaces call them `rehearse`.
+ */
+
 type Dependencies = Pick<ActivityDependencies, 'host' | 'router' | 'system'>;
-/** `staying`: replicas that go on following whom they follow, whoever the primary is. */
-type Planned = Rehearsed & { readonly staying?: readonly NodeId[] | undefined };
-type Try = (
+/** The nodes and versions to check. `staying` lists replicas that keep their upstream after a switchover. */
+type CheckScope = Rehearsed & { readonly staying?: readonly NodeId[] | undefined };
+type Check = (
   deps: Dependencies,
   cluster: ClusterSpec,
-  of: Planned,
+  scope: CheckScope,
   ctx: EffectContext,
 ) => Promise<readonly Obstacle[]>;
 
-/** Who tries what an effect will need, up to where something would change. */
-const ways = {
-  /** The machine, the service and the package of each node. */
+/** The available checks, by the component that performs them. */
+const checks = {
+  /** Checks each node's host, service and package. */
   host: async (deps, cluster, { nodes }, ctx) => {
     const touched = cluster.nodes.filter((n) => nodes.includes(n.id));
-    const found = touched.flatMap((node) => [
+    const obstacles = touched.flatMap((node) => [
       onHost(deps, cluster, node, ctx),
-      leftPreparing(deps, node, ctx),
+      checkModeFile(deps, node, ctx),
     ]);
-    return (await Promise.all(found)).flat();
+    return (await Promise.all(obstacles)).flat();
   },
   routing: (deps, cluster, _, ctx) => inRouting(deps, cluster, ctx),
-  system: async ({ system }, cluster, of, ctx) => (await system(cluster).rehearse?.(cluster, of, ctx)) ?? [],
+  system: async ({ system }, cluster, scope, ctx) =>
+    (await system(cluster).rehearse?.(cluster, scope, ctx)) ?? [],
   backup: async ({ system }, cluster, { versions }, ctx) =>
     (await system(cluster).backup?.rehearse?.(cluster, versions, ctx)) ?? [],
-  /** A switchover to each of the nodes. */
+  /** Checks a switchover to each of the nodes. */
   switchover: async ({ system }, cluster, { nodes, staying }, ctx) => {
     const { switchover } = system(cluster);
     return (
       (switchover?.kind === 'fence' && (await switchover.rehearse?.(cluster, nodes, ctx, staying))) || []
     );
   },
-} satisfies Record<string, Try>;
+} satisfies Record<string, Check>;
 
-type Way = keyof typeof ways;
-/** How each of these effects is rehearsed, or why that is not needed. */
-export type Rehearsals<A> = { readonly [K in keyof A]: readonly [Way, ...Way[]] | { readonly none: string } };
+type CheckName = keyof typeof checks;
+/** Maps each activity to its preflight checks, or to the reason why it needs none. */
+export type Rehearsals<A> = {
+  readonly [K in keyof A]: readonly [CheckName, ...CheckName[]] | { readonly none: string };
+};
 
-const looksFirst = { none: 'planning a major upgrade inspects both the source and target clusters' };
+const checkedByPlan = { none: 'planning a major upgrade inspects both the source and target clusters' };
 const inspects = {
   none: 'the `inspect` method checks this operation during planning and before each node is changed',
 };
@@ -67,8 +75,8 @@ const undoes = {
   none: 'this operation reverts an earlier change and needs only the access already checked for that change',
 };
 
-/** The compiler asks for an entry for each effect. */
-const rehearsals: Rehearsals<RehearsedActivities> = {
+/** The type requires an entry for every activity that makes changes. */
+const checksByActivity: Rehearsals<RehearsedActivities> = {
   holdData: ['host'],
   releaseData: undoes,
   createScratch: ['system'],
@@ -117,72 +125,76 @@ const rehearsals: Rehearsals<RehearsedActivities> = {
   cutOverStorage: inspects,
   dropStorage: undoes,
 
-  prepareMigration: looksFirst,
-  exportSource: looksFirst,
-  createSchema: looksFirst,
-  copyRanges: looksFirst,
-  finishSchema: looksFirst,
-  startStream: looksFirst,
+  prepareMigration: checkedByPlan,
+  exportSource: checkedByPlan,
+  createSchema: checkedByPlan,
+  copyRanges: checkedByPlan,
+  finishSchema: checkedByPlan,
+  startStream: checkedByPlan,
   stopStream: undoes,
-  makeCut: looksFirst,
+  makeCut: checkedByPlan,
   releaseCut: undoes,
-  followSource: looksFirst,
-  promoteStandby: looksFirst,
-  upgradeStandby: looksFirst,
-  startDestination: looksFirst,
-  checkIndexes: looksFirst,
-  gatherStatistics: looksFirst,
-  addReplicas: looksFirst,
-  fenceSide: looksFirst,
+  followSource: checkedByPlan,
+  promoteStandby: checkedByPlan,
+  upgradeStandby: checkedByPlan,
+  startDestination: checkedByPlan,
+  checkIndexes: checkedByPlan,
+  gatherStatistics: checkedByPlan,
+  addReplicas: checkedByPlan,
+  fenceSide: checkedByPlan,
   unfenceSide: undoes,
-  openSide: looksFirst,
-  openSurvivor: looksFirst,
-  acceptMigration: looksFirst,
+  openSide: checkedByPlan,
+  openSurvivor: checkedByPlan,
+  acceptMigration: checkedByPlan,
   discardMigration: undoes,
 };
 
-type Effect = keyof typeof rehearsals;
+type ActivityName = keyof typeof checksByActivity;
 
-const waysOf = (effects: readonly Effect[]): ReadonlySet<Way> =>
-  new Set(effects.flatMap((effect) => ('none' in rehearsals[effect] ? [] : rehearsals[effect])));
+const checksFor = (activities: readonly ActivityName[]): ReadonlySet<CheckName> =>
+  new Set(
+    activities.flatMap((activity) =>
+      'none' in checksByActivity[activity] ? [] : checksByActivity[activity],
+    ),
+  );
 
-async function rehearse(
+async function runChecks(
   deps: Dependencies,
   cluster: ClusterSpec,
-  of: Planned,
-  by: ReadonlySet<Way>,
+  scope: CheckScope,
+  names: ReadonlySet<CheckName>,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
-  return (await Promise.all([...by].map((way) => ways[way](deps, cluster, of, ctx)))).flat();
+  return (await Promise.all([...names].map((name) => checks[name](deps, cluster, scope, ctx)))).flat();
 }
 
-/**
- * What would fail of any effect. `moving`: of those that move the primary.
- * @param saves whether a run saves a backup
- */
+/** Runs all preflight checks. Returns the blockers of a switchover in `moving`, and the rest in `others`. */
 export async function rehearseAll(
   deps: Dependencies,
   cluster: ClusterSpec,
   view: ClusterView,
   versions: readonly string[],
   ctx: EffectContext,
-  saves = true,
+  savesBackup = true,
 ): Promise<{ readonly moving: readonly Obstacle[]; readonly others: readonly Obstacle[] }> {
   const nodes = cluster.nodes.map((n) => n.id);
   const asides = asidesOf(nodesOf(view));
-  // A rollback may need another successor than the upgrade.
-  const heirs = { nodes: nodes.filter((id) => !asides[id]), versions, staying: staying(asides) };
-  const by = new Set(waysOf(Object.keys(rehearsals) as Effect[]));
-  by.delete('switchover');
-  if (!saves) by.delete('backup');
+  // Check every promotable node, because a rollback may need a different candidate than the upgrade.
+  const candidates = { nodes: nodes.filter((id) => !asides[id]), versions, staying: staying(asides) };
+  const names = new Set(checksFor(Object.keys(checksByActivity) as ActivityName[]));
+  names.delete('switchover');
+  if (!savesBackup) names.delete('backup');
   const [moving, others] = await Promise.all([
-    rehearse(deps, cluster, heirs, new Set(['switchover']), ctx),
-    rehearse(deps, cluster, { nodes, versions }, by, ctx),
+    runChecks(deps, cluster, candidates, new Set(['switchover']), ctx),
+    runChecks(deps, cluster, { nodes, versions }, names, ctx),
   ]);
   return { moving: withoutEchoes(view, moving), others };
 }
 
-/** A node that was not there when the cluster was observed is refused for that, and one that was busy is named once. */
+/**
+ * Removes duplicate blockers, and "could not check" blockers for nodes that the view already shows as
+ * unreachable.
+ */
 export const withoutEchoes = (view: ClusterView, obstacles: readonly Obstacle[]): readonly Obstacle[] =>
   distinctObstacles(obstacles).filter((o) => {
     if (!isNotTried(o)) return true;
@@ -191,93 +203,99 @@ export const withoutEchoes = (view: ClusterView, obstacles: readonly Obstacle[])
   });
 
 /**
- * The rehearsal of the plan may be out of date: it was hours ago, or before other software was installed. So the effects of a
- * step are rehearsed again directly before it.
- * @throws REHEARSAL_FAILED, or the code of what would fail
+ * Repeats the preflight checks for a step's activities. The plan's results may be hours old, or predate a
+ * software installation.
+ * @throws The first blocker's error code, or `REHEARSAL_FAILED`.
  */
 export async function requireRehearsed(
   deps: Dependencies,
   cluster: ClusterSpec,
-  effects: readonly Effect[],
-  of: Planned & { readonly accept?: readonly string[] },
+  activities: readonly ActivityName[],
+  scope: CheckScope & { readonly accept?: readonly string[] },
   ctx: EffectContext,
 ): Promise<void> {
-  await requireNone(() => rehearse(deps, cluster, of, waysOf(effects), ctx), ctx, of.accept);
+  await requireNone(() => runChecks(deps, cluster, scope, checksFor(activities), ctx), ctx, scope.accept);
 }
 
 /**
- * @param accept the acknowledged risks, before a switchover that new risks should block
- * @throws REHEARSAL_FAILED, or the code of what would fail
+ * Runs `check`, retries while its blockers may be transient, and throws if any remain.
+ * @param accept The acknowledged risks. Pass them before a switchover, so that new risks block it.
+ * @throws The first blocker's error code, or `REHEARSAL_FAILED`.
  */
 export async function requireNone(
-  tried: () => Promise<readonly Obstacle[]>,
+  check: () => Promise<readonly Obstacle[]>,
   ctx: EffectContext,
   accept?: readonly string[],
 ): Promise<void> {
   const blocks = ({ acceptAs, blocksSwitchover }: Obstacle): boolean =>
     acceptAs === undefined || (blocksSwitchover === true && accept?.includes(acceptAs) === false);
-  const look = async (): Promise<readonly Obstacle[]> => {
-    const found = await tried();
-    // The gates of the step know who is there; what is tried here was tried before the run, too.
-    return found.filter((o) => blocks(o) && !isNotTried(o));
+  const findBlockers = async (): Promise<readonly Obstacle[]> => {
+    const obstacles = await check();
+    // Ignore unreachable nodes. The step's gates cover them, and they were checked during planning.
+    return obstacles.filter((o) => blocks(o) && !isNotTried(o));
   };
-  const began = performance.now();
-  const seen = new Set<string>();
-  // Any rehearsal can fail once because somebody restarts a node meanwhile, so an obstacle counts when it is seen again.
-  const mayPass = ({ code }: Obstacle): boolean =>
-    !seen.has(code) || performance.now() - began < (patienceMs[code] ?? 0);
-  let against = await look();
-  while (against.length > 0 && against.every(mayPass)) {
-    for (const { code } of against) seen.add(code);
-    ctx.heartbeat({ waitingFor: against.map((o) => o.message).join('; ') });
+  const startedAt = performance.now();
+  const previousCodes = new Set<string>();
+  // A concurrent node restart can fail any check once, so a blocker counts only when it recurs.
+  const mayBeTransient = ({ code }: Obstacle): boolean =>
+    !previousCodes.has(code) || performance.now() - startedAt < (gracePeriodsMs[code] ?? 0);
+  let blockers = await findBlockers();
+  while (blockers.length > 0 && blockers.every(mayBeTransient)) {
+    for (const { code } of blockers) previousCodes.add(code);
+    ctx.heartbeat({ waitingFor: blockers.map((o) => o.message).join('; ') });
     await sleep(pollMs, ctx.signal);
-    against = await look();
+    blockers = await findBlockers();
   }
-  const [first] = against;
+  const [first] = blockers;
   if (!first) return;
   throw new RollgateError(
     isErrorCode(first.code) ? first.code : 'REHEARSAL_FAILED',
-    against.map((o) => o.message).join('; '),
-    `${against.map((o) => o.remedy).join(' ')} Then retry the step. The failed check made no changes, and the primary was not stopped.`,
+    blockers.map((o) => o.message).join('; '),
+    `${blockers.map((o) => o.remedy).join(' ')} Then retry the step. The failed check made no changes, and the primary was not stopped.`,
   );
 }
 
-/** How long to wait for obstacles that may go away by themselves. We have stopped no node meanwhile. */
-const patienceMs: Readonly<Record<string, number>> = {
-  // A machine's own upgrade of its packages.
+/**
+ * How long to wait for blockers that can clear automatically. The step has not stopped a node at this point.
+ */
+const gracePeriodsMs: Readonly<Record<string, number>> = {
+  // The host is running its own package upgrade.
   UPGRADE_UNDER_WAY: 600_000,
-  // A node that others restart.
+  // A node may be restarting outside rollgate.
   ROUTER_NO_LOGIN: 60_000,
 };
 const pollMs = 1000;
 
 const isErrorCode = (code: string): code is ErrorCode => code in errorCatalogue;
 
-/** Obstacles that a node's host names. A host that does not answer is an obstacle itself. */
+/** Runs the preflight checks of a node's host. An unreachable host is itself a blocker. */
 export async function onHost(
   { host, system }: Pick<ActivityDependencies, 'host' | 'system'>,
   cluster: ClusterSpec,
   node: NodeSpec,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
-  const found = await observed(async () => {
-    const at = host(node);
-    if (!at.lifecycle.preflight) return [];
-    return at.lifecycle.preflight(system(cluster).launch(cluster, node.id), cluster.artifacts, ctx);
+  const result = await observed(async () => {
+    const nodeHost = host(node);
+    if (!nodeHost.lifecycle.preflight) return [];
+    return nodeHost.lifecycle.preflight(system(cluster).launch(cluster, node.id), cluster.artifacts, ctx);
   }, ctx);
-  if (found.kind === 'known') return found.value;
+  if (result.kind === 'known') return result.value;
   return [
     {
       code: 'HOST_UNKNOWN',
       node: node.id,
-      message: `could not run preflight checks on the host of ${node.id}: ${found.reason}`,
+      message: `could not run preflight checks on the host of ${node.id}: ${result.reason}`,
       remedy: 'Make sure that the worker can connect to the host with the settings in the cluster file.',
     },
   ];
 }
 
-/** A node whose mode file says `preparing`, or cannot be understood, would be stopped and not started again. */
-async function leftPreparing(
+/**
+ * Reports a node whose mode file (the record of its data directory's state) is unreadable or says
+ * `preparing`. Such a node could be stopped but not restarted.
+ */
+async function checkModeFile(
   { host }: Dependencies,
   node: NodeSpec,
   ctx: EffectContext,
@@ -288,7 +306,7 @@ async function leftPreparing(
     record = await host(node).data.readMode(ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
-    // A host that does not answer is refused by `onHost`, and that of a plugin may know no modes.
+    // `checkHost` reports unreachable hosts, and a plugin's host may not support mode files.
     return error instanceof RollgateError && error.code === 'FORMAT_UNKNOWN'
       ? [asObstacle(error, node.id)]
       : [];

@@ -3,7 +3,10 @@ import type { ClusterSpec, EffectContext, NodeId, Obstacle } from '../core/index
 import { withOnly } from '../core/with-only.js';
 import type { ActivityDependencies } from './effect.js';
 
-/** Obstacles that the router names. A router that does not answer is an obstacle itself. */
+/**
+ * Runs the preflight checks of the cluster's connection poolers and load balancers. An error is returned as a
+ * blocker.
+ */
 export async function inRouting(
   { router }: Pick<ActivityDependencies, 'router'>,
   cluster: ClusterSpec,
@@ -18,19 +21,22 @@ export async function inRouting(
   }
 }
 
-const isLogin = ({ code }: Obstacle): boolean => code === 'ROUTER_NO_LOGIN';
+const isLoginFailure = ({ code }: Obstacle): boolean => code === 'ROUTER_NO_LOGIN';
 
-/** A router has to know every node, but cannot log in on one that does not run: a failed login counts only at `nodes`. */
+/**
+ * Runs a routing check, but counts login failures only for `nodes`. A router must be configured for every
+ * node, yet cannot log in to one that is not running.
+ */
 export async function withLoginsAt(
   nodes: readonly NodeId[],
   cluster: ClusterSpec,
-  obstaclesOf: (cluster: ClusterSpec) => Promise<readonly Obstacle[]>,
+  check: (cluster: ClusterSpec) => Promise<readonly Obstacle[]>,
 ): Promise<readonly Obstacle[]> {
-  const found = await obstaclesOf(cluster);
-  if (!found.some(isLogin)) return found;
-  const there = await obstaclesOf(withOnly(cluster, nodes));
+  const obstacles = await check(cluster);
+  if (!obstacles.some(isLoginFailure)) return obstacles;
+  const subsetObstacles = await check(withOnly(cluster, nodes));
   return [
-    ...found.filter((o) => !isLogin(o)),
-    ...there.filter((o) => isLogin(o) || o.code === 'ROUTER_UNREACHABLE'),
+    ...obstacles.filter((o) => !isLoginFailure(o)),
+    ...subsetObstacles.filter((o) => isLoginFailure(o) || o.code === 'ROUTER_UNREACHABLE'),
   ];
 }

@@ -34,12 +34,12 @@ export async function settlePrimary(
       timeoutMs: attemptMs,
       earlierAttemptsMs: ctx.spentMs ?? 0,
       isBackupWorker: backupJournal !== undefined,
-      canPauseClients: clients.canWait,
+      canPauseClients: clients.canPause,
     };
     try {
       return await runSwitchover({ switchover, clients, input, ctx, journal }, attempt);
     } finally {
-      clients.leave();
+      clients.stopRenewing();
     }
   }
   const attach = async () => timestamped(await system.attach?.(cluster, group, input.leave ?? [], ctx));

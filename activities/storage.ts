@@ -10,12 +10,19 @@ import { factsOf } from './plan-facts.js';
 import { requireNone } from './rehearsals.js';
 import { systemForPlan } from './required-ports.js';
 
-/** The activities of a change of storage (R-MIG 6). */
+/**
+ * Creates the activities of a storage change. For each node, they build a copy of its data with new storage
+ * settings, compare it, keep it up to date, cut over to it, and drop the unused copy. The `of` argument holds
+ * the node and its new settings. See R-MIG 6 in test/RULES.md.
+ */
 export function createStorageActivities(deps: ActivityDependencies) {
   const facetOf = (cluster: ClusterSpec): StorageFacet => needed(deps.system(cluster), 'storage');
 
-  /** The facet, for an effect that has not come late. */
-  const claimed = async (
+  /**
+   * Registers the fencing token on the host, which rejects a superseded attempt, and returns the storage
+   * facet.
+   */
+  const claim = async (
     cluster: ClusterSpec,
     { node }: ChangingNode,
     ctx: EffectContext,
@@ -25,15 +32,16 @@ export function createStorageActivities(deps: ActivityDependencies) {
     return facetOf(cluster);
   };
 
-  const look = async (
+  const observe = async (
     cluster: ClusterSpec,
     nodes: readonly ChangingNode[],
     ctx: EffectContext,
   ): Promise<StorageViews> => {
-    const seen = nodes.map(
-      async (of) => [of.node, await observed(() => facetOf(cluster).look(cluster, of, ctx), ctx)] as const,
+    const entries = nodes.map(
+      async (node) =>
+        [node.node, await observed(() => facetOf(cluster).look(cluster, node, ctx), ctx)] as const,
     );
-    return Object.fromEntries(await Promise.all(seen));
+    return Object.fromEntries(await Promise.all(entries));
   };
 
   return {
@@ -44,28 +52,27 @@ export function createStorageActivities(deps: ActivityDependencies) {
         const [facts, prospect, storages] = await Promise.all([
           factsOf(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),
           system.storage?.inspect(cluster, nodes, ctx),
-          look(cluster, nodes, ctx),
+          observe(cluster, nodes, ctx),
         ]);
         const plan = planStorageChange({ facts, storageChange, prospect, storages });
         return withCalendars(plan, [storageChange, cluster], Date.now());
       },
       rehearseStorage: ({ cluster, of }, ctx) =>
         requireNone(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),
-      observeStorage: ({ cluster, nodes }, ctx) => look(cluster, nodes, ctx),
+      observeStorage: ({ cluster, nodes }, ctx) => observe(cluster, nodes, ctx),
       readWire: ({ cluster, node }, ctx) => facetOf(cluster).wire(cluster, node, ctx),
     }),
     ...changing(deps, {
-      exportStorage: async ({ cluster, of }, ctx) =>
-        (await claimed(cluster, of, ctx)).export(cluster, of, ctx),
+      exportStorage: async ({ cluster, of }, ctx) => (await claim(cluster, of, ctx)).export(cluster, of, ctx),
       makeStorage: async ({ cluster, of, at }, ctx) =>
-        (await claimed(cluster, of, ctx)).make(cluster, of, at, ctx),
+        (await claim(cluster, of, ctx)).make(cluster, of, at, ctx),
       compareStorage: async ({ cluster, of, at }, ctx) =>
-        (await claimed(cluster, of, ctx)).compare(cluster, of, at, ctx),
-      feedStorage: async ({ cluster, of }, ctx) => (await claimed(cluster, of, ctx)).feed(cluster, of, ctx),
+        (await claim(cluster, of, ctx)).compare(cluster, of, at, ctx),
+      feedStorage: async ({ cluster, of }, ctx) => (await claim(cluster, of, ctx)).feed(cluster, of, ctx),
       cutOverStorage: async ({ cluster, of, use }, ctx) =>
-        (await claimed(cluster, of, ctx)).cutOver(cluster, of, use, ctx),
+        (await claim(cluster, of, ctx)).cutOver(cluster, of, use, ctx),
       dropStorage: async ({ cluster, of, which }, ctx) =>
-        (await claimed(cluster, of, ctx)).drop(cluster, of, which, ctx),
+        (await claim(cluster, of, ctx)).drop(cluster, of, which, ctx),
     }),
   };
 }

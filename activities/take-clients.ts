@@ -16,58 +16,78 @@ import { isRoutingError } from '../core/switchover/failures.js';
 import { clientsOf } from './clients.js';
 import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './effect.js';
 
+/*
+ * Pauses clients and routes them to the other cluster (side) during the cutover or rollback of a major
+ * upgrade.
+ */
+
 /**
- * The source of a migration with the nodes of both sides, and with those of its routers that can hold clients: they take them to
- * whichever side takes the writes. `undefined`: no router can, and clients find the other side themselves.
+ * Returns a cluster definition with the nodes of both clusters, and the source's routers that can pause
+ * clients. Returns `undefined` if no router can, in which case clients must find the writable cluster
+ * themselves.
  */
 export function bothSides(
   { router }: Pick<ActivityDependencies, 'router'>,
   { source, destination }: Pair,
 ): ClusterSpec | undefined {
-  const routing = [source.routing].flat().filter((one) => router({ ...source, routing: one }).hold);
+  const routing = [source.routing].flat().filter((spec) => router({ ...source, routing: spec }).hold);
   return routing.length === 0
     ? undefined
     : { ...source, routing, nodes: [...source.nodes, ...destination.nodes] };
 }
 
-/** How soon a router is asked again, ms. Each try to hold clients lets all of them wait for a moment, so its pause doubles. */
-const againMs = 1000;
+/**
+ * The delay before retrying a router. `fenceSide` doubles it, because every attempt to pause clients delays
+ * all of them.
+ */
+const retryDelayMs = 1000;
 
-/** Close the sending side while its clients wait, as far as a router holds them. They stay held until the other side is open. */
+/**
+ * Pauses the clients if possible, and fences the publishing cluster. They stay paused until the other cluster
+ * accepts writes.
+ */
 export async function fenceSide(
   deps: Pick<ActivityDependencies, 'router' | 'secrets'>,
   facet: MigrationFacet,
   { pair, direction, ...limits }: Omit<Parameters<MigrationChangingActivities['fenceSide']>[0], 'runId'>,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const both = bothSides(deps, pair);
-  if (!both) return facet.fence(pair, direction, limits, ctx);
-  const clients = clientsOf(deps.router(both), both, ctx);
-  const end = performance.now() + limits.timeoutMs;
-  for (let pauseMs = againMs; ; pauseMs *= 2) {
+  const combined = bothSides(deps, pair);
+  if (!combined) return facet.fence(pair, direction, limits, ctx);
+  const clients = clientsOf(deps.router(combined), combined, ctx);
+  const deadline = performance.now() + limits.timeoutMs;
+  for (let pauseMs = retryDelayMs; ; pauseMs *= 2) {
     const open: { primary?: NodeId } = {};
     const hold = (primary: NodeId): Promise<void> => {
       open.primary = primary;
       return clients.hold(primary);
     };
     try {
-      const timeoutMs = Math.max(0, end - performance.now());
+      const timeoutMs = Math.max(0, deadline - performance.now());
       return await facet.fence(pair, direction, { ...limits, timeoutMs, hold }, ctx);
     } catch (error) {
-      // The side is open again. If it is not, the router's machine looks for the side that is.
-      if (open.primary !== undefined && clients.wait && (await isOpen(facet, pair, direction, ctx)))
+      // Resume the clients if the fence was reverted. Otherwise, the watchdog on the router's host finds the
+      // writable cluster.
+      if (
+        open.primary !== undefined &&
+        clients.arePaused &&
+        (await acceptsClients(facet, pair, direction, ctx))
+      )
         await clients.sendTo(open.primary).catch(() => undefined);
       if (!(error instanceof RollgateError && isRoutingError(error))) throw error;
-      if (performance.now() + pauseMs >= end) throw toFailure(error, deps.secrets, { final: true });
+      if (performance.now() + pauseMs >= deadline) throw toFailure(error, deps.secrets, { final: true });
     } finally {
-      clients.leave();
+      clients.stopRenewing();
     }
     await sleep(pauseMs, ctx.signal);
   }
 }
 
-/** Whether the sending side lets its clients in. A call that another one has overtaken does not learn it. */
-async function isOpen(
+/**
+ * Returns whether the publishing cluster accepts clients. Returns false if the check fails, as in a
+ * superseded attempt.
+ */
+async function acceptsClients(
   facet: MigrationFacet,
   pair: Pair,
   direction: Direction,
@@ -77,19 +97,19 @@ async function isOpen(
   return sides !== undefined && valueOf(sides[senderOf(direction)]) === true;
 }
 
-/** How long a router that refuses is asked again, ms. */
-const patienceMs = 30_000;
+/** How long to retry a router that fails to resume the clients. */
+const releaseTimeoutMs = 30_000;
 
-/** Whoever writes through a router of the source writes to this node from now on. */
+/** Routes the clients of the source cluster's routers to the node `to`, and resumes them. */
 export async function takeClients(
   deps: Pick<ActivityDependencies, 'router' | 'secrets'>,
   pair: Pair,
   to: NodeId,
   ctx: EffectContext,
 ): Promise<SentClients> {
-  const both = bothSides(deps, pair);
-  if (!both) return {};
-  const clients = clientsOf(deps.router(both), both, ctx);
+  const combined = bothSides(deps, pair);
+  if (!combined) return {};
+  const clients = clientsOf(deps.router(combined), combined, ctx);
   const release = async (): Promise<{ error?: string }> => {
     try {
       await clients.sendTo(to);
@@ -100,6 +120,6 @@ export async function takeClients(
       return { error: deps.secrets.redact(`${error.message}. ${error.remedy}`) };
     }
   };
-  const limits = { timeoutMs: patienceMs, pollMs: againMs };
+  const limits = { timeoutMs: releaseTimeoutMs, pollMs: retryDelayMs };
   return { clients: await pollInActivity(release, ({ error }) => error === undefined, limits, ctx) };
 }

@@ -12,22 +12,34 @@ import { type ActivityDependencies, effect, pollInActivity } from './effect.js';
 import { makePlan } from './make-plan.js';
 import { sha256 } from './plan-facts.js';
 
-/** After so long without news the workflow gets a turn, in which it may begin a new history, ms. */
-const quietMs = 86_400_000;
-/** The first look is at every cluster. */
-const looksAtOnce = 20;
+/*
+ * The activities of a release train, which upgrades a fleet by starting one run per cluster. `watchTrain`
+ * polls runs and metrics until `decide` returns a decision, and `actForTrain` performs one of that decision's
+ * actions.
+ */
 
-/** All that looks and actions touch, the clock too: so weeks are tested in milliseconds. */
+/** The watch returns after a day without a decision, so that the workflow can continue as new. */
+const maxWatchMs = 86_400_000;
+/** Limits concurrency, because the first observation queries every cluster. */
+const maxConcurrentQueries = 20;
+
+/**
+ * All external dependencies of a train. They include the clock, so that tests can simulate weeks in
+ * milliseconds.
+ */
 export interface TrainMeans extends TrainPorts {
   now(): number;
   plan(input: RunInput): Promise<Plan>;
   redact(text: string): string;
   readonly signal: AbortSignal;
-  /** When Temporal gave out this attempt: it grows from one action to the next, whatever the clocks of workers say. */
+  /**
+   * The fencing token, which is the time when Temporal scheduled this attempt. It increases regardless of
+   * worker clocks.
+   */
   readonly token: number;
 }
 
-const meansOf = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainMeans => ({
+const createTrainDeps = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainMeans => ({
   ...ports,
   now: () => Date.now(),
   plan: (input) => makePlan(deps, { ...input, runId: ctx.runId }, ctx),
@@ -38,29 +50,30 @@ const meansOf = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectConte
 
 export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPorts): TrainActivities => ({
   watchTrain: ({ runId, train }) => {
-    // It lasts for weeks, and nobody waits until it has heard of its cancellation.
+    // Heartbeats can be infrequent, because the watch lasts for weeks and the workflow does not wait for its
+    // cancellation.
     const heartbeatEveryMs = 0.6 * (Context.current().info.heartbeatTimeoutMs ?? 1000);
-    const watching = (ctx: EffectContext) => watch(meansOf(deps, ports, ctx), train, ctx);
+    const watching = (ctx: EffectContext) => watch(createTrainDeps(deps, ports, ctx), train, ctx);
     return effect({ runId }, deps.secrets, watching, heartbeatEveryMs);
   },
-  actForTrain: (input) => effect(input, deps.secrets, (ctx) => act(meansOf(deps, ports, ctx), input)),
+  actForTrain: (input) => effect(input, deps.secrets, (ctx) => act(createTrainDeps(deps, ports, ctx), input)),
 });
 
 async function watch(
-  means: TrainMeans,
-  given: Omit<Train, 'requests'>,
+  deps: TrainMeans,
+  state: Omit<Train, 'requests'>,
   ctx: EffectContext,
 ): Promise<TrainDecision | undefined> {
-  const train = { ...given, requests: [] };
+  const train = { ...state, requests: [] };
   ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
   const check = async (): Promise<TrainDecision | undefined> =>
-    decide(train, await lookAt(means, train), means.now(), sha256);
-  const limits = { timeoutMs: quietMs, pollMs: train.spec.lookEvery };
+    decide(train, await lookAt(deps, train), deps.now(), sha256);
+  const limits = { timeoutMs: maxWatchMs, pollMs: train.spec.lookEvery };
   const decision = await pollInActivity(check, Boolean, limits, ctx);
   return decision && { ...decision, memo: memoOf(train, decision) };
 }
 
-/** What lists and metrics know of a train without asking it. */
+/** Builds the Temporal memo, from which listings and metrics read a train's status without querying it. */
 const memoOf = ({ id, fleet }: Train, { progress: { status, waits } }: TrainDecision) => ({
   id,
   status,
@@ -68,6 +81,7 @@ const memoOf = ({ id, fleet }: Train, { progress: { status, waits } }: TrainDeci
   needsPerson: waits.some(({ kind }) => kind === 'approval' || kind === 'person'),
 });
 
+/** Builds the marker that identifies a run as belonging to this train. */
 const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt: number): RunMark => ({
   train,
   trainId,
@@ -78,31 +92,31 @@ const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt:
 export async function lookAt(ports: TrainMeans, train: Train): Promise<TrainLook> {
   const { signal } = ports;
   if (train.progress.endedAt !== undefined) return { runs: {}, metrics: {} };
-  const asks = asksOf(train);
+  const queries = asksOf(train);
   const runs: [string, SeenRun][] = [];
-  const lookAtRuns = async (): Promise<void> => {
-    for (let ask = asks.shift(); ask; ask = asks.shift()) {
+  const observeRuns = async (): Promise<void> => {
+    for (let query = queries.shift(); query; query = queries.shift()) {
       signal.throwIfAborted();
-      const seen = await ports.runs
-        .look(ask, markOf(train.id, train.spec, ask.attempt))
+      const run = await ports.runs
+        .look(query, markOf(train.id, train.spec, query.attempt))
         .catch((error: unknown): SeenRun => ({
           kind: 'unknown',
           why: clipped(ports.redact(messageOf(error))),
         }));
-      runs.push([ask.cluster, seen]);
+      runs.push([query.cluster, run]);
     }
   };
-  // Metrics may take seconds, and runs are to be seen as they are at the decision.
+  // Query the metrics first. They can take seconds, and the runs' status must be current at the decision.
   const metrics = await Promise.all(
     train.spec.halt.metrics.map(async (m) => [m.name, await ports.metric(m, signal)] as const),
   );
-  const began = ports.now();
-  await Promise.all(Array.from({ length: Math.min(looksAtOnce, asks.length) }, lookAtRuns));
-  // In one order, whichever answer came first: else two looks that saw the same would differ.
+  const startedAt = ports.now();
+  await Promise.all(Array.from({ length: Math.min(maxConcurrentQueries, queries.length) }, observeRuns));
+  // Sort the runs so that equal observations do not differ by response order.
   return {
     runs: Object.fromEntries(runs.sort(([a], [b]) => (a < b ? -1 : 1))),
     metrics: Object.fromEntries(metrics),
-    began,
+    began: startedAt,
   };
 }
 
@@ -112,7 +126,7 @@ export async function act(
 ): Promise<ActionOutcome> {
   const { runs, token } = ports;
   const owner = `train ${spec.name}`;
-  const steer = async (
+  const sendControl = async (
     { cluster, runId }: { readonly cluster: string; readonly runId: string },
     control: Parameters<TrainRuns['steer']>[2],
     input: ControlInput,
@@ -128,44 +142,44 @@ export async function act(
   switch (action.kind) {
     case 'plan': {
       const { cluster, attempt } = action;
-      // The plan of a cluster with a node down would say little.
-      const seen = await runs.look({ cluster, attempt }, markOf(trainId, spec, attempt));
-      return seen.kind === 'none' ? plannedIn(await ports.plan(inputOf(cluster, true))) : seen;
+      // Do not plan while a run is active, because it may have stopped a node.
+      const run = await runs.look({ cluster, attempt }, markOf(trainId, spec, attempt));
+      return run.kind === 'none' ? planOutcome(await ports.plan(inputOf(cluster, true))) : run;
     }
     case 'start': {
       const { cluster, attempt, notAfter, isApproved } = action;
       const mark = markOf(trainId, spec, attempt);
-      // An attempt before this one may have started it, and died before it could say so.
-      const ask = { cluster, attempt, since: new Date(Date.parse(notAfter) - startWithinMs).toISOString() };
-      const seen = await runs.look(ask, mark);
-      if (seen.kind !== 'none') return seen;
+      // An earlier attempt may have started the run and crashed before reporting it.
+      const query = { cluster, attempt, since: new Date(Date.parse(notAfter) - startWithinMs).toISOString() };
+      const run = await runs.look(query, mark);
+      if (run.kind !== 'none') return run;
       if (ports.now() >= Date.parse(notAfter)) return { kind: 'late' };
       const runId = await runs.start(inputOf(cluster, isApproved), mark, Date.parse(notAfter));
       if (runId !== undefined)
         return { kind: 'started', runId, startedAt: new Date(ports.now()).toISOString() };
-      const first = await runs.look(ask, mark);
-      return first.kind === 'none' ? { kind: 'busy' } : first;
+      const existing = await runs.look(query, mark);
+      return existing.kind === 'none' ? { kind: 'busy' } : existing;
     }
     case 'hold':
-      return steer(action, 'pause', { reason: action.reason });
+      return sendControl(action, 'pause', { reason: action.reason });
     case 'release':
-      return steer(action, 'resume', { reason: 'the release train resumed' });
+      return sendControl(action, 'resume', { reason: 'the release train resumed' });
     case 'reschedule': {
       const calendars = { run: calendarOf(spec), cluster: action.own };
-      return steer(action, 'reschedule', { reason: "the release train's schedule changed", calendars });
+      return sendControl(action, 'reschedule', { reason: "the release train's schedule changed", calendars });
     }
     case 'notify':
       await ports.notify(action.to, action.message, ports.signal);
       return { kind: 'done' };
     default:
-      // Tried again, by another worker if there is one.
+      // Temporal retries the activity, possibly on a newer worker.
       throw new RangeError(
         `this worker is too old to perform an action scheduled by a newer worker: ${(action as { title: string }).title}`,
       );
   }
 }
 
-const plannedIn = (plan: Plan): ActionOutcome => ({
+const planOutcome = (plan: Plan): ActionOutcome => ({
   kind: 'planned',
   plan: plan.kind,
   ...termsIn(plan),

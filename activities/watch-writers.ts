@@ -14,17 +14,25 @@ import { withLoginsAt } from './routing-obstacles.js';
 type Input = Parameters<ReadingActivities['watchWriters']>[0];
 type Dependencies = Pick<ActivityDependencies, 'system' | 'router' | 'secrets'>;
 
-/** Writers that wait longer are told of, within two seconds; a switchover that goes well takes less, ms. */
-const tellAfterMs = 1000;
-const lookEveryMs = 200;
-/** A router is asked by a program on its machine: seldom, unless the primary has moved in the last minute, ms. */
-const askRouterEveryMs = { usually: 5000, soon: 600 };
-const soonForMs = 60_000;
-const askWhyEveryMs = 5000;
+/**
+ * Writers that are blocked for this long are reported, within two seconds in total. A normal switchover is
+ * shorter.
+ */
+const reportAfterMs = 1000;
+const pollMs = 200;
+/**
+ * Polling a router runs a script on its host, so the short interval applies only during a stall or within a
+ * minute of a switchover.
+ */
+const routerPollMs = { usually: 5000, soon: 600 };
+const fastPollingMs = 60_000;
+const diagnoseEveryMs = 5000;
 
 /**
- * Look until somebody has waited to write for too long, then until it is known why, then until writes pass again.
- * A writer that waits at the first look counts from `known.since`: no attempt has looked in between.
+ * Monitors the servers and routers for blocked writers, and returns when the situation differs from `known`.
+ * The workflow calls it repeatedly to learn that a stall has started, what caused it, and that it has ended.
+ * Writers found by the first poll count as blocked from `known.since`, because nothing polled between the
+ * calls.
  */
 export async function watchWriters(
   deps: Dependencies,
@@ -33,69 +41,72 @@ export async function watchWriters(
 ): Promise<WatchedWriters> {
   const [system, router] = [deps.system(cluster), deps.router(cluster)];
   if (!system.waiting && !router.waiting) return { kind: 'unwatched' };
-  /** What could not be learned, for Temporal's UI: whoever needs it for a step says so there. */
-  const unlearned: string[] = [];
-  const learn = async <T>(look: () => Promise<readonly T[]> | undefined): Promise<readonly T[]> => {
+  /**
+   * The errors of the current poll. They are only shown in the Temporal UI, because steps report their own
+   * errors.
+   */
+  const errors: string[] = [];
+  const tryRead = async <T>(read: () => Promise<readonly T[]> | undefined): Promise<readonly T[]> => {
     try {
-      return (await look()) ?? [];
+      return (await read()) ?? [];
     } catch (error) {
       ctx.signal.throwIfAborted();
-      unlearned.push(deps.secrets.redact(messageOf(error)));
+      errors.push(deps.secrets.redact(messageOf(error)));
       return [];
     }
   };
   const clients = { waiting: [] as readonly WaitingWriter[], nextAt: 0, soonUntil: known ? Infinity : 0 };
-  const atRouter = async (): Promise<readonly WaitingWriter[]> => {
+  const pollRouter = async (): Promise<readonly WaitingWriter[]> => {
     const now = performance.now();
     if (now >= clients.nextAt) {
-      clients.nextAt = now + askRouterEveryMs[now < clients.soonUntil ? 'soon' : 'usually'];
-      clients.waiting = await learn(() => router.waiting?.(cluster, ctx));
+      clients.nextAt = now + routerPollMs[now < clients.soonUntil ? 'soon' : 'usually'];
+      clients.waiting = await tryRead(() => router.waiting?.(cluster, ctx));
     }
     return clients.waiting;
   };
 
-  let askedWhyAt = -Infinity;
+  let diagnosedAt = -Infinity;
   let since = new Map<string, number>();
-  for (let began = known && Date.parse(known.since); ; began = undefined) {
-    unlearned.length = 0;
-    const seen = await Promise.all([learn(() => system.waiting?.(cluster, ctx)), atRouter()]);
+  for (let knownSince = known && Date.parse(known.since); ; knownSince = undefined) {
+    errors.length = 0;
+    const results = await Promise.all([tryRead(() => system.waiting?.(cluster, ctx)), pollRouter()]);
     const now = Date.now();
-    const waiting = seen.flat();
+    const waiting = results.flat();
     if (waiting.some((w) => w.node === undefined)) {
-      clients.soonUntil = performance.now() + soonForMs;
-      clients.nextAt = Math.min(clients.nextAt, performance.now() + askRouterEveryMs.soon);
+      clients.soonUntil = performance.now() + fastPollingMs;
+      clients.nextAt = Math.min(clients.nextAt, performance.now() + routerPollMs.soon);
     }
-    since = new Map(waiting.map(({ key }) => [key, since.get(key) ?? began ?? now]));
+    since = new Map(waiting.map(({ key }) => [key, since.get(key) ?? knownSince ?? now]));
     const sinceOf = ({ key }: WaitingWriter): number => since.get(key) ?? now;
-    const late = waiting.find((w) => now - sinceOf(w) >= tellAfterMs);
-    if (known && !late && unlearned.length === 0) return { kind: 'pass' };
-    if (late && late.what !== known?.what) {
-      const { what, relief } = late;
-      const stall = { since: new Date(sinceOf(late)).toISOString(), what, causes: [] };
+    const stalled = waiting.find((w) => now - sinceOf(w) >= reportAfterMs);
+    if (known && !stalled && errors.length === 0) return { kind: 'pass' };
+    if (stalled && stalled.what !== known?.what) {
+      const { what, relief } = stalled;
+      const stall = { since: new Date(sinceOf(stalled)).toISOString(), what, causes: [] };
       return { kind: 'stalled', stall: { ...stall, ...(relief && { relief }) } };
     }
-    if (known?.causes.length === 0 && performance.now() - askedWhyAt >= askWhyEveryMs) {
-      askedWhyAt = performance.now();
-      const causes = await learn(() => causesOf(deps, cluster, late?.node, ctx));
+    if (known?.causes.length === 0 && performance.now() - diagnosedAt >= diagnoseEveryMs) {
+      diagnosedAt = performance.now();
+      const causes = await tryRead(() => findCauses(deps, cluster, stalled?.node, ctx));
       if (causes.length > 0) return { kind: 'stalled', stall: { ...known, causes } };
     }
-    // The details are a copy, because heartbeats repeat them until the next look has ended.
-    ctx.heartbeat({ waitingFor: late?.what, unlearned: [...unlearned] });
-    await sleep(lookEveryMs, ctx.signal);
+    // Copy the array, because heartbeats resend these details while the next poll modifies it.
+    ctx.heartbeat({ waitingFor: stalled?.what, unlearned: [...errors] });
+    await sleep(pollMs, ctx.signal);
   }
 }
 
 /**
- * What a switchover needs is tried again: if a program refuses it, its words are the reason. What somebody may accept keeps no
- * client waiting.
+ * Repeats the switchover or routing preflight checks to find the cause of a stall. Risks that an operator can
+ * acknowledge are omitted, because they do not block clients.
  */
-async function causesOf(
+async function findCauses(
   { system, router }: Dependencies,
   cluster: ClusterSpec,
   node: NodeId | undefined,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
-  const found = async (): Promise<readonly Obstacle[] | undefined> => {
+  const runChecks = async (): Promise<readonly Obstacle[] | undefined> => {
     if (node === undefined) {
       // Without a primary the router is not the cause, and a failed login matters only on a primary.
       const { groups } = await system(cluster).observe(cluster, ctx);
@@ -104,11 +115,11 @@ async function causesOf(
       return withLoginsAt(
         primaries,
         cluster,
-        async (of) => (await router(cluster).obstacles?.(of, ctx)) ?? [],
+        async (subset) => (await router(cluster).obstacles?.(subset, ctx)) ?? [],
       );
     }
     const { switchover } = system(cluster);
     return switchover?.kind === 'fence' ? switchover.rehearse?.(cluster, [node], ctx) : undefined;
   };
-  return ((await found()) ?? []).filter((o) => o.acceptAs === undefined);
+  return ((await runChecks()) ?? []).filter((o) => o.acceptAs === undefined);
 }

@@ -4,33 +4,38 @@ import { type Calendar, timeZoneOf } from '../core/schedule/calendar.js';
 import { opennessAt, wallTime } from '../core/schedule/openings.js';
 import { type ActivityDependencies, looking, pollInActivity } from './effect.js';
 
-/** What a run asks before a step that disturbs clients, and while that waits. */
+/**
+ * Creates the activities for maintenance windows. A run evaluates its calendars before each step that affects
+ * clients, and watches for role changes while it waits for a window.
+ */
 export const createWindowActivities = (deps: ActivityDependencies) =>
   looking(deps, {
-    lookAtCalendars: ({ calendars }) => Promise.resolve(lookAt(calendars, Date.now())),
+    lookAtCalendars: ({ calendars }) => Promise.resolve(evaluateCalendars(calendars, Date.now())),
 
     watchPrimaries: async ({ cluster, known, pollMs }, ctx) => {
       const readRoles = async (): Promise<string> =>
-        rolesIn(await deps.system(cluster).observe(cluster, ctx));
+        formatRoles(await deps.system(cluster).observe(cluster, ctx));
       return pollInActivity(readRoles, (roles) => roles !== known, { pollMs }, ctx);
     },
   });
 
-function lookAt(calendars: readonly Calendar[], now: number): CalendarLook {
+function evaluateCalendars(calendars: readonly Calendar[], now: number): CalendarLook {
   try {
-    const seen = opennessAt(calendars, now);
-    if (seen.kind === 'open') return { kind: 'open', ...(Number.isFinite(seen.to) && { notAfter: seen.to }) };
-    const { next } = seen;
-    // The reason of a freeze comes to terminals: it must not steer them.
-    const why = seen.why.replace(/\p{Cc}+/gu, ' ');
+    const state = opennessAt(calendars, now);
+    if (state.kind === 'open')
+      return { kind: 'open', ...(Number.isFinite(state.to) && { notAfter: state.to }) };
+    const { next } = state;
+    // The reason for a change freeze is printed to terminals, so remove control characters.
+    const reason = state.why.replace(/\p{Cc}+/gu, ' ');
     return {
       kind: 'closed',
-      why,
+      why: reason,
       ...(next && { opens: { at: next.from, text: wallTime(next.from, timeZoneOf(calendars)) } }),
     };
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    // A signal may bring a time zone or a day that there is not. What is not known begins nothing.
+    // A signal can supply an invalid time zone or date. No step may start on a schedule that cannot be
+    // evaluated.
     return {
       kind: 'closed',
       why: `treated as outside the maintenance window (could not evaluate the schedule: ${messageOf(error)})`,
@@ -38,7 +43,7 @@ function lookAt(calendars: readonly Calendar[], now: number): CalendarLook {
   }
 }
 
-const rolesIn = (view: ClusterView): string =>
+const formatRoles = (view: ClusterView): string =>
   nodesOf(view)
     .map((n) => `${n.id}: ${valueOf(n.role) ?? 'silent'} ${valueOf(n.upstream) ?? ''}`.trim())
     .sort()

@@ -18,6 +18,11 @@ import type { Clients } from '../clients.js';
 import { sleep } from '../effect.js';
 import { type Journal, recordEvent, timestamped } from './journal.js';
 
+/*
+ * Performs the side effects that the state machine in `core/switchover/reducer.ts` requests. The steps are
+ * described in `core/switchover/next-step.ts`.
+ */
+
 export interface SwitchoverDeps {
   readonly switchover: FencedSwitchover;
   readonly clients: Clients;
@@ -45,8 +50,8 @@ export async function execute(
     return {
       kind: 'observed',
       nodes,
-      clientsPaused: clients.wait,
-      clientsOnPrimary: nodes.some((n) => n.kind === 'primary' && clients.areAt(n.node)),
+      clientsPaused: clients.arePaused,
+      clientsOnPrimary: nodes.some((n) => n.kind === 'primary' && clients.areRoutedTo(n.node)),
       usesHandover: switchover.handover?.(input.cluster) !== undefined,
     };
   }
@@ -71,15 +76,20 @@ export async function execute(
 
 async function fencePrimary(
   { switchover, clients, input: { cluster, pollMs }, ctx, journal }: CommandDeps,
-  { node, epoch, heir, timeoutMs }: Extract<NodeCommand, { kind: 'fence' }>,
+  { node, epoch, heir: candidate, timeoutMs }: Extract<NodeCommand, { kind: 'fence' }>,
   onStopRequested: () => void,
 ): Promise<Fence> {
   const beforeStop = async (): Promise<void> => {
-    if (!clients.wait) await clients.hold(node);
+    if (!clients.arePaused) await clients.hold(node);
     onStopRequested();
   };
   if (!switchover.callsBeforeStop) await beforeStop();
-  const fence = await switchover.fence(cluster, node, { timeoutMs, pollMs, epoch, heir, beforeStop }, ctx);
+  const fence = await switchover.fence(
+    cluster,
+    node,
+    { timeoutMs, pollMs, epoch, heir: candidate, beforeStop },
+    ctx,
+  );
   recordEvent(journal, node, `Fenced primary ${node} at position ${fence.position.text}`);
   return fence;
 }
@@ -92,8 +102,9 @@ async function applyChange(
   const { cluster, asides } = input;
   if (command.kind === 'prepare') {
     const [changes] = await Promise.all([
+      // `quicken` applies temporary optimizations, such as TCP quickack.
       switchover.quicken?.(cluster, ctx),
-      clients.expect(command.candidate),
+      clients.prepareRelease(command.candidate),
     ]);
     journal.did.push(...timestamped(changes));
     // This comes last so that its checks of the candidate are still valid at the fence.
@@ -110,7 +121,7 @@ async function releaseClients(deps: CommandDeps, primary: NodeId): Promise<void>
   const pausedMs = await clients.sendTo(primary);
   // An earlier attempt may have paused the clients as soon as it started.
   const waitedMs =
-    resumedAfterMs > 0 && clients.canWait ? Math.round(resumedAfterMs + elapsedMs()) : pausedMs;
+    resumedAfterMs > 0 && clients.canPause ? Math.round(resumedAfterMs + elapsedMs()) : pausedMs;
   if (waitedMs === undefined) return;
   journal.clientsWaitedMs = Math.max(waitedMs, journal.clientsWaitedMs ?? 0);
   recordEvent(journal, primary, `Clients resumed on ${primary} (paused for at most ${waitedMs} ms)`);
@@ -127,15 +138,15 @@ async function changeNode(
   switch (command.kind) {
     case 'handover': {
       const { from, epoch } = command;
-      if (!clients.wait) await clients.hold(from);
+      if (!clients.arePaused) await clients.hold(from);
       await switchover.handover?.(cluster)?.(from, { ...limits, epoch, heir: node }, ctx);
       journal.promotedAt = new Date().toISOString();
       record(`The cluster manager switched the primary from ${from} to ${node}`);
       break;
     }
     case 'promote': {
-      const { old, begun } = command;
-      const options = { ...limits, begun, staying: staying(asides) };
+      const { old, begun: wasInterrupted } = command;
+      const options = { ...limits, begun: wasInterrupted, staying: staying(asides) };
       // Fencing is idempotent, so after a crash it returns the existing fence.
       const fence =
         command.fence ??

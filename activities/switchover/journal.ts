@@ -1,6 +1,9 @@
 import type { Done, NodeId, SettledPrimary } from '../../core/index.js';
 
-/** What an attempt has done so far. It is updated in place, so that it can be reported even if the attempt throws. */
+/**
+ * The events (`did`) and timings of a switchover attempt. The journal is updated in place, so that it can be
+ * reported even if the attempt throws.
+ */
 export interface Journal {
   readonly did: Done[];
   fenced?: SettledPrimary['fenced'];

@@ -12,79 +12,109 @@ import { type ActivityDependencies, effect, sleep, withToken } from '../effect.j
 import { settlePrimary } from '../settle-primary.js';
 import { type Journal, reportOf } from './journal.js';
 
-/** The first attempt to move the primary, as Temporal knows it; times are ms by its clock. */
-interface UnderWay {
+/*
+ * A backup worker monitors a switchover that another worker performs, and completes it if that worker stops
+ * sending heartbeats. Temporal needs about two seconds to reassign the activity, which is too long while
+ * writes are blocked.
+ */
+
+/**
+ * The first attempt of the switchover, as Temporal reports it. Times are in milliseconds on Temporal's clock.
+ */
+interface RunningAttempt {
   readonly workers: Pick<StoodIn, 'silent' | 'by'>;
-  /** The last sign of life of it, or of another one who stands by and comes first. */
+  /** The latest heartbeat of that attempt, or of a backup worker with higher priority. */
   readonly heardAt: number;
-  /** Above the token of that attempt and of those who come first, and below that of the next attempt. */
+  /**
+   * A fencing token above those of that attempt and of higher-priority backups, and below that of the next
+   * attempt.
+   */
   readonly token: number;
 }
 
 /**
- * `queued`: no worker has an attempt now. `over`: it has ended, is to be cancelled, has gone to a later attempt, or would die with
- * this worker.
+ * The status of the monitored attempt. `queued` means that no worker is running it. `over` means that it has
+ * finished, is being canceled, was superseded by a retry, or runs on this same worker.
  */
-export type Ahead = UnderWay | 'queued' | 'over';
+export type Ahead = RunningAttempt | 'queued' | 'over';
 export type LookAhead = () => Promise<Ahead>;
 
 type Dependencies = Pick<ActivityDependencies, 'system' | 'router' | 'secrets'>;
 
-/** A worker gives a sign of life every 500 ms. After so long a silence the nodes are looked at, and then it is replaced, ms. */
-const lateMs = 600;
-const silentMs = 750;
-/** How often Temporal is asked from then on, ms. */
-const againMs = 100;
+/**
+ * Workers send a heartbeat every 500 ms. After these periods without one, the backup checks the nodes and
+ * then takes over.
+ */
+const checkAfterMs = 600;
+const takeOverAfterMs = 750;
+/** The polling interval once a heartbeat is overdue. */
+const pollMs = 100;
 
-export const createStandBy = (deps: Dependencies, ahead: LookAhead): StandByActivities => ({
+export const createStandBy = (deps: Dependencies, readStatus: LookAhead): StandByActivities => ({
   standBy: (input) =>
     effect(input, deps.secrets, async (ctx) => {
       const { info, log } = Context.current();
-      const done = await standBy(deps, input, ahead, ctx, info.startToCloseTimeoutMs);
-      if (done) log.warn('took over a switchover from an unresponsive worker', { ...done });
-      return done;
+      const result = await standBy(deps, input, readStatus, ctx, info.startToCloseTimeoutMs);
+      if (result) log.warn('took over a switchover from an unresponsive worker', { ...result });
+      return result;
     }),
 });
 
 /**
- * Temporal needs two seconds to miss a worker and to hand its work to another, and between fence and promotion nobody can write.
- * This is an attempt that comes earlier. Nobody loses a write if the silent one lives: it is overtaken by a newer token as by any
- * retry, and Temporal's next attempt overtakes this one, looks at the nodes, and is the one that the run believes.
+ * Takes over if the other worker becomes unresponsive after fencing the primary. Returns `undefined` if that
+ * was not necessary.
+ *
+ * A takeover is safe even if the other worker is alive, because the newer fencing token supersedes it like
+ * any retry. Temporal's next attempt in turn supersedes the backup, observes the nodes, and provides the
+ * result that the run uses.
  */
 export async function standBy(
   deps: Dependencies,
   input: Settling,
-  ahead: LookAhead,
+  readStatus: LookAhead,
   ctx: EffectContext,
   attemptMs: number,
 ): Promise<StoodIn | undefined> {
-  const began = performance.now();
-  await sleep(lateMs, ctx.signal);
+  const startedAt = performance.now();
+  await sleep(checkAfterMs, ctx.signal);
   for (;;) {
-    if (!(await untilSilent(lateMs, ahead, ctx))) return undefined;
-    if (await isBegun(deps, input, ctx)) break;
-    await sleep(againMs, ctx.signal);
+    if (!(await awaitSilence(checkAfterMs, readStatus, ctx))) return undefined;
+    if (await isPastFence(deps, input, ctx)) break;
+    await sleep(pollMs, ctx.signal);
   }
-  const seen = await untilSilent(silentMs, ahead, ctx);
-  if (!seen) return undefined;
-  const spentMs = performance.now() - began;
-  const done = await takeOver(deps, input, ahead, { ...ctx, spentMs, token: seen.token }, attemptMs);
-  return { ...done, ...seen.workers };
+  const attempt = await awaitSilence(takeOverAfterMs, readStatus, ctx);
+  if (!attempt) return undefined;
+  const spentMs = performance.now() - startedAt;
+  const result = await takeOver(
+    deps,
+    input,
+    readStatus,
+    { ...ctx, spentMs, token: attempt.token },
+    attemptMs,
+  );
+  return { ...result, ...attempt.workers };
 }
 
-/** @returns the attempt, once it has not been heard for `ms`; `undefined` when it is over before */
-async function untilSilent(ms: number, ahead: LookAhead, ctx: EffectContext): Promise<UnderWay | undefined> {
+/** Returns the attempt once it has sent no heartbeat for `ms`, or `undefined` if it is over first. */
+async function awaitSilence(
+  ms: number,
+  readStatus: LookAhead,
+  ctx: EffectContext,
+): Promise<RunningAttempt | undefined> {
   for (;;) {
-    const seen = await ahead();
-    if (seen === 'over') return undefined;
-    const silence = seen === 'queued' ? 0 : Date.now() - (ctx.clockAheadMs ?? 0) - seen.heardAt;
-    if (seen !== 'queued' && silence >= ms) return seen;
+    const attempt = await readStatus();
+    if (attempt === 'over') return undefined;
+    const silence = attempt === 'queued' ? 0 : Date.now() - (ctx.clockAheadMs ?? 0) - attempt.heardAt;
+    if (attempt !== 'queued' && silence >= ms) return attempt;
     await sleep(ms - silence, ctx.signal);
   }
 }
 
-/** While the former primary takes writes nothing is urgent. This look has no token, and opens the connections. */
-async function isBegun(
+/**
+ * Returns whether the old primary is fenced or replaced, before which a takeover is not urgent. The check
+ * uses no fencing token, and opens the connections that a takeover needs.
+ */
+async function isPastFence(
   { system }: Dependencies,
   { cluster, group, move }: Settling,
   ctx: EffectContext,
@@ -98,29 +128,31 @@ async function isBegun(
 async function takeOver(
   deps: Dependencies,
   input: Settling,
-  ahead: LookAhead,
+  readStatus: LookAhead,
   ctx: EffectContext & { readonly token: number },
   attemptMs: number,
 ): Promise<SettledPrimary> {
   const journal: Journal = { did: [] };
-  const over = new AbortController();
-  const signal = AbortSignal.any([ctx.signal, over.signal]);
-  // It ends when the next attempt has begun, and also when Temporal cannot say whether it has.
-  let unknown: string | undefined;
-  const end = (): void => over.abort();
-  const watching = poll(ahead, (attempt) => attempt === 'over', { pollMs: againMs }, { signal })
+  const controller = new AbortController();
+  const signal = AbortSignal.any([ctx.signal, controller.signal]);
+  // Stop when the next attempt starts, or when Temporal cannot report whether it has.
+  let queryError: string | undefined;
+  const end = (): void => controller.abort();
+  const watching = poll(readStatus, (attempt) => attempt === 'over', { pollMs }, { signal })
     .catch((error: unknown) => {
       if (!signal.aborted)
-        unknown = `could not query Temporal for the status of the switchover: ${messageOf(error)}`;
+        queryError = `could not query Temporal for the status of the switchover: ${messageOf(error)}`;
     })
     .then(end);
   try {
-    await withToken({ ...ctx, signal }, (inPlace) => settlePrimary(deps, input, inPlace, attemptMs, journal));
+    await withToken({ ...ctx, signal }, (fencedCtx) =>
+      settlePrimary(deps, input, fencedCtx, attemptMs, journal),
+    );
     return reportOf(journal);
   } catch (error) {
-    // What was done until then is told in any case.
-    const why = signal.aborted ? unknown : messageOf(error);
-    return { ...reportOf(journal), ...(why !== undefined && { waiting: deps.secrets.redact(why) }) };
+    // Report the completed changes even after a failure.
+    const reason = signal.aborted ? queryError : messageOf(error);
+    return { ...reportOf(journal), ...(reason !== undefined && { waiting: deps.secrets.redact(reason) }) };
   } finally {
     end();
     await watching;
