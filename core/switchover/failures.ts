@@ -3,6 +3,8 @@ import type { SettledPrimary, Settling } from '../run/activities.js';
 import type { NodeId } from '../view.js';
 import type { Move, NodeState } from './next-step.js';
 
+/* Builds the failures that the state machine in `reducer.ts` reports when it gives up a switchover. */
+
 export type SwitchoverFailure = NonNullable<SettledPrimary['refused']>;
 
 export const failureFrom = ({ code, message, remedy }: RollgateError): SwitchoverFailure => ({

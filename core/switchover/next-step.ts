@@ -1,84 +1,96 @@
 import type { Asides } from '../aside.js';
 import type { NodeId, Position } from '../view.js';
 
+/*
+ * Derives the next step of a switchover from the observed nodes. A switchover fences (cleanly stops) the
+ * primary, promotes a replica that has all its writes, and rejoins the old primary as a replica. An epoch is
+ * a counter that each promotion increases, such as a PostgreSQL timeline.
+ */
+
 /**
- * What rollgate leaves with the data of a node that it stops around a switchover. Whoever starts the node gets a
- * replica, and whoever goes on after a crash learns from it what was under way.
+ * A record that rollgate stores with the data of a node that it stops. The guard makes the node restart as a
+ * replica, and tells a retry which switchover was in progress.
  */
 export interface Guard {
   readonly runId: string;
-  /** What the node was when it was stopped. */
+  /** The node's role when it was stopped. */
   readonly was: 'primary' | 'replica';
-  /** The successor of a former primary, which takes over or has been asked to. */
+  /** The promotion candidate that replaces this primary. Its promotion may already have been requested. */
   readonly heir?: NodeId;
-  /** ISO 8601. */
+  /** When the guard was created, in ISO 8601 format. */
   readonly at: string;
 }
 
-/** How a node stands in its replication group, by its server and its host together. */
+/** A node's state in its replication group, combined from its server and its host. */
 export type NodeState = {
   readonly node: NodeId;
   readonly guard?: Guard;
-  /** The latest epoch that it knows of, where it has noted one; a node that is promoted notes its own first. */
+  /** The latest epoch that the node has recorded, if known. A promotion records the new epoch first. */
   readonly latest?: number;
 } & (
   | { readonly kind: 'primary'; readonly epoch: number }
   | {
       readonly kind: 'replica';
-      /** The position that it has applied; absent: its server is silent, but its data is a replica's. */
+      /** The applied position. Absent if the server is not responding but its data is that of a replica. */
       readonly position?: Position;
-      /** The node of the group that it is set to follow, as far as it is one. */
+      /** The configured upstream, if it is a node of this group. */
       readonly upstream?: NodeId;
     }
-  /** A primary that was shut down: its log ends at `position`, and it takes no write any more. */
+  /** A cleanly stopped primary, whose last write ends at `position`. */
   | {
       readonly kind: 'closed';
       readonly epoch: number;
       readonly position: Position;
-      /** Rollgate has stopped it, and not started it since. */
+      /** Whether rollgate stopped the node and has not started it since. */
       readonly ours: boolean;
     }
-  /** A node whose process is gone, and that was not shut down as a primary. */
+  /** A node that is not running and was not cleanly stopped as a primary. */
   | {
       readonly kind: 'down';
       readonly was: 'primary' | 'replica';
-      /** What the node would be if somebody started it now. */
+      /** The role that the node would have if it were started now. */
       readonly startsAs: 'primary' | 'replica';
       readonly epoch: number;
       readonly ours: boolean;
     }
-  /** A node whose shutdown under our guard has begun, and does not end. */
+  /** A guarded primary whose shutdown has started but not completed. */
   | { readonly kind: 'closing' }
   | { readonly kind: 'unknown'; readonly reason: string }
 );
 
-/** A switchover that is wanted. */
+/** A requested switchover. */
 export interface Move {
   readonly from: NodeId;
-  /** The preferred first. */
+  /** The promotion candidates, in order of preference. */
   readonly candidates: readonly NodeId[];
 }
 
 export type SwitchoverStep =
-  /** One node takes writes, and everything that was stopped for a switchover follows it. */
+  /** One node accepts writes, and every node that was stopped for a switchover replicates from it. */
   | { readonly kind: 'done'; readonly primary: NodeId; readonly epoch: number }
-  /** Stop the primary for good. */
+  /** Stop the primary and prevent it from restarting as one. `heir` is the promotion candidate. */
   | { readonly kind: 'fence'; readonly node: NodeId; readonly epoch: number; readonly heir: NodeId }
-  /** `begun`: the node has been promoted before, and its promotion was cut short. */
+  /** Promote a replica. `begun` means that an earlier promotion may have started a new epoch. */
   | { readonly kind: 'promote'; readonly node: NodeId; readonly old: Closed; readonly begun: boolean }
-  /** Start a candidate again whose promotion was cut short: it can follow nobody else any more. */
+  /**
+   * Restart a candidate whose promotion was interrupted, because it can no longer replicate from another
+   * node.
+   */
   | { readonly kind: 'revive'; readonly node: NodeId }
-  /** End a primary whose shutdown does not end. */
+  /** Force a primary to stop because its shutdown hangs. */
   | { readonly kind: 'abandon'; readonly node: NodeId }
-  /** Let a former primary take writes again. */
+  /** Make the previous primary accept writes again. */
   | { readonly kind: 'resume'; readonly node: NodeId }
-  /** Stop a candidate that may still become a primary because it was asked to. */
+  /** Stop a candidate whose requested promotion could still take effect. */
   | { readonly kind: 'restrain'; readonly node: NodeId }
   /** Make a node a running replica of the primary. */
   | { readonly kind: 'rejoin'; readonly node: NodeId; readonly upstream: NodeId }
-  /** `lost`: the last primary, which died or was stopped by others. Whoever runs the cluster restores it. */
+  /**
+   * No step is safe yet. `lost` names a primary that crashed or was stopped outside rollgate, which the
+   * operator or the cluster manager must restore.
+   */
   | { readonly kind: 'wait'; readonly reason: string; readonly lost?: NodeId }
-  /** Several take writes. Whose writes are to stay is for people to say: nothing is done. */
+  /** Several nodes accept writes (split brain). An operator must decide which writes to keep. */
   | { readonly kind: 'split'; readonly primaries: readonly NodeId[] };
 
 export type Closed = Extract<NodeState, { kind: 'closed' }>;
@@ -121,45 +133,48 @@ function withPrimary(
   { nodes, move, leave = [], asides = {} }: GroupSituation,
 ): SwitchoverStep {
   if (move?.from === primary.node) {
-    const heir = move.candidates.find((id) => isReady(nodes, id));
-    // While one node may be a primary, no other is promoted. With this one fenced too, nobody could write.
-    const dark = nodes.find((n) => n.kind === 'unknown');
-    if (heir !== undefined && dark?.kind === 'unknown') {
-      return wait(`cannot promote a replica while the state of ${dark.node} is unknown: ${dark.reason}`);
+    const candidate = move.candidates.find((id) => isReady(nodes, id));
+    // No replica is promoted while another node may be a primary, so fencing now would leave writes blocked.
+    const unknown = nodes.find((n) => n.kind === 'unknown');
+    if (candidate !== undefined && unknown?.kind === 'unknown') {
+      return wait(
+        `cannot promote a replica while the state of ${unknown.node} is unknown: ${unknown.reason}`,
+      );
     }
-    // A candidate that does not answer now would not answer after the fence either, when nobody can write.
-    if (heir !== undefined) return { kind: 'fence', node: primary.node, epoch: primary.epoch, heir };
+    // Fence only if a candidate is responding. Otherwise, writes would be blocked while waiting for one.
+    if (candidate !== undefined)
+      return { kind: 'fence', node: primary.node, epoch: primary.epoch, heir: candidate };
   }
-  // The guard of a fence that went no further is still there: with it the next start makes a replica.
+  // An aborted fence left its guard, which would turn the primary into a replica at its next start.
   if (primary.guard) return { kind: 'resume', node: primary.node };
-  const answers = (id: NodeId): boolean =>
+  const isUp = (id: NodeId): boolean =>
     nodes.some((n) => n.node === id && (n.kind === 'primary' || n.kind === 'replica'));
   const isGone = (id: NodeId): boolean =>
-    !answers(id) && !leave.includes(id) && !nodes.some((n) => n.node === id && n.kind === 'unknown');
+    !isUp(id) && !leave.includes(id) && !nodes.some((n) => n.node === id && n.kind === 'unknown');
   const mayFollow = (node: NodeId, upstream: NodeId): boolean => {
     const { follows, late } = asides[node] ?? {};
-    // One that receives late may not have been told of the new primary yet.
+    // A delayed (`late`) replica may not have learned of the new primary yet.
     return upstream === primary.node || ((upstream === follows || late === true) && !isGone(upstream));
   };
-  const astray = nodes.find(
+  const detached = nodes.find(
     (n) =>
       n.node !== primary.node &&
-      ((isOurs(n) && !leave.includes(n.node)) ||
+      ((isStoppedByRollgate(n) && !leave.includes(n.node)) ||
         (n.kind === 'replica' && n.upstream !== undefined && !mayFollow(n.node, n.upstream))),
   );
-  if (astray) {
-    const follows = asides[astray.node]?.follows;
-    const upstream = follows !== undefined && answers(follows) ? follows : primary.node;
-    return { kind: 'rejoin', node: astray.node, upstream };
+  if (detached) {
+    const follows = asides[detached.node]?.follows;
+    const upstream = follows !== undefined && isUp(follows) ? follows : primary.node;
+    return { kind: 'rejoin', node: detached.node, upstream };
   }
   return { kind: 'done', primary: primary.node, epoch: primary.epoch };
 }
 
-/** Whether a run has ended in the middle of a change, so that the next one has to go on with it. */
+/** Returns whether a run ended in the middle of a change that the next run must complete. */
 export const isCutOff = (nodes: readonly NodeState[]): boolean =>
-  nodes.some(isOurs) && !['done', 'wait', 'split'].includes(selectStep({ nodes }).kind);
+  nodes.some(isStoppedByRollgate) && !['done', 'wait', 'split'].includes(selectStep({ nodes }).kind);
 
-const isOurs = (n: NodeState): boolean => n.guard !== undefined || ('ours' in n && n.ours);
+const isStoppedByRollgate = (n: NodeState): boolean => n.guard !== undefined || ('ours' in n && n.ours);
 
 const isReady = (nodes: readonly NodeState[], id: NodeId): boolean =>
   nodes.some((n) => n.node === id && n.kind === 'replica' && n.position !== undefined);
@@ -176,6 +191,7 @@ function withoutPrimary(situation: GroupSituation): SwitchoverStep {
     const reason = `the most recent primary, ${last.node}, crashed or was stopped outside rollgate`;
     return { kind: 'wait', reason, lost: last.node };
   }
+  // The guard stores the promotion candidate as `heir`.
   const selectedId = situation.promotionNotRequested ? undefined : last.guard?.heir;
   const selected = nodes.find((n) => n.node === selectedId);
   if (selectedId !== undefined && !selected) {
@@ -220,7 +236,9 @@ function replacePrimary(
   if (move?.from === old.node) {
     const node = caughtUpCandidate(situation, old, move.candidates);
     if (node !== undefined) return { kind: 'promote', begun: false, node, old };
-    return move.candidates.some((id) => replicas.includes(id)) ? wait(behind(nodes, old, move)) : undefined;
+    return move.candidates.some((id) => replicas.includes(id))
+      ? wait(describeLag(nodes, old, move))
+      : undefined;
   }
   if (!wasInterrupted && !situation.primaryCannotStart) return undefined;
   // The fenced primary cannot start, or the selected candidate is on a later epoch and could not replicate from it.
@@ -229,23 +247,23 @@ function replacePrimary(
   return node === undefined ? undefined : { kind: 'promote', begun: true, node, old };
 }
 
-/** The successor's epoch has begun, without a write: its promotion only has to go on. */
-function finishPromotion(heir: NodeState, old: Closed): SwitchoverStep {
-  if (heir.kind === 'down') return { kind: 'revive', node: heir.node };
-  const position = heir.kind === 'replica' ? heir.position : undefined;
+/** Continues the promotion of a candidate that has started a new epoch but has not accepted writes yet. */
+function finishPromotion(candidate: NodeState, old: Closed): SwitchoverStep {
+  if (candidate.kind === 'down') return { kind: 'revive', node: candidate.node };
+  const position = candidate.kind === 'replica' ? candidate.position : undefined;
   if (position && position.offset >= old.position.offset) {
-    return { kind: 'promote', node: heir.node, old, begun: true };
+    return { kind: 'promote', node: candidate.node, old, begun: true };
   }
-  return wait(`${heir.node} is still recovering from an interrupted promotion`);
+  return wait(`${candidate.node} is still recovering from an interrupted promotion`);
 }
 
-/** The node whose log has everything that was ever acknowledged: the primary of the latest epoch. */
+/** Returns the primary of the latest epoch, which has every acknowledged write. */
 function lastPrimary(nodes: readonly NodeState[]): NodeState | undefined {
-  const were = nodes.filter(
+  const primaries = nodes.filter(
     (n) => n.kind === 'closed' || (n.kind === 'down' && n.was === 'primary') || n.guard?.was === 'primary',
   );
   const epochOf = (n: NodeState): number => ('epoch' in n ? n.epoch : 0);
-  return were.sort((a, b) => epochOf(b) - epochOf(a))[0];
+  return primaries.sort((a, b) => epochOf(b) - epochOf(a))[0];
 }
 
 /** Returns the first candidate that has every write of the fenced primary. */
@@ -260,14 +278,14 @@ function caughtUpCandidate(
 }
 
 const positionOf = (nodes: readonly NodeState[], id: NodeId): Position | undefined => {
-  const found = nodes.find((n) => n.node === id);
-  return found?.kind === 'replica' ? found.position : undefined;
+  const node = nodes.find((n) => n.node === id);
+  return node?.kind === 'replica' ? node.position : undefined;
 };
 
-function behind(nodes: readonly NodeState[], last: Closed, move: Move): string {
-  const seen = move.candidates.map((id) => `${id}: ${positionOf(nodes, id)?.text ?? 'not responding'}`);
-  return `no promotion candidate is at position ${last.position.text}, where primary ${last.node} stopped (${seen.join(', ')})`;
+function describeLag(nodes: readonly NodeState[], last: Closed, move: Move): string {
+  const positions = move.candidates.map((id) => `${id}: ${positionOf(nodes, id)?.text ?? 'not responding'}`);
+  return `no promotion candidate is at position ${last.position.text}, where primary ${last.node} stopped (${positions.join(', ')})`;
 }
 
-const mayBePromoted = (heir: NodeState): boolean =>
-  heir.kind === 'replica' || (heir.kind === 'down' && heir.startsAs === 'primary');
+const mayBePromoted = (candidate: NodeState): boolean =>
+  candidate.kind === 'replica' || (candidate.kind === 'down' && candidate.startsAs === 'primary');

@@ -7,7 +7,7 @@
  *
  * Each round starts in `observing`. `selectStep` derives the next step from the observed nodes instead of stored
  * progress, so a retry continues wherever a crashed worker stopped. A normal switchover takes four rounds: `fence`,
- * `promote`, `rejoin` and `done`.
+ * `promote`, `rejoin` and `done`. Steps and guards store the promotion candidate as `heir`.
  *
  *     observing → preparing   The step is a fence. Slow work comes first, while writes still succeed.
  *     observing → acting      The step is any other change, or the final cleanup.

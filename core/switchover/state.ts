@@ -5,6 +5,8 @@ import type { NodeId } from '../view.js';
 import type { SwitchoverFailure } from './failures.js';
 import type { Move, NodeState, SwitchoverStep } from './next-step.js';
 
+/* The state, commands and events of the switchover state machine, which `reducer.ts` describes. */
+
 /** The fixed parameters of one attempt of the `settlePrimary` activity. */
 export interface Attempt extends Omit<Settling, 'cluster' | 'group'> {
   /** The time after which Temporal abandons the attempt. */
