@@ -13,19 +13,23 @@ import { readPatroni } from './facts.js';
 import { hasTag } from './status.js';
 
 /**
- * Whether Patroni does what it will be asked, and whether each member could follow each that may lead. Patroni writes the
- * connection anew, and into the member's password file one line for the leader of the moment. Who confirms commits is Patroni's
- * to choose.
- * https://github.com/patroni/patroni/blob/master/patroni/postgresql/config.py (primary_conninfo_params, write_pgpass)
+ * Runs the switchover preflight checks for a Patroni cluster: access to Patroni, client authentication rules,
+ * and replication logins from each member to each candidate. Synchronous standbys are not checked, because
+ * Patroni selects them.
+ *
+ * Patroni rewrites `primary_conninfo` and keeps a password file entry only for the current leader, so the
+ * checks construct the future connection. See `primary_conninfo_params` and `write_pgpass` in
+ * https://github.com/patroni/patroni/blob/master/patroni/postgresql/config.py
+ * @param staying Replicas that keep their upstream after the switchover.
  */
 export async function rehearse(
   deps: SwitchoverDependencies & { readonly client: PatroniClient },
   cluster: ClusterSpec,
-  heirs: readonly string[],
+  candidates: readonly string[],
   ctx: EffectContext,
   staying: readonly string[] = [],
 ): Promise<readonly Obstacle[]> {
-  const [{ nodes, silent }, facts] = await Promise.all([
+  const [{ nodes, unreachable }, facts] = await Promise.all([
     askAll(deps.sessions, cluster),
     readPatroni(deps.client, cluster),
   ]);
@@ -33,30 +37,33 @@ export async function rehearse(
   const members = typeof shared === 'string' ? [] : shared.cluster.members;
   const barred = members.filter((m) => hasTag(m, 'nofailover')).map((m) => m.name);
   const following = nodes.filter((n) => !staying.includes(n.id));
-  const able = heirs.filter((id) => !barred.includes(id));
+  const eligible = candidates.filter((id) => !barred.includes(id));
 
-  const connect = async (follower: Answering, heir: Answering): Promise<LogIn['connection']> => {
-    // A leader has no connection of its own: take that of another member.
-    const like = [follower, heir, ...nodes].find((n) => n.conninfo !== '') ?? follower;
-    const conninfo = parseConninfo(connectionTo(cluster, follower.id, heir.id, like.conninfo));
-    const password = conninfo.get('password') ?? (await passwordOn(deps, like, ctx));
-    if (password === undefined) return { conninfo, notOurs: /no password supplied/ };
+  const connect = async (follower: Answering, candidate: Answering): Promise<LogIn['connection']> => {
+    // The leader has no `primary_conninfo`, so use another member's as a template.
+    const template = [follower, candidate, ...nodes].find((n) => n.conninfo !== '') ?? follower;
+    const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, template.conninfo));
+    const password = conninfo.get('password') ?? (await readPassword(deps, template, ctx));
+    if (password === undefined) return { conninfo, ignoredErrors: /no password supplied/ };
     return {
       conninfo: new Map([...conninfo, ['password', password]]),
-      // Where a member has its certificate and key is in its own configuration.
-      ...(like !== follower && { notOurs: /certificate file|private key file/ }),
+      // Another member's certificate and key paths may not apply on this host.
+      ...(template !== follower && { ignoredErrors: /certificate file|private key file/ }),
     };
   };
-  const found = await Promise.all([
+  const obstacles = await Promise.all([
     tryAccess(deps, cluster, facts, ctx),
-    clientsTurnedAway(deps.sessions, cluster, nodes, able),
-    tryLogIns(deps, cluster, pairsOf(following, able), connect, ctx),
+    clientsTurnedAway(deps.sessions, cluster, nodes, eligible),
+    tryLogIns(deps, cluster, pairsOf(following, eligible), connect, ctx),
   ]);
-  return [...silent, ...found.flat()];
+  return [...unreachable, ...obstacles.flat()];
 }
 
-/** The password of the role that replicas log in as: it is the same on all nodes. */
-async function passwordOn(
+/**
+ * Reads the replication password, which all nodes share, from a node's password file. Returns `undefined` if
+ * it is unavailable.
+ */
+async function readPassword(
   { host }: SwitchoverDependencies,
   { spec, conninfo }: Answering,
   ctx: EffectContext,
@@ -75,11 +82,14 @@ async function passwordOn(
   }
 }
 
-/** https://www.postgresql.org/docs/17/libpq-pgpass.html */
+/**
+ * Returns the first password for `user` in a file of `host:port:database:user:password` lines with backslash
+ * escapes. https://www.postgresql.org/docs/17/libpq-pgpass.html
+ */
 export function passwordOf(text: string, user: string): string | undefined {
-  const part = String.raw`((?:[^:\\\n]|\\.)*)`;
-  const line = new RegExp(`^${part}:${part}:${part}:${part}:${part}$`, 'gm');
-  const plain = (value: string): string => value.replace(/\\(.)/g, '$1');
-  const found = [...text.matchAll(line)].find(([, , , , of = '']) => ['*', user].includes(plain(of)));
-  return found?.[5] === undefined ? undefined : plain(found[5]);
+  const field = String.raw`((?:[^:\\\n]|\\.)*)`;
+  const line = new RegExp(`^${field}:${field}:${field}:${field}:${field}$`, 'gm');
+  const unquote = (value: string): string => value.replace(/\\(.)/g, '$1');
+  const entry = [...text.matchAll(line)].find(([, , , , role = '']) => ['*', user].includes(unquote(role)));
+  return entry?.[5] === undefined ? undefined : unquote(entry[5]);
 }

@@ -8,16 +8,21 @@ const neverArchived = `
   SELECT FROM pg_stat_archiver
    WHERE pg_is_in_recovery() AND current_setting('archive_mode') = 'on' AND archived_count + failed_count = 0`;
 
-/** A replica archives nothing, so whether its command works there shows only when it is the primary. It cannot be tried: it would archive. */
+/**
+ * Returns a plan note about promotion candidates on which `archive_command` has never run. A replica does not
+ * archive, and a preflight check cannot test the command without writing to the archive.
+ */
 export async function archivesOf(sessions: Sessions, cluster: ClusterSpec): Promise<Dependents> {
-  const heirs = cluster.nodes.filter((n) => n.promote !== 'never').map((n) => n.id);
-  const { told, silent } = await toldBy(sessions, cluster, heirs, (client) => finds(client, neverArchived));
-  const untried = told.flatMap(([id, never]) => (never ? [id] : []));
-  if (untried.length === 0) return { obstacles: silent, notes: [] };
+  const candidates = cluster.nodes.filter((n) => n.promote !== 'never').map((n) => n.id);
+  const { results, unreachable } = await toldBy(sessions, cluster, candidates, (client) =>
+    finds(client, neverArchived),
+  );
+  const untested = results.flatMap(([id, never]) => (never ? [id] : []));
+  if (untested.length === 0) return { obstacles: unreachable, notes: [] };
   return {
-    obstacles: silent,
+    obstacles: unreachable,
     notes: [
-      `archive_command has never run on ${untried.join(' and ')}. After the switchover, check pg_stat_archiver on the new primary`,
+      `archive_command has never run on ${untested.join(' and ')}. After the switchover, check pg_stat_archiver on the new primary`,
     ],
   };
 }

@@ -8,57 +8,65 @@ import type { Sessions } from '../server/sessions.js';
 import { hasRemovableSlotLimit, removeSlotLimit } from '../server/slot-limit.js';
 import { settingBelow, writtenSetting } from '../server/system-setting.js';
 
+/*
+ * Prepares replication slots on promotion candidates before a switchover, and removes obsolete slots
+ * afterward.
+ */
+
 /**
- * Physical replication slots are named after the node that uses them, in the characters that a slot may have:
+ * Returns the name of a node's physical slot, which is its ID restricted to the permitted characters.
  * https://www.postgresql.org/docs/17/warm-standby.html#STREAMING-REPLICATION-SLOTS-MANIPULATION
  */
 export const slotOf = (node: string): string => node.toLowerCase().replaceAll(/[^a-z0-9_]/g, '_');
 
 /**
- * Make a physical slot; idempotent. Works on a standby too.
- * @param keeps whether it keeps WAL from now on, or from its first use
+ * Creates a physical slot on a primary or standby, unless it exists.
+ * @param reserveWal Whether the slot retains WAL immediately instead of from its first use.
  */
-export async function ensureSlot(client: ClientBase, name: string, keeps = true): Promise<void> {
+export async function ensureSlot(client: ClientBase, name: string, reserveWal = true): Promise<void> {
   if (await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [name])) return;
-  await client.query('SELECT pg_create_physical_replication_slot($1, $2)', [name, keeps]);
+  await client.query('SELECT pg_create_physical_replication_slot($1, $2)', [name, reserveWal]);
 }
 
-/** The slot that a node streams through as a replica; `undefined` when it uses none. */
+/** Returns the slot through which a node streams as a replica, or `undefined` if it uses none. */
 export const primarySlotName = async (client: ClientBase): Promise<string | undefined> =>
-  // Empty: none.
   (await scalar<string>(client, "SELECT current_setting('primary_slot_name')")) || undefined;
 
 /**
- * Slots of the primary by which others read its log, such as archives. On a candidate they keep nothing before their first use:
- * whether a reader follows to the new primary is not known, and a slot that nobody reads would fill its disk.
- * https://www.postgresql.org/docs/17/app-pgreceivewal.html (it ends when its slot is not there)
+ * Returns the primary's physical slots for external consumers such as `pg_receivewal`, which exits if its
+ * slot is missing. On a candidate these slots must not reserve WAL, because a consumer that never reconnects
+ * would fill the disk. https://www.postgresql.org/docs/17/app-pgreceivewal.html
  */
 export async function slotsOfOthers(
   sessions: Sessions,
   cluster: ClusterSpec,
   primary: string,
 ): Promise<readonly string[]> {
-  const own = await slotNames(sessions, cluster);
+  const memberSlots = await listMemberSlots(sessions, cluster);
   const physical =
     "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary";
   const all = await sessions.on(cluster, primary, (client) => columnOf<string>(client, physical));
-  return all.filter((name) => !own.includes(name) && name !== shadowName);
+  return all.filter((name) => !memberSlots.includes(name) && name !== shadowName);
 }
 
 export const slotSync = 'sync_replication_slots';
-/** The server takes it for `off`; a person would write that. */
+/**
+ * PostgreSQL reads `no` as `off`. The unusual spelling distinguishes rollgate's override from an operator's
+ * setting.
+ */
 export const pausedSync = 'no';
 
-/** How long a subscriber may take to read on, by which a copy of its slot becomes whole, ms. */
-const copyMs = 30_000;
+/** How long to wait for slot synchronization, which completes only after the subscriber has advanced. */
+const syncTimeoutMs = 30_000;
 
-export const failoverSlots = (which = 'true'): string =>
+export const failoverSlots = (condition = 'true'): string =>
   `SELECT slot_name::text FROM pg_replication_slots s, to_jsonb(s) j
-    WHERE slot_type = 'logical' AND (j->>'failover')::bool AND ${which}`;
+    WHERE slot_type = 'logical' AND (j->>'failover')::bool AND ${condition}`;
 
 /**
- * A former primary gets its copies of logical slots anew, and would lose them by a promotion that comes too early.
- * @throws CANDIDATE_BEHIND
+ * Waits until the failover slots are synchronized to the candidate. A previous primary must synchronize them
+ * from scratch, and promoting it too early would lose them.
+ * @throws `CANDIDATE_BEHIND`.
  */
 export async function awaitCopies(
   sessions: Sessions,
@@ -66,22 +74,22 @@ export async function awaitCopies(
   { from, candidate }: { readonly from: string; readonly candidate: string },
   ctx: EffectContext,
 ): Promise<void> {
-  const wanted = await sessions.on(cluster, from, (c) =>
+  const required = await sessions.on(cluster, from, (c) =>
     columnOf<string>(c, failoverSlots("(j->>'synced')::bool")),
   );
-  if (wanted.length === 0) return;
-  let missing = wanted;
-  const areThere = async (): Promise<boolean> => {
+  if (required.length === 0) return;
+  let missing = required;
+  const areSynced = async (): Promise<boolean> => {
     const copied = failoverSlots("((j->>'synced')::bool AND NOT temporary)");
     const isOn = "SELECT current_setting('sync_replication_slots', true) = 'on'";
     missing = await sessions.on(cluster, candidate, async (client) => {
       if ((await scalar<boolean>(client, isOn)) !== true) return [];
-      const there = await columnOf<string>(client, copied);
-      return wanted.filter((name) => !there.includes(name));
+      const synced = await columnOf<string>(client, copied);
+      return required.filter((name) => !synced.includes(name));
     });
     return missing.length === 0;
   };
-  if (await waitUntil(areThere, { timeoutMs: copyMs, pollMs: 200 }, ctx)) return;
+  if (await waitUntil(areSynced, { timeoutMs: syncTimeoutMs, pollMs: 200 }, ctx)) return;
   throw new RollgateError(
     'CANDIDATE_BEHIND',
     `promoting ${candidate} would lose logical slots that are not yet synchronized to it: ${missing.join(', ')}`,
@@ -90,9 +98,9 @@ export async function awaitCopies(
 }
 
 /**
- * Slots that a replica has from its time as the primary, or from a switchover that chose another node, would keep WAL for ever,
- * and keep the server from copying the slots that the new primary has.
- * @param staying replicas that go on following whom they follow: their slots are in use, also while they are down
+ * Drops the slots that a replica has left over from being a primary or a candidate, and restores its slot
+ * settings. Such slots would retain WAL indefinitely and prevent slot synchronization from the new primary.
+ * @param staying Replicas that keep their upstream. Their slots are preserved even while they are down.
  */
 export async function tidy(
   sessions: Sessions,
@@ -100,14 +108,14 @@ export async function tidy(
   node: string,
   staying: readonly string[] = [],
 ): Promise<void> {
-  // Mostly there is nothing, and each other node need not be asked for each replica.
+  // There is usually nothing to clean up, so check that before querying every other node.
   const hasLeftovers = async (client: ClientBase): Promise<boolean> =>
     (await finds(client, 'SELECT FROM pg_replication_slots WHERE NOT active')) ||
     (await hasRemovableSlotLimit(client)) ||
     (await writtenSetting(client, slotSync)) === pausedSync;
   if (!(await sessions.on(cluster, node, hasLeftovers))) return;
   const moving = cluster.nodes.filter((n) => !staying.includes(n.id));
-  const own = await slotNames(sessions, { ...cluster, nodes: moving });
+  const memberSlots = await listMemberSlots(sessions, { ...cluster, nodes: moving });
   const primary = await primaryIfThere(sessions, cluster);
   // This comes before the slots are dropped, so that a repeated call still gets here.
   if (!(primary instanceof RollgateError)) await primary.on(removeSlotLimit);
@@ -121,39 +129,46 @@ export async function tidy(
           ),
         );
   await sessions.on(cluster, node, async (client) => {
-    await dropIdle(client, "slot_type = 'physical'", own);
+    await dropIdle(client, "slot_type = 'physical'", memberSlots);
     await removeSlotLimit(client);
-    // A standby cannot make one that is not a copy.
+    // A standby cannot create a failover slot, so an unsynchronized one dates from its time as the primary.
     const stale = "(to_jsonb(s)->>'failover')::bool AND NOT (to_jsonb(s)->>'synced')::bool";
     await dropIdle(client, `slot_type = 'logical' AND ${stale}`, used);
-    // Whoever reads the new primary by it may come back here after the next switchover.
-    const others = used.filter((name) => !own.includes(name) && name !== shadowName);
-    const left = await dropIdle(client, "slot_type = 'physical' AND restart_lsn IS NOT NULL", others);
-    for (const name of left) await ensureSlot(client, name, false);
+    // Recreate external slots without reserving WAL, because their consumers may return after the next
+    // switchover.
+    const external = used.filter((name) => !memberSlots.includes(name) && name !== shadowName);
+    const dropped = await dropIdle(client, "slot_type = 'physical' AND restart_lsn IS NOT NULL", external);
+    for (const name of dropped) await ensureSlot(client, name, false);
     if ((await writtenSetting(client, slotSync)) !== pausedSync) return;
-    const isOnBelow = /^(on|t|y|1)/i.test((await settingBelow(client, slotSync)) ?? '');
-    await client.query(`ALTER SYSTEM ${isOnBelow ? `RESET ${slotSync}` : `SET ${slotSync} = on`}`);
+    const isOnInConfig = /^(on|t|y|1)/i.test((await settingBelow(client, slotSync)) ?? '');
+    await client.query(`ALTER SYSTEM ${isOnInConfig ? `RESET ${slotSync}` : `SET ${slotSync} = on`}`);
     await client.query('SELECT pg_reload_conf()');
   });
 }
 
-/** Drop those of `names` that nobody reads, on a replica only. @returns their names */
-const dropIdle = (client: ClientBase, which: string, names: readonly string[]): Promise<string[]> =>
+/**
+ * Drops the inactive slots among `names` that match the SQL condition, and returns their names. Does nothing
+ * on a primary.
+ */
+const dropIdle = (client: ClientBase, condition: string, names: readonly string[]): Promise<string[]> =>
   columnOf(
     client,
     `SELECT slot_name::text, pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
-      WHERE ${which} AND NOT active AND slot_name = ANY($1) AND pg_is_in_recovery()`,
+      WHERE ${condition} AND NOT active AND slot_name = ANY($1) AND pg_is_in_recovery()`,
     [names],
   );
 
-/** The slots of a cluster's own replication: what each node is set to stream through, and what rollgate would name it. */
-async function slotNames(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
+/**
+ * Returns the slot names for the cluster's own replication, both as configured and as rollgate would generate
+ * them.
+ */
+async function listMemberSlots(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
   const names = await Promise.all(
     cluster.nodes.map(async ({ id }) => {
       try {
         return [slotOf(id), await sessions.on(cluster, id, primarySlotName)];
       } catch (error) {
-        // A slot whose name cannot be learned is not dropped.
+        // The configured slot of an unreachable node is unknown, so it is not dropped.
         if (isUnreachable(error)) return [slotOf(id)];
         throw error;
       }

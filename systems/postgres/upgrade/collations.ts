@@ -3,35 +3,37 @@ import { scalar } from '../server/query.js';
 import { inDatabase, type Sessions } from '../server/sessions.js';
 import type { Answer } from './facts.js';
 
-/** Whether anything in a cluster is ordered by ICU. */
+/** Returns whether any database, column or partition key in a cluster uses an ICU collation. */
 export type IcuUse = (cluster: ClusterSpec, node: string) => Promise<boolean>;
 
 /**
- * Nodes whose C library or ICU is of another version, where text is ordered by it: an index over text is only right for
- * the version that it was built with. https://www.postgresql.org/docs/17/sql-altercollation.html, notes
+ * Reports nodes whose C library or ICU versions differ. A text index is valid only for the collation version
+ * that built it, so a switchover could change query results. See the notes in
+ * https://www.postgresql.org/docs/17/sql-altercollation.html
  */
 export async function unlikeCollations(
   usesIcu: IcuUse,
   cluster: ClusterSpec,
-  answers: readonly Answer[],
+  reports: readonly Answer[],
 ): Promise<Obstacle[]> {
-  const seen = answers.flatMap(({ spec, facts }) =>
+  const nodes = reports.flatMap(({ spec, facts }) =>
     facts?.start ? [{ node: spec.id, primary: !facts.inRecovery, versions: facts.start.collations }] : [],
   );
-  const unlike = (library: string): boolean => new Set(seen.map((s) => s.versions[library])).size > 1;
-  // Databases are ordered by the C library unless somebody has chosen ICU.
-  const asked = seen.find((s) => s.primary) ?? seen[0];
+  const differs = (library: string): boolean => new Set(nodes.map((n) => n.versions[library])).size > 1;
+  // The C library is the default provider, so it always matters. ICU matters only if it is used.
+  const reference = nodes.find((n) => n.primary) ?? nodes[0];
   const matters =
-    unlike('C library') || (unlike('ICU') && asked !== undefined && (await usesIcu(cluster, asked.node)));
+    differs('C library') ||
+    (differs('ICU') && reference !== undefined && (await usesIcu(cluster, reference.node)));
   if (!matters) return [];
-  const each = seen.map(({ node, versions }) => {
+  const details = nodes.map(({ node, versions }) => {
     const named = Object.entries(versions).map(([library, version]) => `${library} ${version}`);
     return `${node}: ${named.join(', ') || 'none'}`;
   });
   return [
     {
       code: 'PG_COLLATIONS',
-      message: `collation library versions differ between the nodes (${each.join('; ')}), so indexes on text columns could return wrong results after a switchover`,
+      message: `collation library versions differ between the nodes (${details.join('; ')}), so indexes on text columns could return wrong results after a switchover`,
       remedy:
         'Install the same C library and ICU versions on all hosts. If you acknowledge the risk instead, run REINDEX on the indexes on text columns immediately after the switchover.',
       acceptAs: 'collation-versions',
@@ -39,27 +41,27 @@ export async function unlikeCollations(
   ];
 }
 
-/** How long an answer counts, ms: every database is asked, and observations follow each other quickly. */
-const answerHoldsMs = 60_000;
+/** The result is cached because the check queries every database and observations are frequent. */
+const cacheMs = 60_000;
 
-/** A database that cannot be asked counts as one that uses ICU. */
+/** Creates a cached check for ICU use. A database that cannot be queried is assumed to use ICU. */
 export function createIcuUse(sessions: Sessions): IcuUse {
-  const answers = new Map<string, { readonly until: number; readonly answer: Promise<boolean> }>();
+  const cache = new Map<string, { readonly until: number; readonly result: Promise<boolean> }>();
   return (cluster, node) => {
     const key = JSON.stringify([cluster.name, cluster.nodes.map((n) => n.address)]);
-    const known = answers.get(key);
-    if (known && performance.now() < known.until) return known.answer;
-    const answer = usesIcu(sessions, cluster, node).catch(() => {
-      answers.delete(key);
+    const cached = cache.get(key);
+    if (cached && performance.now() < cached.until) return cached.result;
+    const result = usesIcu(sessions, cluster, node).catch(() => {
+      cache.delete(key);
       return true;
     });
-    answers.set(key, { until: performance.now() + answerHoldsMs, answer });
-    return answer;
+    cache.set(key, { until: performance.now() + cacheMs, result });
+    return result;
   };
 }
 
 async function usesIcu(sessions: Sessions, cluster: ClusterSpec, node: string): Promise<boolean> {
-  // The column is there from 15 on; before, no database could be ordered by ICU.
+  // `datlocprovider` exists since PostgreSQL 15. Before that, ICU could not be a database's default.
   const databases = await sessions.on(cluster, node, (client) =>
     client.query<{ name: string; isIcu: boolean }>(
       `SELECT datname AS name, coalesce(to_jsonb(d) ->> 'datlocprovider' = 'i', false) AS "isIcu"

@@ -6,13 +6,18 @@ import { readTimeline } from '../server/primary.js';
 import { readPidFile } from '../server/same-server.js';
 import { parseStandbyNames } from '../server/standby-names.js';
 
-/** One node's own answer, as one row. */
+/*
+ * The status queries from which `observe.ts` builds its view of a cluster. Property names match the SQL
+ * aliases.
+ */
+
+/** The result of the status query on one node. */
 export interface NodeFacts {
   readonly inRecovery: boolean;
   readonly version: string;
   readonly identity: string;
   readonly position: string | null;
-  /** Up to where a replica has the log; `null`: it has not asked for any since its start. */
+  /** The last LSN that a replica received, or `null` if it has not requested WAL since it started. */
   readonly received: string | null;
   readonly timeline: number | null;
   readonly senderHost: string | null;
@@ -25,59 +30,79 @@ export interface NodeFacts {
   readonly standbyNames: string;
   readonly synchronousCommit: string;
   readonly applyDelayMs: number;
-  /** Whether it gets the log from an archive where its upstream has removed it. */
+  /** Whether `restore_command` is set, so that the node can fetch WAL that its upstream has removed. */
   readonly restores: boolean;
   readonly baseBackups: number;
   readonly logicalSlots: readonly LogicalSlot[];
   readonly slotSync: SlotSync;
   readonly physicalSlots: readonly string[];
-  /** Whether ALTER SYSTEM works, by `allow_alter_system`, which servers before 17 do not have. */
+  /** The value of `allow_alter_system`, which is always true before PostgreSQL 17. */
   readonly altersSystem: boolean;
-  /** The database is one side of a storage migration of ours. */
+  /** Whether the database is the source or target of an unfinished major upgrade. */
   readonly migrating: boolean;
   readonly superuser: boolean;
   readonly replication: readonly Replication[];
-  /** What a start of ours makes of the node. Only a superuser is told. */
+  /**
+   * The configuration that matters when rollgate restarts the node. Absent unless the role is a superuser.
+   */
   readonly start?: StartFacts;
 }
 
 interface LogicalSlot {
   readonly name: string;
-  /** The server itself keeps a copy of it on standbys, from 17 on. */
+  /** Whether the slot is enabled for synchronization to standbys (PostgreSQL 17 and later). */
   readonly failover: boolean;
-  /** It is, or was before a promotion, such a copy. */
+  /** Whether the slot is a synchronized copy, or was one before a promotion. */
   readonly synced: boolean;
-  /** It outlives a promotion. */
+  /** Whether the slot is persistent and not invalidated, so that it survives a promotion. */
   readonly whole: boolean;
   readonly active: boolean;
 }
 
 interface SlotSync {
-  /** The server copies slots of its primary: https://www.postgresql.org/docs/17/logicaldecoding-explanation.html (synchronization) */
+  /**
+   * The value of `sync_replication_slots`.
+   * https://www.postgresql.org/docs/17/logicaldecoding-explanation.html
+   */
   readonly on: boolean;
-  /** Without it the server copies none. */
+  /** The value of `hot_standby_feedback`, which slot synchronization requires. */
   readonly feedback: boolean;
-  /** An extension does: https://github.com/EnterpriseDB/pg_failover_slots */
+  /**
+   * Whether the `pg_failover_slots` extension synchronizes slots.
+   * https://github.com/EnterpriseDB/pg_failover_slots
+   */
   readonly extension: boolean;
-  /** The slots of standbys for which logical subscribers wait when the node is the primary. */
+  /**
+   * The value of `synchronized_standby_slots`, for which logical subscribers wait when this node is the
+   * primary.
+   */
   readonly waitsFor: string;
-  /** The slot that the node itself streams through. */
+  /** The value of `primary_slot_name`. */
   readonly ownSlot: string;
 }
 
 interface StartFacts {
   readonly pidFile: string;
-  /** Settings that only the server's command line had, which is not ours: `name=value`. */
+  /** Command-line settings, as `name=value`, which a start by rollgate would not pass. */
   readonly onlyNow: readonly string[];
-  /** Whether transactions of clients are read-only by default: a new primary would refuse their writes. */
+  /**
+   * Whether client transactions default to read-only, so that the node would reject writes even after a
+   * promotion.
+   */
   readonly readOnly: boolean;
-  /** Whether the node would answer as a standby. */
+  /** Whether the node would accept connections as a standby. */
   readonly hotStandby: boolean;
-  /** It may hold a password: never log or return it. */
+  /**
+   * The value of `primary_conninfo`. It may contain a password, so never log it or return it from an
+   * activity.
+   */
   readonly conninfo: string;
-  /** The libraries that sort text there, `C library` and `ICU`, each with its version. */
+  /** The collation library versions, under the keys `C library` and `ICU`. */
   readonly collations: Readonly<Record<string, string>>;
-  /** Settings of which a standby needs what its primary has. `next`: after a restart. */
+  /**
+   * The settings that must be at least as high on a standby as on its primary. `next` is the value after a
+   * restart.
+   */
   readonly shared: readonly { readonly name: string; readonly now: string; readonly next: string }[];
 }
 
@@ -85,18 +110,18 @@ interface Replication {
   readonly name: string;
   readonly state: string;
   readonly syncState: string;
-  /** `null`: it is on the same machine. */
+  /** The client's address, or `null` for a Unix socket. */
   readonly address: string | null;
-  /** `archive`: the reader keeps the log and applies nothing, as `pg_receivewal` and Barman do. */
+  /** The kind of client. An `archive` stores WAL without replaying it, as `pg_receivewal` and Barman do. */
   readonly reader: 'replica' | 'archive' | 'subscriber';
   readonly slot: string | null;
 }
 
 /**
- * Everything an observation needs of one node, in one statement, so that it is of one moment.
- * Views and functions: https://www.postgresql.org/docs/17/monitoring-stats.html,
- * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-RECOVERY-CONTROL and
- * https://www.postgresql.org/docs/17/functions-info.html#FUNCTIONS-INFO-CONTROLDATA.
+ * Reads a node's status in a single statement, so that all values describe the same moment.
+ * https://www.postgresql.org/docs/17/monitoring-stats.html
+ * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-RECOVERY-CONTROL
+ * https://www.postgresql.org/docs/17/functions-info.html#FUNCTIONS-INFO-CONTROLDATA
  */
 const statement = `
   SELECT r.in_recovery AS "inRecovery",
@@ -145,8 +170,9 @@ const statement = `
            WHERE backend_type = 'client backend' AND xact_start IS NOT NULL AND application_name NOT LIKE 'rollgate%') a`;
 
 /**
- * https://www.postgresql.org/docs/17/hot-standby.html#HOT-STANDBY-ADMIN lists what a standby needs,
- * https://www.postgresql.org/docs/17/view-pg-file-settings.html has the files as a start would read them.
+ * Reads the settings that a standby needs. `pg_file_settings` shows the values that a restart would apply.
+ * https://www.postgresql.org/docs/17/hot-standby.html#HOT-STANDBY-ADMIN
+ * https://www.postgresql.org/docs/17/view-pg-file-settings.html
  */
 const startStatement = `
   SELECT ${readPidFile} AS "pidFile",
@@ -184,7 +210,10 @@ export async function readFacts(client: ClientBase): Promise<NodeFacts> {
   return { ...row, ...(start.rows[0] && { start: start.rows[0] }) };
 }
 
-/** What one node said, or why it said nothing. `replayed` was read after every primary's position. */
+/**
+ * A node's facts, or the reason why its query failed. `replayed` is read after every primary's LSN, and
+ * `aside` is set on replicas that must not be promoted.
+ */
 export interface Answer {
   readonly spec: NodeSpec;
   readonly facts?: NodeFacts;
@@ -193,7 +222,10 @@ export interface Answer {
   readonly aside?: Aside;
 }
 
-/** By application_name, which must be the node's id: https://www.postgresql.org/docs/17/warm-standby.html */
+/**
+ * Finds a standby's `pg_stat_replication` row by its `application_name`, which must be the node ID.
+ * https://www.postgresql.org/docs/17/warm-standby.html
+ */
 export const replicationOf = (facts: NodeFacts, id: string): NodeFacts['replication'][number] | undefined =>
   facts.replication.find((r) => r.name.toLowerCase() === id.toLowerCase());
 

@@ -6,19 +6,25 @@ import type { Answer } from './facts.js';
 import { firstUpstream } from './upstream.js';
 import { usesVirtualIp } from './virtual-ip.js';
 
-/** The name of a file of the log is its timeline, and then its place. */
+/**
+ * Tests whether LSN `$1` precedes the oldest WAL segment. The first eight characters of a segment name, the
+ * timeline, are skipped.
+ */
 const isRemoved = `
   SELECT min(substr(name, 9) COLLATE "C") > substr(pg_walfile_name($1), 9) FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'`;
 
-/** Replicas that ask the primary for log which it has removed, and have no archive to take it from. */
+/**
+ * Reports replicas that need WAL which the primary has removed, and that have no `restore_command` to fetch
+ * it.
+ */
 export async function logsGone(
   sessions: Sessions,
   cluster: ClusterSpec,
-  answers: readonly Answer[],
+  reports: readonly Answer[],
 ): Promise<Obstacle[]> {
-  const primary = answers.find((a) => a.facts?.inRecovery === false && a.facts.superuser)?.spec.id;
+  const primary = reports.find((r) => r.facts?.inRecovery === false && r.facts.superuser)?.spec.id;
   if (primary === undefined) return [];
-  const found = answers.map(async ({ spec, facts }): Promise<Obstacle[]> => {
+  const obstacles = reports.map(async ({ spec, facts }): Promise<Obstacle[]> => {
     if (
       !facts?.inRecovery ||
       facts.receiverStatus === 'streaming' ||
@@ -28,7 +34,8 @@ export async function logsGone(
       return [];
     const conninfo = facts.start?.conninfo ?? '';
     if (firstUpstream(cluster, spec, conninfo) !== primary && !usesVirtualIp(cluster, conninfo)) return [];
-    // At the edge of two files, servers before 17 name the former one.
+    // Add one byte, because before PostgreSQL 17 `pg_walfile_name` returns the previous segment at a
+    // boundary.
     const next = formatLsn(BigInt(parseLsn(facts.received).offset) + 1n).text;
     try {
       if (
@@ -36,7 +43,8 @@ export async function logsGone(
       )
         return [];
     } catch (error) {
-      // The primary is going away. That the replica does not stream is said all the same.
+      // The primary has stopped or is now in recovery (SQLSTATE 55000). Another check reports that the
+      // replica is not streaming.
       if (isUnreachable(error) || sqlState(error) === '55000') return [];
       throw error;
     }
@@ -49,5 +57,5 @@ export async function logsGone(
       },
     ];
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(obstacles)).flat();
 }

@@ -32,17 +32,20 @@ interface ObserveDependencies extends Pick<SystemDependencies, 'secrets' | 'host
   readonly usesIcu: IcuUse;
 }
 
-/** One fresh look at every node, in parallel. A node that does not answer is unknown, never an exception. */
+/**
+ * Queries all nodes concurrently, and builds the cluster view that planners and gates evaluate. An
+ * unreachable node yields `unknown` values instead of an exception.
+ */
 export async function observe(
   { sessions, secrets, host, usesIcu }: ObserveDependencies,
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<ClusterView> {
-  const answers = markAsides(cluster, await ask(sessions, secrets, cluster));
-  const elsewhere = await Promise.all(answers.map((a) => elsewhereOf(host, a, ctx)));
-  const gone = await logsGone(sessions, cluster, answers);
+  const reports = markAsides(cluster, await queryNodes(sessions, secrets, cluster));
+  const mismatches = await Promise.all(reports.map((r) => checkHostMatch(host, r, ctx)));
+  const missingWal = await logsGone(sessions, cluster, reports);
   const groups = [...new Set(cluster.nodes.map((n) => n.group))];
-  const startsAsBefore = (id: string | undefined): boolean =>
+  const usesServiceConfig = (id: string | undefined): boolean =>
     cluster.nodes.some((n) => n.id === id && host(n).lifecycle.usesServiceConfig === true);
   return {
     cluster: cluster.name,
@@ -53,22 +56,23 @@ export async function observe(
       groupView(
         cluster,
         id,
-        answers.filter((a) => a.spec.group === id),
+        reports.filter((r) => r.spec.group === id),
       ),
     ),
     obstacles: [
-      ...elsewhere.flat(),
-      ...gone,
-      ...obstaclesOf(answers)
-        .filter((o) => !(o.code === 'PG_APPLICATION_NAME' && gone.some((g) => g.node === o.node)))
-        .filter((o) => !(o.code === 'PG_COMMAND_LINE' && startsAsBefore(o.node))),
-      ...slotObstacles(answers, isManaged(cluster)),
-      ...(await unlikeCollations(usesIcu, cluster, answers)),
+      ...mismatches.flat(),
+      ...missingWal,
+      ...obstaclesOf(reports)
+        .filter((o) => !(o.code === 'PG_APPLICATION_NAME' && missingWal.some((g) => g.node === o.node)))
+        .filter((o) => !(o.code === 'PG_COMMAND_LINE' && usesServiceConfig(o.node))),
+      ...slotObstacles(reports, isManaged(cluster)),
+      ...(await unlikeCollations(usesIcu, cluster, reports)),
     ],
   };
 }
 
-async function elsewhereOf(
+/** Reports a node whose address leads to a different server than the one in its data directory. */
+async function checkHostMatch(
   host: SystemDependencies['host'],
   { spec, facts }: Answer,
   ctx: EffectContext,
@@ -78,17 +82,21 @@ async function elsewhereOf(
 }
 
 /**
- * The primary's position is read first, a replica's after it: then lag 0 means that the replica has applied all
- * that the primary had when it was asked.
+ * Reads every node's facts, and then each replica's replay LSN again. With this order, a lag of 0 proves that
+ * the replica has replayed everything that the primary had when it was queried.
  */
-async function ask(sessions: Sessions, secrets: SecretResolver, cluster: ClusterSpec): Promise<Answer[]> {
+async function queryNodes(
+  sessions: Sessions,
+  secrets: SecretResolver,
+  cluster: ClusterSpec,
+): Promise<Answer[]> {
   const firstRound: Promise<unknown>[] = [];
   return Promise.all(
     cluster.nodes.map(async (spec): Promise<Answer> => {
-      let told: () => void = () => undefined;
+      let markRead: () => void = () => undefined;
       firstRound.push(
         new Promise<void>((resolve) => {
-          told = resolve;
+          markRead = resolve;
         }),
       );
       try {
@@ -97,32 +105,32 @@ async function ask(sessions: Sessions, secrets: SecretResolver, cluster: Cluster
           spec.id,
           async (client) => {
             const facts = await readFacts(client);
-            told();
+            markRead();
             await Promise.all(firstRound);
             if (!facts.inRecovery) return { spec, facts };
-            const at = await scalar<string | null>(client, 'SELECT pg_last_wal_replay_lsn()::text AS at');
-            return { spec, facts, replayed: at ? parseLsn(at) : undefined };
+            const lsn = await scalar<string | null>(client, 'SELECT pg_last_wal_replay_lsn()::text AS at');
+            return { spec, facts, replayed: lsn ? parseLsn(lsn) : undefined };
           },
           { statementTimeoutMs: 3000, fresh: true, anyServer: true },
         );
       } catch (error) {
         return { spec, failure: secrets.redact(messageOf(error)) };
       } finally {
-        told();
+        markRead();
       }
     }),
   );
 }
 
-function groupView(cluster: ClusterSpec, id: string, answers: readonly Answer[]): GroupView {
-  const primaries = answers.filter((a) => a.facts?.inRecovery === false);
+function groupView(cluster: ClusterSpec, id: string, reports: readonly Answer[]): GroupView {
+  const primaries = reports.filter((r) => r.facts?.inRecovery === false);
   const [primary] = primaries.length === 1 ? primaries : [];
   return {
     id,
-    primaries: primaries.map((a) => a.spec.id),
+    primaries: primaries.map((r) => r.spec.id),
     epoch: primary ? timelineOf(primary) : unknown(primaryProblem(primaries)),
     durability: primary ? durabilityOf(primary) : unknown(primaryProblem(primaries)),
-    nodes: answers.map((a) => nodeView(cluster, a, answers, primary)),
+    nodes: reports.map((r) => nodeView(cluster, r, reports, primary)),
   };
 }
 
@@ -133,64 +141,67 @@ const primaryProblem = (primaries: readonly Answer[]): string =>
 
 function nodeView(
   cluster: ClusterSpec,
-  answer: Answer,
-  answers: readonly Answer[],
+  report: Answer,
+  reports: readonly Answer[],
   primary: Answer | undefined,
 ): NodeView {
-  const { spec, facts } = answer;
-  const silent = unknown(answer.failure ?? 'no response');
-  const when = <T>(read: (f: NodeFacts) => Observed<T>): Observed<T> => (facts ? read(facts) : silent);
+  const { spec, facts } = report;
+  const unavailable = unknown(report.failure ?? 'no response');
+  const derive = <T>(read: (f: NodeFacts) => Observed<T>): Observed<T> => (facts ? read(facts) : unavailable);
   return {
     id: spec.id,
     group: spec.group,
     address: spec.address,
-    reachable: facts ? known(true) : silent,
-    role: when((f) => known(f.inRecovery ? 'replica' : 'primary')),
-    version: when((f) => known(f.version)),
-    // A server that ran our statement accepts sessions; a primary that is read-only by setting still takes writes.
-    serving: when(() => known(true)),
-    position: when((f) => positionOf(answer, f)),
-    lag: when((f) => lagOf(answer, f, primary)),
-    inSync: when((f) => inSync(answer, f, primary)),
-    upstream: when((f) => upstreamOf(cluster, spec, f, answers)),
-    epoch: when((f) => (f.timeline === null ? unknown('the timeline is unknown') : known(f.timeline))),
-    identity: when((f) => known(f.identity)),
-    inFlight: when((f) => known({ count: f.inFlight, oldestMs: Math.round(f.oldestMs) })),
-    startedAt: when((f) => known(f.startedAt.toISOString())),
-    stop: stopSafety(answer, answers, primary),
-    ...(answer.aside && { aside: answer.aside }),
+    reachable: facts ? known(true) : unavailable,
+    role: derive((f) => known(f.inRecovery ? 'replica' : 'primary')),
+    version: derive((f) => known(f.version)),
+    // A server that ran the query accepts sessions. A primary that defaults to read-only transactions can
+    // still accept writes.
+    serving: derive(() => known(true)),
+    position: derive((f) => positionOf(report, f)),
+    lag: derive((f) => lagOf(report, f, primary)),
+    inSync: derive((f) => inSync(report, f, primary)),
+    upstream: derive((f) => upstreamOf(cluster, spec, f, reports)),
+    epoch: derive((f) => (f.timeline === null ? unknown('the timeline is unknown') : known(f.timeline))),
+    identity: derive((f) => known(f.identity)),
+    inFlight: derive((f) => known({ count: f.inFlight, oldestMs: Math.round(f.oldestMs) })),
+    startedAt: derive((f) => known(f.startedAt.toISOString())),
+    stop: stopSafety(report, reports, primary),
+    ...(report.aside && { aside: report.aside }),
   };
 }
 
-function positionOf(answer: Answer, facts: NodeFacts): Observed<Position> {
-  if (answer.replayed) return known(answer.replayed);
+function positionOf(report: Answer, facts: NodeFacts): Observed<Position> {
+  if (report.replayed) return known(report.replayed);
   return facts.position === null ? unknown('no WAL has been replayed yet') : known(parseLsn(facts.position));
 }
 
-function lagOf(answer: Answer, facts: NodeFacts, primary: Answer | undefined): Observed<number> {
+function lagOf(report: Answer, facts: NodeFacts, primary: Answer | undefined): Observed<number> {
   if (!facts.inRecovery) return known(0);
-  const ahead = primary?.facts?.position;
-  if (ahead === undefined || ahead === null)
+  const primaryLsn = primary?.facts?.position;
+  if (primaryLsn === undefined || primaryLsn === null)
     return unknown('the cluster does not have exactly one reachable primary');
-  if (!answer.replayed) return unknown('no WAL has been replayed yet');
-  return known(Math.max(0, parseLsn(ahead).offset - answer.replayed.offset));
+  if (!report.replayed) return unknown('no WAL has been replayed yet');
+  return known(Math.max(0, parseLsn(primaryLsn).offset - report.replayed.offset));
 }
 
-function inSync(answer: Answer, facts: NodeFacts, primary: Answer | undefined): Observed<boolean> {
+function inSync(report: Answer, facts: NodeFacts, primary: Answer | undefined): Observed<boolean> {
   if (!facts.inRecovery) return known(true);
   if (!primary?.facts) return unknown('the cluster does not have exactly one reachable primary');
-  const row = replicationOf(primary.facts, answer.spec.id);
+  const row = replicationOf(primary.facts, report.spec.id);
   if (!row) return known(false);
   if (row.state === 'hidden')
     return unknown("rollgate's role lacks the privileges to read pg_stat_replication");
   const rule = ruleOf(primary.facts);
   if (rule.kind === 'unknown') return rule;
-  const counts = rule.value?.names.some((n) => n === '*' || n.toLowerCase() === answer.spec.id.toLowerCase());
-  return known(row.state === 'streaming' && (counts !== true || row.syncState !== 'async'));
+  const isListed = rule.value?.names.some(
+    (n) => n === '*' || n.toLowerCase() === report.spec.id.toLowerCase(),
+  );
+  return known(row.state === 'streaming' && (isListed !== true || row.syncState !== 'async'));
 }
 
-const timelineOf = (answer: Answer): Observed<number> => {
-  const timeline = answer.facts?.timeline;
+const timelineOf = (report: Answer): Observed<number> => {
+  const timeline = report.facts?.timeline;
   return timeline === undefined || timeline === null ? unknown('the timeline is unknown') : known(timeline);
 };
 

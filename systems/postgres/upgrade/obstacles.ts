@@ -4,26 +4,32 @@ import { bookkeeping } from '../server/objects.js';
 import { slotOf } from './carry-slots.js';
 import { type Answer, type NodeFacts, replicationOf, ruleOf } from './facts.js';
 
-/** Obstacles of a PostgreSQL cluster to a run, by name; each is explained in client/codes. */
-export function obstaclesOf(answers: readonly Answer[]): Obstacle[] {
-  const primary = answers.find((a) => a.facts?.inRecovery === false);
-  const ofPrimary = primary?.facts ? primaryObstacles(primary.spec.id, primary.facts, answers) : [];
+/**
+ * Returns the blockers in the status of a PostgreSQL cluster's nodes. Each code is documented in
+ * `client/codes`.
+ */
+export function obstaclesOf(reports: readonly Answer[]): Obstacle[] {
+  const primary = reports.find((r) => r.facts?.inRecovery === false);
+  const primaryBlockers = primary?.facts ? primaryObstacles(primary.spec.id, primary.facts, reports) : [];
   return [
-    ...answers.flatMap((a) => (a.facts ? nodeObstacles(a.spec.id, a.facts, a.aside !== undefined) : [])),
-    ...ofPrimary,
-    // A node that streams under another name is no stranger.
-    ...(ofPrimary.some((o) => o.code === 'PG_APPLICATION_NAME')
+    ...reports.flatMap((r) => (r.facts ? nodeObstacles(r.spec.id, r.facts, r.aside !== undefined) : [])),
+    ...primaryBlockers,
+    // A node with the wrong `application_name` would also be reported as an unlisted replica.
+    ...(primaryBlockers.some((o) => o.code === 'PG_APPLICATION_NAME')
       ? []
-      : answers.flatMap((a) => (a.facts ? strangers(a.spec.id, a.facts, answers) : []))),
-    ...mixedMajors(answers),
-    ...unlike(answers),
-    ...severalGroups(answers),
+      : reports.flatMap((r) => (r.facts ? unlistedReplicas(r.spec.id, r.facts, reports) : []))),
+    ...mixedMajors(reports),
+    ...mismatchedLimits(reports),
+    ...severalGroups(reports),
   ];
 }
 
-/** Slots, standby names and the scratch schema are looked for in one replication group. */
-function severalGroups(answers: readonly Answer[]): Obstacle[] {
-  const groups = new Set(answers.map((a) => a.spec.group));
+/**
+ * Rejects multiple replication groups, because the handling of slots, standby names and canary tables assumes
+ * one.
+ */
+function severalGroups(reports: readonly Answer[]): Obstacle[] {
+  const groups = new Set(reports.map((r) => r.spec.group));
   if (groups.size < 2) return [];
   return [
     {
@@ -34,10 +40,10 @@ function severalGroups(answers: readonly Answer[]): Obstacle[] {
   ];
 }
 
-/** Replicas of a node that are not in the cluster file: nobody would care for them when the primary moves. */
-function strangers(node: string, { replication }: NodeFacts, answers: readonly Answer[]): Obstacle[] {
+/** Reports replicas that are missing from the cluster file, which a switchover would not reconfigure. */
+function unlistedReplicas(node: string, { replication }: NodeFacts, reports: readonly Answer[]): Obstacle[] {
   const isNode = (name: string): boolean =>
-    answers.some(({ spec }) => spec.id.toLowerCase() === name.toLowerCase());
+    reports.some(({ spec }) => spec.id.toLowerCase() === name.toLowerCase());
   return replication
     .filter((r) => r.state === 'streaming' && r.reader === 'replica' && !isNode(r.name))
     .filter((r) => r.name !== 'pg_basebackup')
@@ -52,11 +58,10 @@ function strangers(node: string, { replication }: NodeFacts, answers: readonly A
     }));
 }
 
-/** @param isAside it never leads */
-function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstacle[] {
-  const found: Obstacle[] = [];
+function nodeObstacles(node: string, facts: NodeFacts, isNonPromotable: boolean): Obstacle[] {
+  const obstacles: Obstacle[] = [];
   if (!facts.altersSystem) {
-    found.push({
+    obstacles.push({
       code: 'PG_ALTER_SYSTEM',
       node,
       message: `allow_alter_system is off on ${node}, but rollgate needs ALTER SYSTEM to point replicas at the new primary`,
@@ -65,7 +70,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     });
   }
   if (!facts.superuser) {
-    found.push({
+    obstacles.push({
       code: 'PG_PRIVILEGES',
       node,
       message: `rollgate's role is not a superuser on ${node}`,
@@ -74,7 +79,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     });
   }
   if (facts.replayPaused) {
-    found.push({
+    obstacles.push({
       code: 'PG_REPLAY_PAUSED',
       node,
       message: `WAL replay is paused on ${node}`,
@@ -82,7 +87,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     });
   }
   if (!facts.inRecovery && facts.applyDelayMs > 0) {
-    found.push({
+    obstacles.push({
       code: 'PG_APPLY_DELAY',
       node,
       message: `recovery_min_apply_delay is ${duration(facts.applyDelayMs)} on primary ${node}, which would become a delayed replica after the switchover`,
@@ -90,7 +95,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     });
   }
   if (facts.inRecovery && facts.applyDelayMs > 0 && facts.slotSync.ownSlot === '' && !facts.restores) {
-    found.push({
+    obstacles.push({
       code: 'PG_DELAYED_LOG',
       node,
       message: `delayed replica ${node} has neither a replication slot nor a restore_command. After a restart, it receives no WAL for up to ${duration(facts.applyDelayMs)}, and its upstream server may remove the required WAL in that time`,
@@ -99,7 +104,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     });
   }
   if (facts.start && facts.start.onlyNow.length > 0) {
-    found.push({
+    obstacles.push({
       code: 'PG_COMMAND_LINE',
       node,
       message: `${node} was started with command-line settings that rollgate would not pass when restarting it: ${facts.start.onlyNow.join(', ')}`,
@@ -107,8 +112,8 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
         'Move the settings to the postgresql.conf in the data directory, and restart the node without the command-line options.',
     });
   }
-  if (facts.start?.readOnly === true && !isAside) {
-    found.push({
+  if (facts.start?.readOnly === true && !isNonPromotable) {
+    obstacles.push({
       code: 'PG_READ_ONLY',
       node,
       message: `default_transaction_read_only is on for clients of ${node}, so the node rejects their writes even as primary`,
@@ -116,7 +121,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     });
   }
   if (facts.start?.hotStandby === false) {
-    found.push({
+    obstacles.push({
       code: 'PG_HOT_STANDBY',
       node,
       message: `hot_standby is off on ${node}, so the node would reject all connections as a replica`,
@@ -124,50 +129,53 @@ function nodeObstacles(node: string, facts: NodeFacts, isAside: boolean): Obstac
     });
   }
   if (facts.baseBackups > 0) {
-    found.push({
+    obstacles.push({
       code: 'PG_BACKUP_IN_PROGRESS',
       node,
       message: `${facts.baseBackups} base ${plural(facts.baseBackups, 'backup is', 'backups are')} in progress on ${node}`,
       remedy: 'Wait until no backup is running. Stopping the node would abort the backup.',
     });
   }
-  return found;
+  return obstacles;
 }
 
-/** Settings must let every other node follow whichever is the primary, now and after a restart: who never leads may have more. */
-function unlike(answers: readonly Answer[]): Obstacle[] {
-  const seen = answers.flatMap(({ spec, facts, aside }) =>
+/**
+ * Checks that limits such as `max_connections` let every node replicate from any possible primary, now and
+ * after a restart. A non-promotable replica (`aside`) may have higher values.
+ */
+function mismatchedLimits(reports: readonly Answer[]): Obstacle[] {
+  const settings = reports.flatMap(({ spec, facts, aside }) =>
     (facts?.start?.shared ?? []).map((s) => ({ ...s, node: spec.id, aside })),
   );
-  return [...new Set(seen.map((s) => s.name))].flatMap((name) => {
-    const all = seen.filter((s) => s.name === name);
-    const most = Math.max(...all.flatMap((s) => (s.aside ? [] : [Number(s.now), Number(s.next)])));
-    const values = all.filter((s) => !s.aside || Math.min(Number(s.now), Number(s.next)) < most);
+  return [...new Set(settings.map((s) => s.name))].flatMap((name) => {
+    const all = settings.filter((s) => s.name === name);
+    const highest = Math.max(...all.flatMap((s) => (s.aside ? [] : [Number(s.now), Number(s.next)])));
+    const values = all.filter((s) => !s.aside || Math.min(Number(s.now), Number(s.next)) < highest);
     if (new Set(values.flatMap((s) => [s.now, s.next])).size < 2) return [];
-    const each = values.map(
+    const details = values.map(
       ({ node, now, next }) => `${node} ${now}${next === now ? '' : `, ${next} after a restart`}`,
     );
     return [
       {
         code: 'PG_STANDBY_SETTINGS',
-        message: `${name} differs between the nodes (${each.join('; ')}). A replica with a lower value than the primary stops replaying WAL or fails to start`,
+        message: `${name} differs between the nodes (${details.join('; ')}). A replica with a lower value than the primary stops replaying WAL or fails to start`,
         remedy: `Set ${name} to the same value on all nodes, which requires a restart. To raise the value, change the replicas first. To lower it, change the primary first.`,
       },
     ];
   });
 }
 
-/** Whether commits on a node wait for no replica when it is the primary. */
+/** Returns whether commits would wait for no standby if this node were the primary. */
 function isAsynchronous(facts: NodeFacts): boolean {
   const rule = ruleOf(facts);
   const waits = !['off', 'local'].includes(facts.synchronousCommit);
   return rule.kind === 'known' && (!rule.value || rule.value.count === 0 || !waits);
 }
 
-function primaryObstacles(node: string, facts: NodeFacts, answers: readonly Answer[]): Obstacle[] {
-  const found: Obstacle[] = [];
+function primaryObstacles(node: string, facts: NodeFacts, reports: readonly Answer[]): Obstacle[] {
+  const obstacles: Obstacle[] = [];
   if (isAsynchronous(facts)) {
-    found.push({
+    obstacles.push({
       code: 'PG_ASYNCHRONOUS',
       node,
       message: 'replication is asynchronous, so a primary crash can lose the most recent commits',
@@ -177,7 +185,7 @@ function primaryObstacles(node: string, facts: NodeFacts, answers: readonly Answ
     });
   }
   if (facts.migrating) {
-    found.push({
+    obstacles.push({
       code: 'PG_MIGRATION',
       node,
       message: `${node} is part of an unfinished major upgrade (schema ${bookkeeping} exists), and a switchover would break replication between the source and target clusters`,
@@ -185,32 +193,32 @@ function primaryObstacles(node: string, facts: NodeFacts, answers: readonly Answ
         'Wait until the major upgrade is finalized or rolled back. If its run no longer exists, clean up with "rollgate major discard".',
     });
   }
-  for (const answer of answers) {
-    const { id } = answer.spec;
-    if (id === node || answer.facts?.inRecovery !== true || answer.aside) continue;
-    if (!isAsynchronous(facts) && isAsynchronous(answer.facts)) {
-      found.push({
+  for (const report of reports) {
+    const { id } = report.spec;
+    if (id === node || report.facts?.inRecovery !== true || report.aside) continue;
+    if (!isAsynchronous(facts) && isAsynchronous(report.facts)) {
+      obstacles.push({
         code: 'PG_ASYNCHRONOUS',
         node: id,
         message: `replication is synchronous on ${node}, but would become asynchronous if ${id} were promoted`,
-        // A node does not count itself.
-        remedy: `On every node, make sure that synchronous_commit is on, and run: ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (${answers.map((a) => `"${a.spec.id}"`).join(', ')})'; SELECT pg_reload_conf();`,
+        // The same list works on every node, because a primary never counts itself as a standby.
+        remedy: `On every node, make sure that synchronous_commit is on, and run: ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (${reports.map((r) => `"${r.spec.id}"`).join(', ')})'; SELECT pg_reload_conf();`,
         acceptAs: 'asynchronous-replication',
       });
     }
     if (replicationOf(facts, id)) continue;
-    found.push({
+    obstacles.push({
       code: 'PG_APPLICATION_NAME',
       node: id,
       message: `${node} has no replication connection with application_name ${id} (found: ${facts.replication.map((r) => r.name).join(', ') || 'none'})`,
       remedy: `Make sure that ${id} streams from ${node} with application_name=${id} in its primary_conninfo. ${toName(id)}`,
     });
   }
-  return found;
+  return obstacles;
 }
 
-function mixedMajors(answers: readonly Answer[]): Obstacle[] {
-  const majors = new Set(answers.flatMap((a) => (a.facts ? [a.facts.version.split('.')[0]] : [])));
+function mixedMajors(reports: readonly Answer[]): Obstacle[] {
+  const majors = new Set(reports.flatMap((r) => (r.facts ? [r.facts.version.split('.')[0]] : [])));
   if (majors.size < 2) return [];
   return [
     {
@@ -222,6 +230,6 @@ function mixedMajors(answers: readonly Answer[]): Obstacle[] {
   ];
 }
 
-/** What one types on the machine of a replica so that its primary knows it by this name. */
+/** Returns instructions for setting a replica's `application_name` to its node ID. */
 export const toName = (id: string): string =>
   `To set the name, run as a superuser on the replica: echo "SELECT format('ALTER SYSTEM SET primary_conninfo = %L', current_setting('primary_conninfo') || ' application_name=${id}') \\gexec" | psql && psql -c 'SELECT pg_reload_conf()'`;

@@ -8,20 +8,24 @@ import type { Sessions } from '../server/sessions.js';
 import { autoConf, readSetting, writeSetting } from './auto-conf.js';
 import { ensureSlot, failoverSlots, pausedSync, primarySlotName, slotOf, slotSync } from './carry-slots.js';
 
+/*
+ * Configures a node to stream from an upstream node, through SQL if it is running and through its files if it
+ * is stopped.
+ */
+
 export const standbySignal = 'standby.signal';
 
 /**
- * Set whom a running replica follows, without waiting: it takes effect on reload. Idempotent.
- * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-PRIMARY-CONNINFO
- *
- * @param once the replica changes when this is fulfilled; everything else is done before
+ * Points a running replica at `upstream` and reloads it, without waiting for it to connect. This is
+ * idempotent. https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-PRIMARY-CONNINFO
+ * @param ready Delays the change until it resolves. The checks and the slot creation happen before that.
  */
 export async function repoint(
   sessions: Sessions,
   cluster: ClusterSpec,
   node: string,
   upstream: { readonly id: string; readonly client: ClientBase },
-  once?: Promise<unknown>,
+  ready?: Promise<unknown>,
 ): Promise<void> {
   await sessions.on(cluster, node, async (client) => {
     if (await takesWrites(client)) {
@@ -32,14 +36,14 @@ export async function repoint(
       );
     }
     const identity = 'SELECT system_identifier::text FROM pg_control_system()';
-    const [own, theirs] = await Promise.all([
+    const [actual, expected] = await Promise.all([
       scalar<string>(client, identity),
       scalar<string>(upstream.client, identity),
     ]);
-    if (own !== theirs) {
+    if (actual !== expected) {
       throw new RollgateError(
         'IDENTITY_CHANGED',
-        `the server at the address of ${node} has system identifier ${own ?? ''}, but ${upstream.id} has ${theirs ?? ''}`,
+        `the server at the address of ${node} has system identifier ${actual ?? ''}, but ${upstream.id} has ${expected ?? ''}`,
         `Nothing was changed. Correct the address of ${node} in the cluster file, then start a new run.`,
       );
     }
@@ -49,23 +53,30 @@ export async function repoint(
     const wanted = connectionTo(cluster, node, upstream.id, conninfo);
     const isSame = isSameConnection(conninfo, wanted);
     if (isSame && targetsOf(parseConninfo(conninfo)).length === 1) return;
-    await once;
+    await ready;
     if (isSame && (await streamsFrom(upstream.client, node))) return;
-    // With a list it may stream from another node of it. It connects anew when the text is another one.
+    // With a host list, the replica may be streaming from another host. A trailing space changes the value
+    // and forces a reconnect.
     const text = wanted === conninfo ? `${wanted} ` : wanted;
     await client.query(`ALTER SYSTEM SET primary_conninfo = ${client.escapeLiteral(text)}`);
     await client.query('SELECT pg_reload_conf()');
   });
 }
 
-/** The connection of a node to `upstream`, with the options of one that it, or another replica, has had. */
+/**
+ * Returns the `primary_conninfo` from `node` to `upstream`, keeping the other options of an existing
+ * connection string.
+ */
 export const connectionTo = (cluster: ClusterSpec, node: string, upstream: string, options: string): string =>
   formatConninfo(redirect(parseConninfo(options), nodeSpec(cluster, node), nodeSpec(cluster, upstream)));
 
 const isSameConnection = (a: string, b: string): boolean =>
   formatConninfo(parseConninfo(a)) === formatConninfo(parseConninfo(b));
 
-/** A receiver that fails and comes back at once seems to stream; its primary knows better. */
+/**
+ * Returns whether `node` is streaming according to its upstream. On the replica, a WAL receiver in a restart
+ * loop can appear to stream.
+ */
 export const streamsFrom = (upstream: ClientBase, node: string): Promise<boolean> =>
   finds(
     upstream,
@@ -74,11 +85,10 @@ export const streamsFrom = (upstream: ClientBase, node: string): Promise<boolean
   );
 
 /**
- * Make a stopped node a replica of `upstream`, as `pg_basebackup -R` and `pg_rewind -R` do: standby.signal, and
- * the connection in postgresql.auto.conf. The options of its connection are its own former ones, or else those
- * that the upstream had when it was a replica. https://www.postgresql.org/docs/17/app-pgbasebackup.html
- *
- * @param upstream absent: there is no primary now; the node goes on with the connection that it has
+ * Configures a stopped node to start as a replica. Like `pg_basebackup -R`, it writes `standby.signal` and
+ * `postgresql.auto.conf`. The connection options come from the node's previous `primary_conninfo`, or else
+ * from the upstream's. https://www.postgresql.org/docs/17/app-pgbasebackup.html
+ * @param upstream `undefined` if there is no primary, in which case the node keeps its connection settings.
  */
 export async function startAsReplica(
   deps: ReplicaDependencies,
@@ -91,9 +101,9 @@ export async function startAsReplica(
   const host = deps.host(spec);
   const text = (await host.files.read(autoConf, ctx))?.toString('utf8') ?? '';
   const connected =
-    upstream === undefined ? text : await connectTo(deps, cluster, { node, upstream, text }, ctx);
+    upstream === undefined ? text : await withUpstream(deps, cluster, { node, upstream, text }, ctx);
   const changed = await withoutTargets(deps, cluster, node, connected, ctx);
-  // The file standby.signal comes first: from here on no start makes the node a primary.
+  // Write `standby.signal` first, so that the node can no longer start as a primary.
   if ((await host.files.read(standbySignal, ctx)) === undefined) {
     await host.files.write(standbySignal, '', ctx);
   }
@@ -101,8 +111,8 @@ export async function startAsReplica(
 }
 
 /**
- * A former primary has slots of its own in place of copies, and the server would end copying with an error: it begins when
- * `tidy` has dropped them.
+ * Disables slot synchronization on a stopped previous primary, where its original failover slots would make
+ * synchronization fail. `cleanUpSlots` drops them and enables it again.
  */
 export async function pauseSlotSync(
   deps: ReplicaDependencies,
@@ -113,8 +123,8 @@ export async function pauseSlotSync(
   if (!(await deps.sessions.on(cluster, upstream, (client) => finds(client, failoverSlots())))) return;
   const spec = nodeSpec(cluster, node);
   const text = (await deps.host(spec).files.read(autoConf, ctx))?.toString('utf8') ?? '';
-  const set = await settingsAtRest(deps, cluster, node, { names: [slotSync], text }, ctx);
-  if (set.get(slotSync) !== 'on') return;
+  const settings = await readOfflineSettings(deps, cluster, node, { names: [slotSync], text }, ctx);
+  if (settings.get(slotSync) !== 'on') return;
   await deps.host(spec).files.write(autoConf, writeSetting(text, slotSync, pausedSync), ctx);
 }
 
@@ -124,28 +134,31 @@ export interface ReplicaDependencies {
   readonly launch: (cluster: ClusterSpec, node: string) => LaunchSpec;
 }
 
-/** The text of postgresql.auto.conf with a connection to `upstream`, where its slot is made. */
-async function connectTo(
+/**
+ * Returns the text of `postgresql.auto.conf` with a connection to `upstream`, and creates the node's slot
+ * there if needed.
+ */
+async function withUpstream(
   deps: ReplicaDependencies,
   cluster: ClusterSpec,
   { node, upstream, text }: { readonly node: string; readonly upstream: string; readonly text: string },
   ctx: EffectContext,
 ): Promise<string> {
-  // Configuration management writes them into postgresql.conf, or a file that this includes.
+  // Configuration management may have put these settings in `postgresql.conf` or an included file.
   const unwritten = ['primary_conninfo', 'primary_slot_name'].filter((n) => !readSetting(text, n));
-  const elsewhere = await settingsAtRest(deps, cluster, node, { names: unwritten, text }, ctx);
-  const own = (name: string): string | undefined => readSetting(text, name) || elsewhere.get(name);
+  const otherSettings = await readOfflineSettings(deps, cluster, node, { names: unwritten, text }, ctx);
+  const configured = (name: string): string | undefined => readSetting(text, name) || otherSettings.get(name);
   const donor = await deps.sessions.on(cluster, upstream, async (client) => {
     const { rows } = await client.query<{ conninfo: string; usesSlots: boolean }>(
       `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('primary_slot_name') <> ''
               OR EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1) AS "usesSlots"`,
       [slotOf(node)],
     );
-    const slot = own('primary_slot_name') || (rows[0]?.usesSlots === true ? slotOf(node) : undefined);
+    const slot = configured('primary_slot_name') || (rows[0]?.usesSlots === true ? slotOf(node) : undefined);
     if (slot !== undefined) await ensureSlot(client, slot);
     return { conninfo: rows[0]?.conninfo, slot };
   });
-  const options = own('primary_conninfo') || donor.conninfo;
+  const options = configured('primary_conninfo') || donor.conninfo;
   if (!options) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -154,15 +167,16 @@ async function connectTo(
     );
   }
   const wanted = connectionTo(cluster, node, upstream, options);
-  const isThere = isSameConnection(own('primary_conninfo') ?? '', wanted);
-  const connected = isThere ? text : writeSetting(text, 'primary_conninfo', wanted);
-  return donor.slot === undefined || donor.slot === own('primary_slot_name')
+  const isCurrent = isSameConnection(configured('primary_conninfo') ?? '', wanted);
+  const connected = isCurrent ? text : writeSetting(text, 'primary_conninfo', wanted);
+  return donor.slot === undefined || donor.slot === configured('primary_slot_name')
     ? connected
     : writeSetting(connected, 'primary_slot_name', donor.slot);
 }
 
 /**
- * Targets of a restore, long ago: a primary ignores them; a replica would stop there, or promote itself.
+ * The neutral value of each recovery target. A primary ignores targets left by an earlier restore, but a
+ * replica would stop or promote itself on reaching one.
  * https://www.postgresql.org/docs/17/runtime-config-wal.html#RUNTIME-CONFIG-WAL-RECOVERY-TARGET
  */
 export const recoveryTargets: Readonly<Record<string, string>> = {
@@ -174,7 +188,10 @@ export const recoveryTargets: Readonly<Record<string, string>> = {
   recovery_target_timeline: 'latest',
 };
 
-/** The same text with the harmless value of each recovery target that is set, wherever it is set. */
+/**
+ * Returns the text of `postgresql.auto.conf` with overrides for the recovery targets set in any configuration
+ * file.
+ */
 async function withoutTargets(
   deps: ReplicaDependencies,
   cluster: ClusterSpec,
@@ -182,19 +199,25 @@ async function withoutTargets(
   text: string,
   ctx: EffectContext,
 ): Promise<string> {
-  const set = await settingsAtRest(deps, cluster, node, { names: Object.keys(recoveryTargets), text }, ctx);
-  return [...set].reduce((changed, [name, value]) => {
-    const harmless = recoveryTargets[name] ?? '';
-    return value === harmless ? changed : writeSetting(changed, name, harmless);
+  const settings = await readOfflineSettings(
+    deps,
+    cluster,
+    node,
+    { names: Object.keys(recoveryTargets), text },
+    ctx,
+  );
+  return [...settings].reduce((changed, [name, value]) => {
+    const neutral = recoveryTargets[name] ?? '';
+    return value === neutral ? changed : writeSetting(changed, name, neutral);
   }, text);
 }
 
 /**
- * What a stopped server would start with: https://www.postgresql.org/docs/17/app-postgres.html (-C)
- * @param text its postgresql.auto.conf
- * @returns nothing where none of `names` is set
+ * Reads a stopped server's settings with `postgres -C`. Returns an empty map if its files cannot set any of
+ * `names`. https://www.postgresql.org/docs/17/app-postgres.html
+ * @param text The content of `postgresql.auto.conf`.
  */
-async function settingsAtRest(
+async function readOfflineSettings(
   { host: hostOf, launch }: ReplicaDependencies,
   cluster: ClusterSpec,
   node: string,
@@ -203,14 +226,15 @@ async function settingsAtRest(
 ): Promise<ReadonlyMap<string, string>> {
   const spec = nodeSpec(cluster, node);
   const host = hostOf(spec);
-  const found = new Map<string, string>();
+  const settings = new Map<string, string>();
   const main = await host.files.read('postgresql.conf', ctx);
   const maySet = new RegExp(`^\\s*(${names.join('|')}|include)`, 'im');
-  // The server takes a process for each question: ask only if one may be set. Debian's file lies elsewhere.
-  if (main && ![text, main.toString('utf8')].some((file) => maySet.test(file))) return found;
-  const { args, ...program } = await serverProgram({ host: hostOf, launch }, cluster, node, ctx);
+  // Each lookup starts a process, so skip them if possible. On Debian, `postgresql.conf` is outside the data
+  // directory and cannot be checked here.
+  if (main && ![text, main.toString('utf8')].some((file) => maySet.test(file))) return settings;
+  const { args, ...binary } = await serverProgram({ host: hostOf, launch }, cluster, node, ctx);
   for (const name of names) {
-    const tool = { ...program, args: [...args, '-C', name], timeoutMs: 10_000 };
+    const tool = { ...binary, args: [...args, '-C', name], timeoutMs: 10_000 };
     const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     if (code !== 0) {
       throw new RollgateError(
@@ -219,12 +243,12 @@ async function settingsAtRest(
         `Correct the configuration of ${node}, then retry.`,
       );
     }
-    found.set(name, stdout.trim());
+    settings.set(name, stdout.trim());
   }
-  return found;
+  return settings;
 }
 
-/** The program of a server, as its host runs tools. */
+/** Returns the server's binary and arguments in the form that `host.exec.run` takes. */
 export async function serverProgram(
   { host: hostOf, launch }: Pick<ReplicaDependencies, 'host' | 'launch'>,
   cluster: ClusterSpec,
@@ -233,18 +257,20 @@ export async function serverProgram(
 ): Promise<Pick<ToolRun, 'artifact' | 'executable' | 'args'>> {
   const spec = nodeSpec(cluster, node);
   const host = hostOf(spec);
-  // The file postmaster.opts names the program in full.
+  // `postmaster.opts` contains the absolute path of the binary.
   if (host.lifecycle.usesServiceConfig) {
     const text = (await host.files.read('postmaster.opts', ctx))?.toString('utf8') ?? '';
-    return { artifact: '', ...startedWith(text) };
+    return { artifact: '', ...parsePostmasterOpts(text) };
   }
   const { executable, args } = launch(cluster, node);
   const version = (await host.software.installedVersion(ctx)) ?? '';
   return { artifact: cluster.artifacts[version]?.path ?? '', executable, args };
 }
 
-/** The file has the program and each argument in double quotes, as the server was started last. */
-function startedWith(text: string): Pick<LaunchSpec, 'executable' | 'args'> {
+/**
+ * Parses `postmaster.opts`, which holds the last start's binary followed by each argument in double quotes.
+ */
+function parsePostmasterOpts(text: string): Pick<LaunchSpec, 'executable' | 'args'> {
   const args = [...text.matchAll(/ "([^"]*)"/g)].map(([, arg = '']) => arg);
   return { executable: text.split(' "', 1)[0]?.trim() ?? '', args };
 }

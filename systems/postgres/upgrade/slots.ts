@@ -3,33 +3,39 @@ import type { Obstacle } from '../../../core/index.js';
 import { slotOf } from './carry-slots.js';
 import type { Answer, NodeFacts } from './facts.js';
 
-/** Replication slots that do not follow to a new primary, or would hold up who follows. */
-export function slotObstacles(answers: readonly Answer[], managed: boolean): Obstacle[] {
-  const nodes = answers.flatMap(({ spec, facts }) => (facts ? [{ id: spec.id, ...facts }] : []));
+/**
+ * Reports replication slots that a switchover would lose, or that would block their consumers afterward.
+ * @param managed Whether Patroni manages the cluster.
+ */
+export function slotObstacles(reports: readonly Answer[], managed: boolean): Obstacle[] {
+  const nodes = reports.flatMap(({ spec, facts }) => (facts ? [{ id: spec.id, ...facts }] : []));
   const primary = nodes.find((n) => !n.inRecovery);
   if (!primary) return [];
   const replicas = nodes.filter((n) => n.inRecovery);
   return [
     ...logicalSlotsLost(primary, replicas, managed),
-    // Patroni cares for the physical ones. Otherwise a switchover makes them.
-    ...(managed ? [] : copiesGivenUp(primary, replicas)),
-    ...(managed ? archivesLeftBehind(primary, replicas) : subscribersHeld(primary, replicas)),
+    // Without Patroni, rollgate creates the physical slots on the candidates, so archivers need no check.
+    ...(managed ? [] : slotSyncDisabled(primary, replicas)),
+    ...(managed ? archiveSlotsMissing(primary, replicas) : subscribersBlocked(primary, replicas)),
   ].map((obstacle) => ({ ...obstacle, switchoverOnly: true }));
 }
 
 type Node = NodeFacts & { readonly id: string };
 type LogicalSlot = NodeFacts['logicalSlots'][number];
 
-const dropping = (names: readonly string[]): string =>
+const dropStatements = (names: readonly string[]): string =>
   names.map((name) => `SELECT pg_drop_replication_slot('${name}');`).join(' ');
 
 function logicalSlotsLost(primary: Node, replicas: readonly Node[], managed: boolean): Obstacle[] {
   const lost = primary.logicalSlots
-    .map((slot) => ({ slot, lacking: replicas.filter((r) => !follows(slot, r, managed)).map((r) => r.id) }))
+    .map((slot) => ({
+      slot,
+      lacking: replicas.filter((r) => !survivesPromotion(slot, r, managed)).map((r) => r.id),
+    }))
     .filter(({ lacking }) => lacking.length > 0 || replicas.length === 0);
   if (lost.length === 0) return [];
   const names = lost.map((l) => l.slot.name);
-  const each = lost.map(
+  const details = lost.map(
     ({ slot, lacking }) => `${slot.name} (missing on ${lacking.join(', ') || 'all other nodes'})`,
   );
   const stale = replicas.filter((r) => r.logicalSlots.some((s) => names.includes(s.name) && isStale(s)));
@@ -37,7 +43,7 @@ function logicalSlotsLost(primary: Node, replicas: readonly Node[], managed: boo
     {
       code: 'PG_LOGICAL_SLOTS',
       node: primary.id,
-      message: `${primary.id} has logical replication slots that a new primary would not have: ${each.join(', ')}. After the switchover, their subscribers stop receiving changes. The slots then retain WAL on ${primary.id} and can fill its disk unless you drop them with: ${dropping(names)}`,
+      message: `${primary.id} has logical replication slots that a new primary would not have: ${details.join(', ')}. After the switchover, their subscribers stop receiving changes. The slots then retain WAL on ${primary.id} and can fill its disk unless you drop them with: ${dropStatements(names)}`,
       remedy:
         stale.length > 0
           ? `Drop the stale copies of these slots on ${stale.map((r) => r.id).join(', ')}. They are left over from an earlier switchover and are not being synchronized.`
@@ -47,8 +53,8 @@ function logicalSlotsLost(primary: Node, replicas: readonly Node[], managed: boo
   ];
 }
 
-/** The present primary is a standby afterwards, and is asked for a copy like the others. */
-function copiesGivenUp(primary: Node, replicas: readonly Node[]): Obstacle[] {
+/** Reports a primary whose settings would not synchronize its logical slots once it becomes a standby. */
+function slotSyncDisabled(primary: Node, replicas: readonly Node[]): Obstacle[] {
   const copied = primary.logicalSlots.filter((slot) =>
     replicas.some((r) => r.logicalSlots.some((s) => s.name === slot.name && s.synced)),
   );
@@ -69,42 +75,46 @@ function copiesGivenUp(primary: Node, replicas: readonly Node[]): Obstacle[] {
   ];
 }
 
-/** A standby cannot make such a slot: it was the primary, and the server does not synchronise what is there already. */
+/**
+ * Detects a failover slot left over from a standby's time as the primary. PostgreSQL does not synchronize
+ * over an existing slot.
+ */
 const isStale = (slot: LogicalSlot): boolean => slot.failover && !slot.synced;
 
-/** Whether a replica keeps a copy of the slot, with which it can become the primary. */
-function follows(slot: LogicalSlot, { logicalSlots, slotSync }: Node, managed: boolean): boolean {
+/** Returns whether a replica has, or will have, a copy of the slot that survives its promotion. */
+function survivesPromotion(slot: LogicalSlot, { logicalSlots, slotSync }: Node, managed: boolean): boolean {
   const copy = logicalSlots.find((s) => s.name === slot.name);
-  // After a promotion the former primary gets its copy as soon as a subscriber reads on: a switchover waits for it.
+  // A previous primary gets its copy once the subscriber advances, and the switchover waits for that.
   if (slot.synced && slotSync.on && !(copy && isStale(copy))) return true;
   if (copy?.whole !== true) return false;
   return copy.synced || managed || (slotSync.extension && !copy.active);
 }
 
 /**
- * Subscribers of slots with `failover` get nothing before each of these has it, and wait for ever for one that is not there:
+ * Reports entries of `synchronized_standby_slots` that no standby would use after a promotion. Subscribers of
+ * failover slots would wait for them indefinitely.
  * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-SYNCHRONIZED-STANDBY-SLOTS
  */
-function subscribersHeld(primary: Node, replicas: readonly Node[]): Obstacle[] {
+function subscribersBlocked(primary: Node, replicas: readonly Node[]): Obstacle[] {
   if (!primary.logicalSlots.some((s) => s.failover)) return [];
   const nodes = [primary, ...replicas];
   return replicas.flatMap(({ id, slotSync }) => {
     const named = slotSync.waitsFor.split(',').flatMap((name) => name.replaceAll(/[\s"]/g, '') || []);
-    const there = nodes.filter((n) => n.id !== id).map((n) => n.slotSync.ownSlot || slotOf(n.id));
-    const absent = named.filter((name) => !there.includes(name));
+    const available = nodes.filter((n) => n.id !== id).map((n) => n.slotSync.ownSlot || slotOf(n.id));
+    const absent = named.filter((name) => !available.includes(name));
     if (absent.length === 0) return [];
     return [
       {
         code: 'PG_SYNCHRONIZED_SLOTS',
         node: id,
         message: `synchronized_standby_slots on ${id} lists ${absent.join(', ')}, which no other node would use after ${id} is promoted, so logical subscribers would wait indefinitely`,
-        remedy: `To list the slots of the other nodes instead, run on ${id}: ${there.map((name) => `SELECT pg_create_physical_replication_slot('${name}');`).join(' ')} ALTER SYSTEM SET synchronized_standby_slots = '${there.join(', ')}'; SELECT pg_reload_conf();`,
+        remedy: `To list the slots of the other nodes instead, run on ${id}: ${available.map((name) => `SELECT pg_create_physical_replication_slot('${name}');`).join(' ')} ALTER SYSTEM SET synchronized_standby_slots = '${available.join(', ')}'; SELECT pg_reload_conf();`,
       },
     ];
   });
 }
 
-function archivesLeftBehind(primary: Node, replicas: readonly Node[]): Obstacle[] {
+function archiveSlotsMissing(primary: Node, replicas: readonly Node[]): Obstacle[] {
   return primary.replication.flatMap(({ name, reader, slot, state }) => {
     const lacking = replicas.filter((r) => slot !== null && !r.physicalSlots.includes(slot)).map((r) => r.id);
     if (reader !== 'archive' || state !== 'streaming' || slot === null || lacking.length === 0) return [];
@@ -114,7 +124,7 @@ function archivesLeftBehind(primary: Node, replicas: readonly Node[]): Obstacle[
         subject: slot,
         node: primary.id,
         message: `${name} archives WAL from ${primary.id} through slot ${slot}, which is missing on ${lacking.join(', ')}. After the switchover, archiving would stop and the slot could fill the disk of ${primary.id}`,
-        remedy: `Run "SELECT pg_create_physical_replication_slot('${slot}');" on ${lacking.join(', ')}. The new slot retains no WAL until it is used. After the switchover, run "${dropping([slot])}" on ${primary.id}.`,
+        remedy: `Run "SELECT pg_create_physical_replication_slot('${slot}');" on ${lacking.join(', ')}. The new slot retains no WAL until it is used. After the switchover, run "${dropStatements([slot])}" on ${primary.id}.`,
         acceptAs: 'archive-left-behind',
       },
     ];

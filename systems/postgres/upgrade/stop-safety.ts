@@ -2,15 +2,19 @@ import { type StopSafety, valueOf } from '../../../core/index.js';
 import { counted, type StandbyRule } from '../server/standby-names.js';
 import { type Answer, replicationOf, ruleOf } from './facts.js';
 
-const windowName = 'sole-synchronous-replica-down';
+const riskName = 'sole-synchronous-replica-down';
 const risk =
   'while no synchronous standby is available, commits are acknowledged without replication and can be lost if the primary fails';
 const setting = 'synchronous_standby_names';
 
-/** Would the commit of a synchronous write still have its quorum without this node? */
+/**
+ * Determines whether synchronous commits would still reach their quorum without this node. If not, the
+ * verdict is `hold`, and `window` names the risk that an operator can acknowledge, with the temporary
+ * overrides (`borrow`) that keep commits flowing.
+ */
 export function stopSafety(
   node: Answer,
-  answers: readonly Answer[],
+  reports: readonly Answer[],
   primary: Answer | undefined,
 ): StopSafety {
   if (!primary?.facts)
@@ -22,77 +26,85 @@ export function stopSafety(
       evidence: "rollgate's role lacks the privileges to read pg_stat_replication",
     };
   }
-  const streaming = answers
-    .filter((a) => a.spec.id !== primary.spec.id)
-    .map((a) => a.spec.id)
+  const streaming = reports
+    .filter((r) => r.spec.id !== primary.spec.id)
+    .map((r) => r.spec.id)
     .filter((id) => replicationOf(facts, id)?.state === 'streaming');
   return node.spec.id === primary.spec.id
-    ? primaryStop(primary, answers, streaming)
-    : replicaStop(node, primary, streaming);
+    ? checkPrimaryStop(primary, reports, streaming)
+    : checkReplicaStop(node, primary, streaming);
 }
 
-function replicaStop(node: Answer, primary: Answer, streaming: readonly string[]): StopSafety {
+function checkReplicaStop(node: Answer, primary: Answer, streaming: readonly string[]): StopSafety {
   const rule = primary.facts && ruleOf(primary.facts);
   if (!rule || rule.kind === 'unknown')
     return { verdict: 'unknown', evidence: rule?.reason ?? `could not read ${setting}` };
   if (!rule.value) return { verdict: 'pass', evidence: 'replication is asynchronous' };
-  const left = counted(
+  const remaining = counted(
     rule.value,
     streaming.filter((id) => id !== node.spec.id),
   );
-  const evidence = evidenceOf(rule.value, left, node.spec.id);
-  if (left.length >= rule.value.count) return { verdict: 'pass', evidence };
+  const evidence = describeQuorum(rule.value, remaining, node.spec.id);
+  if (remaining.length >= rule.value.count) return { verdict: 'pass', evidence };
   return {
     verdict: 'hold',
     evidence,
     ...(streaming.includes(node.spec.id) && { acknowledgesWrites: true }),
-    window: { name: windowName, risk, borrow: [{ node: primary.spec.id, setting, value: '' }] },
+    window: { name: riskName, risk, borrow: [{ node: primary.spec.id, setting, value: '' }] },
   };
 }
 
-/** The commits of any successor must find their quorum among the nodes that are left. */
-function primaryStop(primary: Answer, answers: readonly Answer[], streaming: readonly string[]): StopSafety {
-  const candidates = answers.filter((a) => streaming.includes(a.spec.id) && !a.aside);
-  // A replica that stays with its upstream confirms nothing to a new primary, unless that is it.
-  const staying = answers.filter((a) => a.aside?.follows !== undefined).map((a) => a.spec.id);
-  const confirming = streaming.filter((id) => !staying.includes(id));
+/** Checks that every promotion candidate would reach its quorum among the remaining nodes. */
+function checkPrimaryStop(
+  primary: Answer,
+  reports: readonly Answer[],
+  streaming: readonly string[],
+): StopSafety {
+  const candidates = reports.filter((r) => streaming.includes(r.spec.id) && !r.aside);
+  // A replica that keeps its upstream acknowledges commits only if that upstream becomes the primary.
+  const staying = reports.filter((r) => r.aside?.follows !== undefined).map((r) => r.spec.id);
+  const repointed = streaming.filter((id) => !staying.includes(id));
   if (candidates.length === 0)
     return { verdict: 'hold', evidence: `no promotion candidate is streaming from ${primary.spec.id}` };
-  const short: { node: string; evidence: string }[] = [];
+  const shortfalls: { node: string; evidence: string }[] = [];
   for (const candidate of candidates) {
     const rule = candidate.facts && ruleOf(candidate.facts);
     if (!rule || rule.kind === 'unknown') {
       return { verdict: 'unknown', evidence: `could not read ${setting} on ${candidate.spec.id}` };
     }
     if (!rule.value) continue;
-    const followers = answers.filter((a) => a.aside?.follows === candidate.spec.id && !a.aside.late);
-    const left = counted(rule.value, [
-      ...confirming.filter((id) => id !== candidate.spec.id),
-      ...followers.map((a) => a.spec.id),
+    const followers = reports.filter((r) => r.aside?.follows === candidate.spec.id && !r.aside.late);
+    const remaining = counted(rule.value, [
+      ...repointed.filter((id) => id !== candidate.spec.id),
+      ...followers.map((r) => r.spec.id),
     ]);
-    if (left.length < rule.value.count) {
-      short.push({ node: candidate.spec.id, evidence: evidenceOf(rule.value, left, primary.spec.id) });
+    if (remaining.length < rule.value.count) {
+      shortfalls.push({
+        node: candidate.spec.id,
+        evidence: describeQuorum(rule.value, remaining, primary.spec.id),
+      });
     }
   }
-  const [first] = short;
+  const [first] = shortfalls;
   if (!first)
     return {
       verdict: 'pass',
       evidence: `every promotion candidate (${candidates.map((c) => c.spec.id).join(', ')}) would have the synchronous standbys that it requires`,
     };
-  // The old primary goes on if the candidate dies meanwhile, and may then have nobody to confirm its commits.
-  const own = primary.facts && valueOf(ruleOf(primary.facts));
-  const alone = own && counted(own, streaming).length <= own.count ? [primary.spec.id] : [];
+  // If the candidate fails, the old primary resumes and may then lack synchronous standbys too.
+  const primaryRule = primary.facts && valueOf(ruleOf(primary.facts));
+  const atRisk =
+    primaryRule && counted(primaryRule, streaming).length <= primaryRule.count ? [primary.spec.id] : [];
   return {
     verdict: 'hold',
     evidence: `with ${first.node} as primary, ${first.evidence}`,
     window: {
-      name: windowName,
+      name: riskName,
       risk,
-      borrow: [...short.map((s) => s.node), ...alone].map((node) => ({ node, setting, value: '' })),
+      borrow: [...shortfalls.map((s) => s.node), ...atRisk].map((node) => ({ node, setting, value: '' })),
     },
   };
 }
 
-const evidenceOf = (rule: StandbyRule, left: readonly string[], without: string): string =>
-  `commits require acknowledgment from ${rule.count} of (${rule.names.join(', ')}), and stopping ${without} leaves ${left.join(', ') || 'none'}`;
+const describeQuorum = (rule: StandbyRule, remaining: readonly string[], stopped: string): string =>
+  `commits require acknowledgment from ${rule.count} of (${rule.names.join(', ')}), and stopping ${stopped} leaves ${remaining.join(', ') || 'none'}`;

@@ -43,7 +43,10 @@ export const usesVirtualIp = (cluster: ClusterSpec, conninfo: string): boolean =
 
 interface Replica {
   readonly id: NodeId;
-  /** It may contain a password: never log or return it. */
+  /**
+   * The value of `primary_conninfo`. It may contain a password, so never log it or return it from an
+   * activity.
+   */
   readonly conninfo: string;
   /** A delayed replica reconnects only after it has applied the WAL that it has. */
   readonly isDelayed: boolean;
@@ -51,16 +54,19 @@ interface Replica {
 
 async function reachableReplicas(sessions: Sessions, cluster: ClusterSpec): Promise<Replica[]> {
   const ids = cluster.nodes.map((n) => n.id);
-  const { told } = await toldBy(sessions, cluster, ids, (client) =>
+  const { results } = await toldBy(sessions, cluster, ids, (client) =>
     client.query<Omit<Replica, 'id'>>(
       `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('recovery_min_apply_delay') <> '0' AS "isDelayed"
         WHERE pg_is_in_recovery()`,
     ),
   );
-  return told.flatMap(([id, { rows }]) => rows.map((row) => ({ ...row, id })));
+  return results.flatMap(([id, { rows }]) => rows.map((row) => ({ ...row, id })));
 }
 
-/** @returns why the replica does not stream through `address`, in which case it has its previous connection again */
+/**
+ * Makes a replica stream through `address`. On failure, restores its previous connection and returns the
+ * reason.
+ */
 async function reconnect(
   sessions: Sessions,
   cluster: ClusterSpec,
@@ -88,7 +94,10 @@ async function reconnect(
   return `${id} did not start streaming from ${primary} through ${address} within ${limits.timeoutMs} ms`;
 }
 
-/** Connect the replicas to the primary's own address, one at a time so that commits continue. @throws REPLICATION_LOGIN */
+/**
+ * Connects the replicas to the primary's own address, one at a time so that commits continue.
+ * @throws `REPLICATION_LOGIN`.
+ */
 export async function bypassVirtualIp(
   sessions: Sessions,
   cluster: ClusterSpec,
@@ -106,14 +115,17 @@ export async function bypassVirtualIp(
   }
 }
 
-/** Why `address` does not reach the primary, or `undefined` if it does. */
+/**
+ * Returns why `address` does not reach the primary, or `undefined` if it does. Servers are compared by start
+ * time.
+ */
 async function whyNotAtPrimary(
   sessions: Sessions,
   cluster: ClusterSpec,
   primary: NodeId,
   address: string,
 ): Promise<string | undefined> {
-  const startOf = (through: ClusterSpec): Promise<string | undefined> =>
+  const readStartTime = (through: ClusterSpec): Promise<string | undefined> =>
     sessions.on(
       through,
       primary,
@@ -121,8 +133,11 @@ async function whyNotAtPrimary(
       { fresh: true },
     );
   try {
-    const found = await startOf({ ...cluster, nodes: [{ ...nodeSpec(cluster, primary), address }] });
-    return found === (await startOf(cluster))
+    const startTime = await readStartTime({
+      ...cluster,
+      nodes: [{ ...nodeSpec(cluster, primary), address }],
+    });
+    return startTime === (await readStartTime(cluster))
       ? undefined
       : `the virtual IP ${address} points to a server other than ${primary}`;
   } catch (error) {
@@ -132,8 +147,8 @@ async function whyNotAtPrimary(
 }
 
 /**
- * Connect the primary's direct replicas to the virtual IP, if it reaches the primary. Idempotent.
- * @returns a failure instead of throwing it, because a rollback must work without the virtual IP
+ * Connects the primary's direct replicas to the virtual IP once it reaches the primary. This is idempotent. A
+ * failure is returned instead of thrown, because a rollback must work without the virtual IP.
  */
 export async function restoreVirtualIp(
   sessions: Sessions,
@@ -160,15 +175,19 @@ async function bypassingReplicas(
   cluster: ClusterSpec,
   primary: NodeId,
 ): Promise<Replica[]> {
-  const found: Replica[] = [];
+  const replicas: Replica[] = [];
   for (const replica of await reachableReplicas(sessions, cluster)) {
     if (replica.isDelayed || usesVirtualIp(cluster, replica.conninfo)) continue;
-    if (await sessions.on(cluster, primary, (client) => streamsFrom(client, replica.id))) found.push(replica);
+    if (await sessions.on(cluster, primary, (client) => streamsFrom(client, replica.id)))
+      replicas.push(replica);
   }
-  return found;
+  return replicas;
 }
 
-/** `undefined` if the virtual IP reaches the primary and its replicas use it. Changes nothing. */
+/**
+ * Returns the problem, or `undefined` if the virtual IP reaches the primary and its replicas use it. The
+ * check is read-only.
+ */
 export async function whyVirtualIpIsUnused(
   sessions: Sessions,
   cluster: ClusterSpec,

@@ -22,8 +22,9 @@ const fetchHistory = program(import.meta.url, './fetch-history.sh');
 type Dependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 
 /**
- * A starting standby asks `restore_command` for the history file of the next timeline, and follows that timeline if the
- * file exists. A restored copy that was promoted with archiving enabled leaves such a file.
+ * Reports timelines in the WAL archive that another server created. A starting standby asks `restore_command`
+ * for the next timeline's history file, and follows that timeline if the file exists. A restored copy that
+ * was promoted with archiving enabled leaves such a file.
  * https://www.postgresql.org/docs/18/continuous-archiving.html#BACKUP-TIMELINES
  */
 export async function foreignTimelines(
@@ -35,25 +36,25 @@ export async function foreignTimelines(
   const commands = await toldBy(deps.sessions, cluster, nodes, (client) =>
     scalar<string>(client, 'SHOW restore_command'),
   );
-  const restoring = commands.told.filter(([, command]) => command);
-  if (restoring.length === 0) return [...commands.silent];
+  const restoring = commands.results.filter(([, command]) => command);
+  if (restoring.length === 0) return [...commands.unreachable];
   const timelines = await toldBy(
     deps.sessions,
     cluster,
     cluster.nodes.map(({ id }) => id),
     (client) => scalar<number>(client, `SELECT ${readTimeline} WHERE NOT pg_is_in_recovery()`),
   );
-  const current = timelines.told.find(([, timeline]) => timeline !== undefined)?.[1];
+  const current = timelines.results.find(([, timeline]) => timeline !== undefined)?.[1];
   // A cluster without a primary is rejected by another check.
-  if (current === undefined) return [...commands.silent, ...timelines.silent];
-  const found = restoring.map(([id, command = '']) =>
+  if (current === undefined) return [...commands.unreachable, ...timelines.unreachable];
+  const obstacles = restoring.map(([id, command = '']) =>
     checkArchive(deps, nodeSpec(cluster, id), { command, current }, ctx).catch((error: unknown) => {
       ctx.signal.throwIfAborted();
       if (error instanceof RollgateError) return [{ ...unchecked(id, error.message), cause: hostUnreadable }];
       throw error;
     }),
   );
-  return [...commands.silent, ...(await Promise.all(found)).flat()];
+  return [...commands.unreachable, ...(await Promise.all(obstacles)).flat()];
 }
 
 async function checkArchive(
@@ -64,7 +65,7 @@ async function checkArchive(
 ): Promise<Obstacle[]> {
   const directory = DataDirectory.parse(spec.host);
   if (directory === undefined) return [unchecked(spec.id, 'its data directory is unknown')];
-  // After the switchover, a starting node asks for the second one.
+  // The switchover creates the next timeline, after which a starting node requests the one beyond it.
   for (const timeline of [current + 1, current + 2]) {
     const file = `${timeline.toString(16).toUpperCase().padStart(8, '0')}.history`;
     const path = `pg_wal/rollgate-${randomUUID()}`;
@@ -75,7 +76,7 @@ async function checkArchive(
       '%%': '%',
     };
     // The command and its error output may contain credentials, so neither appears in arguments or messages.
-    const env = { RESTORE: command.replaceAll(/%./g, (found) => placeholders[found] ?? found) };
+    const env = { RESTORE: command.replaceAll(/%./g, (match) => placeholders[match] ?? match) };
     const { code, stdout } = await runScript(
       host(spec),
       { script: fetchHistory, args: [directory, path], env },

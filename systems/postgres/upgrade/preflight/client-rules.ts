@@ -5,13 +5,15 @@ import { columnOf, scalar } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
 import type { Answering } from './node.js';
 
+/* Compares `pg_hba.conf` between the primary and the promotion candidates before a switchover. */
+
 const loopback = "'^(127\\.|::1$|samehost$)'";
 
 /**
  * The rules that admit clients. Rules for rollgate's role, and loopback rules that no application session uses, are left out.
  * https://www.postgresql.org/docs/17/view-pg-hba-file-rules.html
  */
-const ofPrimary = `
+const rulesQuery = `
   SELECT coalesce(json_agg(rules), '[]')::text FROM (SELECT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask,
                    auth_method, array_to_string(options, ' ')) AS rule,
          type, database, user_name AS users, address, netmask
@@ -33,10 +35,13 @@ interface ClientRule {
 }
 
 export const clientRules = async (client: ClientBase): Promise<ClientRule[]> =>
-  JSON.parse((await scalar<string>(client, ofPrimary)) ?? '[]') as ClientRule[];
+  JSON.parse((await scalar<string>(client, rulesQuery)) ?? '[]') as ClientRule[];
 
-/** Which of these (`$1`) no rule of this server has place for. `$2`: where it listens itself. */
-const lacking = `
+/**
+ * Selects the rules in `$1` that no rule on this server covers. Rules for the server's own address, `$2`, are
+ * skipped.
+ */
+const uncoveredQuery = `
   SELECT p.rule FROM json_to_recordset($1) AS p(rule text, type text, database text[], users text[], address text, netmask text)
    WHERE (p.address <> $2 OR p.address ~ ${loopback}) AND NOT EXISTS (
      SELECT FROM pg_hba_file_rules c
@@ -48,22 +53,27 @@ const lacking = `
                  ELSE (c.netmask::inet & p.netmask::inet) = c.netmask::inet
                   AND (c.address::inet & c.netmask::inet) = (p.address::inet & c.netmask::inet) END)`;
 
-/** Clients whom a new primary would turn away: on Debian `pg_basebackup` copies no pg_hba.conf, which lies outside of the data. */
+/**
+ * Reports candidates that would reject clients that the primary accepts. This is common on Debian, where
+ * `pg_hba.conf` is outside the data directory and `pg_basebackup` does not copy it.
+ */
 export async function clientsTurnedAway(
   sessions: Sessions,
   cluster: ClusterSpec,
   nodes: readonly Answering[],
-  heirs: readonly string[],
+  candidateIds: readonly string[],
 ): Promise<readonly Obstacle[]> {
   const primaries = nodes.filter((n) => !n.isReplica);
   const [primary] = primaries;
-  // Another number is refused for that.
+  // Another check rejects a cluster without exactly one primary.
   if (!primary || primaries.length > 1) return [];
-  const rules = await sessions.on(cluster, primary.id, (client) => scalar<string>(client, ofPrimary));
-  const candidates = nodes.filter((n) => n.isReplica && heirs.includes(n.id));
-  const found = candidates.map(async ({ id, spec, hbaFile }): Promise<Obstacle[]> => {
+  const rules = await sessions.on(cluster, primary.id, (client) => scalar<string>(client, rulesQuery));
+  const candidates = nodes.filter((n) => n.isReplica && candidateIds.includes(n.id));
+  const obstacles = candidates.map(async ({ id, spec, hbaFile }): Promise<Obstacle[]> => {
     const values = [rules, endpointOf(spec).host];
-    const missing = await sessions.on(cluster, id, (client) => columnOf<string>(client, lacking, values));
+    const missing = await sessions.on(cluster, id, (client) =>
+      columnOf<string>(client, uncoveredQuery, values),
+    );
     if (missing.length === 0) return [];
     const file = isManaged(cluster)
       ? `${hbaFile} (or to postgresql.pg_hba if Patroni manages that file)`
@@ -78,5 +88,5 @@ export async function clientsTurnedAway(
       },
     ];
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(obstacles)).flat();
 }

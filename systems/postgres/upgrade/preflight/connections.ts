@@ -12,13 +12,16 @@ const available = `
   SELECT current_setting('max_connections')::int - count(*)::int FROM pg_stat_activity
    WHERE backend_type = 'client backend' AND application_name NOT LIKE '${applicationName}%'`;
 
-/** Nodes on which applications leave too few connections for a run. Other checks report nodes that are unreachable. */
+/**
+ * Reports nodes on which applications leave too few free connections for a run. Other checks report
+ * unreachable nodes.
+ */
 export async function connectionObstacles(
   sessions: Sessions,
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<Obstacle[]> {
-  const found = nodes.map(async (node) => {
+  const obstacles = nodes.map(async (node) => {
     try {
       const free = (await sessions.on(cluster, node, (client) => scalar<number>(client, available))) ?? 0;
       const observed = `only ${free} free ${plural(free, 'connection')}, including those reserved for superusers`;
@@ -28,7 +31,7 @@ export async function connectionObstacles(
       return sqlState(error.cause) === tooManyConnections ? [shortage(node, 'no free connections')] : [];
     }
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(obstacles)).flat();
 }
 
 const shortage = (node: NodeId, observed: string): Obstacle => ({

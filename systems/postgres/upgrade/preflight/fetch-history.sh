@@ -1,5 +1,9 @@
-# Prints the timeline history file that the command in RESTORE fetches, or nothing if the archive lacks it.
-# `$1` is the data directory, and `$2` is the path that the command writes to.
+# Prints a timeline history file from the WAL archive, or nothing if the archive lacks it. Run by
+# archived-timelines.ts.
+#
+# $1 is the data directory, RESTORE is the expanded restore_command, and $2 is the path to which that command
+# writes. The included file provides `as_server`. An exit code of 125 or above means that the archive could
+# not be checked.
 . ../../server/environment.sh
 cd "$1" || exit 125
 fetched=$2

@@ -6,7 +6,9 @@ import type { Answering } from './node.js';
 import { type LogInResult, type Psql, psqlOf, type Untried } from './psql.js';
 import { type Failure, remedyOf } from './remedy.js';
 
-/** A node that would have to follow another one, and does not now. */
+/* A preflight check that tests the replication connections that a switchover will need. */
+
+/** A promotion candidate, and a node that would have to start streaming from it. */
 export interface Pair {
   readonly follower: Answering;
   readonly heir: Answering;
@@ -15,97 +17,112 @@ export interface Pair {
 export interface LogIn extends Pair {
   readonly connection: {
     readonly conninfo: Conninfo;
-    /** Words of a failure that only our try has: whoever writes the follower's connection knows more. */
-    readonly notOurs?: RegExp;
+    /**
+     * Matches errors that only this test would get, because the cluster manager adds credentials to the real
+     * connection.
+     */
+    readonly ignoredErrors?: RegExp;
   };
 }
 
 /**
- * Each follower logs in on each heir as it would after the promotion: with its own options, as its server's user and from its
- * own machine. Nothing but this says that it can: rules, password files, certificates and names are read anew each time.
+ * Connects each follower to its candidates as it would after a promotion: from its own host, as the server's
+ * system user, and with its own options. Only a real login is conclusive, because it depends on
+ * `pg_hba.conf`, password files, certificates and name resolution.
  */
 export async function tryLogIns(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
   pairs: readonly Pair[],
-  connect: (follower: Answering, heir: Answering) => Promise<LogIn['connection']>,
+  connect: (follower: Answering, candidate: Answering) => Promise<LogIn['connection']>,
   ctx: EffectContext,
 ): Promise<readonly RehearsalObstacle[]> {
   const followers = [...new Set(pairs.map((p) => p.follower))];
-  const found = followers.map(async (follower) => {
+  const obstacles = followers.map(async (follower) => {
     const psql = await psqlOf(deps, cluster, follower, ctx);
-    const heirs = pairs.filter((p) => p.follower === follower).map((p) => p.heir);
+    const candidates = pairs.filter((p) => p.follower === follower).map((p) => p.heir);
     const results = await Promise.all(
-      heirs.map(async (heir) => {
-        const logIn = { follower, heir, connection: await connect(follower, heir) };
-        return { logIn, seen: await look(psql, logIn) };
+      candidates.map(async (candidate) => {
+        const login = { follower, heir: candidate, connection: await connect(follower, candidate) };
+        return { logIn: login, problem: await testLogin(psql, login) };
       }),
     );
-    const failed = results.flatMap(({ logIn, seen }) =>
-      seen?.kind === 'failed' ? [obstacleOf(deps, cluster, logIn, seen)] : [],
+    const failed = results.flatMap(({ logIn: login, problem }) =>
+      problem?.kind === 'failed' ? [loginObstacle(deps, cluster, login, problem)] : [],
     );
-    const untried = results.flatMap(({ logIn, seen }) =>
-      seen?.kind === 'untried' ? [{ ...seen, heir: logIn.heir.id }] : [],
+    const untried = results.flatMap(({ logIn: login, problem }) =>
+      problem?.kind === 'untried' ? [{ ...problem, heir: login.heir.id }] : [],
     );
-    return [...(await Promise.all(failed)), ...untriedOf(follower.id, untried)];
+    return [...(await Promise.all(failed)), ...untestedObstacles(follower.id, untried)];
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(obstacles)).flat();
 }
 
-/** Physical replication knows these two statements: https://www.postgresql.org/docs/17/protocol-replication.html */
+/**
+ * A physical replication connection accepts `IDENTIFY_SYSTEM` and `SHOW`.
+ * https://www.postgresql.org/docs/17/protocol-replication.html
+ */
 const statements = ['IDENTIFY_SYSTEM', 'SHOW port', 'SHOW transaction_read_only'];
 
-/** A log-in that fails is tried once more: a server may have been busy. */
-async function look(psql: Psql, logIn: LogIn): Promise<Failure | Untried | undefined> {
-  const { conninfo, notOurs } = logIn.connection;
+/**
+ * Tests one login, and returns `undefined` if it found no problem. A failure is retried once, in case the
+ * server was busy.
+ */
+async function testLogin(psql: Psql, login: LogIn): Promise<Failure | Untried | undefined> {
+  const { conninfo, ignoredErrors } = login.connection;
   const first = await psql(conninfo, statements);
   const result = first.kind === 'ended' && first.code !== 0 ? await psql(conninfo, statements) : first;
   if (result.kind === 'untried') return result;
-  if (result.code === 0) return elsewhere(result, logIn.heir);
-  return notOurs?.test(result.words) === true ? undefined : { kind: 'failed', words: result.words };
+  if (result.code === 0) return detectWrongServer(result, login.heir);
+  return ignoredErrors?.test(result.words) === true ? undefined : { kind: 'failed', words: result.words };
 }
 
-/** All nodes have the same identity, so a name that leads to the wrong one shows by its port, or by taking writes. */
-function elsewhere({ stdout }: LogInResult, heir: Answering): Failure | undefined {
+/**
+ * Detects a connection that reached the wrong server. All nodes share a system identifier, so the port and
+ * role are compared too.
+ */
+function detectWrongServer({ stdout }: LogInResult, candidate: Answering): Failure | undefined {
   const [system = '', port = '', readOnly = ''] = stdout.trim().split('\n');
   const identity = system.split('|')[0] ?? '';
-  const failure = (words: string): Failure => ({ kind: 'failed', words, elsewhere: true });
-  if (identity !== heir.identity) {
+  const failure = (message: string): Failure => ({ kind: 'failed', words: message, elsewhere: true });
+  if (identity !== candidate.identity) {
     return failure(
-      `the connection reached a server with system identifier ${identity} (expected ${heir.identity})`,
+      `the connection reached a server with system identifier ${identity} (expected ${candidate.identity})`,
     );
   }
-  if (port !== heir.port)
-    return failure(`the connection reached a server that listens on port ${port} (expected ${heir.port})`);
-  if (heir.isReplica === (readOnly === 'on')) return undefined;
+  if (port !== candidate.port)
+    return failure(
+      `the connection reached a server that listens on port ${port} (expected ${candidate.port})`,
+    );
+  if (candidate.isReplica === (readOnly === 'on')) return undefined;
   return failure(
-    heir.isReplica
+    candidate.isReplica
       ? 'the connection reached the current primary instead'
       : 'the connection reached a replica instead',
   );
 }
 
-async function obstacleOf(
+async function loginObstacle(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
-  logIn: LogIn,
+  login: LogIn,
   failure: Failure,
 ): Promise<RehearsalObstacle> {
-  const [follower, heir] = [logIn.follower.id, logIn.heir.id];
-  const { node, remedy } = await remedyOf(deps.sessions, cluster, logIn, failure);
+  const [follower, candidate] = [login.follower.id, login.heir.id];
+  const { node, remedy } = await remedyOf(deps.sessions, cluster, login, failure);
   return {
     code: 'REPLICATION_LOGIN',
     node,
     remedy,
-    message: `${follower} could not open a replication connection to ${heir}, which is required when ${heir} is the primary: ${failure.words}`,
+    message: `${follower} could not open a replication connection to ${candidate}, which is required when ${candidate} is the primary: ${failure.words}`,
   };
 }
 
-function untriedOf(
+function untestedObstacles(
   follower: string,
   untried: readonly (Untried & { readonly heir: string })[],
 ): RehearsalObstacle[] {
-  const reasons = [...new Set(untried.map((u) => u.why))];
+  const reasons = [...new Set(untried.map((u) => u.reason))];
   if (reasons.length === 0) return [];
   return [
     {

@@ -3,24 +3,32 @@ import { senders } from '../../server/objects.js';
 import type { Sessions } from '../../server/sessions.js';
 import { toldBy } from './told.js';
 
-/** What a server says of itself that a rehearsal needs. */
+/** The facts about a reachable server that the switchover preflight checks use. */
 export interface Answering {
   readonly id: string;
   readonly spec: NodeSpec;
   readonly isReplica: boolean;
-  /** The string may hold a password: never log or return it. */
+  /**
+   * The value of `primary_conninfo`. It may contain a password, so never log it or return it from an
+   * activity.
+   */
   readonly conninfo: string;
   readonly identity: string;
   readonly port: string;
   readonly pid: number;
   readonly hbaFile: string;
-  /** synchronous_standby_names, empty where commits do not wait at all. */
+  /**
+   * The value of `synchronous_standby_names`, or empty if `synchronous_commit` does not wait for standbys.
+   */
   readonly standbyNames: string;
-  /** Standbys that stream from the node. `applies`: a server, and no program that only keeps the log. */
+  /** The standbys that stream from this node. `applies` is false for clients that only store WAL. */
   readonly standbys: readonly { readonly name: string; readonly applies: boolean }[];
 }
 
-/** pg_receivewal reports no position of replay: https://www.postgresql.org/docs/17/app-pgreceivewal.html */
+/**
+ * A missing `replay_lsn` identifies clients such as `pg_receivewal`.
+ * https://www.postgresql.org/docs/17/app-pgreceivewal.html
+ */
 const statement = `
   SELECT pg_is_in_recovery() AS "isReplica", current_setting('primary_conninfo') AS conninfo,
          (SELECT system_identifier::text FROM pg_control_system()) AS identity,
@@ -32,16 +40,19 @@ const statement = `
             FROM ${senders} WHERE state = 'streaming') AS standbys
    WHERE (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)`;
 
-/** All nodes that answer, and obstacles for the others. A role that is no superuser is refused for that (`PG_PRIVILEGES`). */
+/**
+ * Returns the facts of the reachable nodes, and a blocker for each unreachable one. Nodes on which the role
+ * is not a superuser are omitted, because `PG_PRIVILEGES` reports them.
+ */
 export async function askAll(
   sessions: Sessions,
   cluster: ClusterSpec,
-): Promise<{ readonly nodes: readonly Answering[]; readonly silent: readonly Obstacle[] }> {
+): Promise<{ readonly nodes: readonly Answering[]; readonly unreachable: readonly Obstacle[] }> {
   const ids = cluster.nodes.map((n) => n.id);
-  const { told, silent } = await toldBy(sessions, cluster, ids, async (client) => {
+  const { results, unreachable } = await toldBy(sessions, cluster, ids, async (client) => {
     const { rows } = await client.query<Omit<Answering, 'id' | 'spec'>>(statement);
     return rows[0];
   });
-  const nodes = told.flatMap(([id, row]) => (row ? [{ ...row, id, spec: nodeSpec(cluster, id) }] : []));
-  return { nodes, silent };
+  const nodes = results.flatMap(([id, row]) => (row ? [{ ...row, id, spec: nodeSpec(cluster, id) }] : []));
+  return { nodes, unreachable };
 }

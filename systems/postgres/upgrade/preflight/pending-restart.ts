@@ -13,16 +13,19 @@ const statement = `
    WHERE s.context = 'postmaster' AND s.source <> 'command line' AND coalesce(f.differs, s.source = 'configuration file')
    ORDER BY 1`;
 
-/** Settings that a restart would apply for the first time. The trial start ends too early to test most of them. */
+/**
+ * Reports settings that a restart would apply for the first time. The trial start in `starts.ts` exits too
+ * early to test most of them.
+ */
 export async function pendingRestarts(
   sessions: Sessions,
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<Obstacle[]> {
-  const { told, silent } = await toldBy(sessions, cluster, nodes, firstColumn(statement));
-  const pending = told.filter(([, names]) => names.length > 0);
+  const { results, unreachable } = await toldBy(sessions, cluster, nodes, firstColumn(statement));
+  const pending = results.filter(([, names]) => names.length > 0);
   return [
-    ...silent,
+    ...unreachable,
     ...pending.map(([node, names]) => ({
       code: 'PG_PENDING_RESTART',
       node,

@@ -6,33 +6,34 @@ import { serverProgram } from '../replica.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
 import type { Answering } from './node.js';
 
+/* Opens test replication connections with `psql` on a node's host, for the switchover preflight checks. */
+
 export interface LogInResult {
   readonly kind: 'ended';
   readonly code: number;
   readonly stdout: string;
-  /** The last words of libpq, in one line. */
+  /** The error output of libpq, on one line. */
   readonly words: string;
 }
 
-/** A log-in that could not be tried. */
+/** The result of a login that could not be attempted. */
 export interface Untried {
   readonly kind: 'untried';
-  readonly why: string;
+  readonly reason: string;
   readonly isHostError?: true;
 }
 
-/** Runs statements on a connection for replication, as a server would open it. */
+/** Runs statements on a replication connection that is opened as the node's server would open it. */
 export type Psql = (conninfo: Conninfo, statements: readonly string[]) => Promise<LogInResult | Untried>;
 
-/** How long a log-in may take, s. */
-const connectTimeout = 5;
+const connectTimeoutSeconds = 5;
 const timeoutMs = 20_000;
-/** Exit codes of `timeout`, and of a shell, when the program could not be run. */
-const notRun = [125, 126, 127];
+/** `timeout` and the shell use these exit codes when a command cannot be run. */
+const cannotRunCodes = [125, 126, 127];
 
 /**
- * `psql` beside the server's own program, on the machine of the server and as its user. A server connects to its primary by the
- * same library, with what its own environment says:
+ * Returns a function that runs the `psql` next to the server's binary, with the server's system user and
+ * environment. The server connects to its primary through the same libpq, so the results match.
  * https://www.postgresql.org/docs/17/libpq-envars.html
  */
 export async function psqlOf(
@@ -46,54 +47,59 @@ export async function psqlOf(
     const { artifact, executable } = await serverProgram(deps, cluster, id, ctx);
     if (executable === '' || (artifact === '' && !isAbsolute(executable))) {
       return () =>
-        Promise.resolve({ kind: 'untried', why: 'the location of the PostgreSQL binaries is unknown' });
+        Promise.resolve({ kind: 'untried', reason: 'the location of the PostgreSQL binaries is unknown' });
     }
-    const program = { artifact, executable: join(dirname(executable), 'psql') };
-    const env = host.lifecycle.usesServiceConfig ? await environmentOf(pid) : deps.launch(cluster, id).env;
-    return (conninfo, statements) => run(program, env, conninfo, statements);
+    const binary = { artifact, executable: join(dirname(executable), 'psql') };
+    const env = host.lifecycle.usesServiceConfig ? await readEnvironment(pid) : deps.launch(cluster, id).env;
+    return (conninfo, statements) => run(binary, env, conninfo, statements);
   } catch (error) {
     return () => Promise.resolve(untried(error));
   }
 
-  /** The server's environment, which `ps` cannot show. After a change of user, ours has the former HOME. */
-  async function environmentOf(server: number): Promise<Readonly<Record<string, string>>> {
-    const wanted = '^(HOME|PG[A-Z]*|KRB5[A-Z_]*|SSL_CERT_[A-Z]*|OPENSSL_CONF|LD_LIBRARY_PATH)=';
+  /**
+   * Reads the variables that affect libpq from the server process. After switching users, rollgate's shell
+   * still has the previous `HOME`.
+   */
+  async function readEnvironment(serverPid: number): Promise<Readonly<Record<string, string>>> {
+    const pattern = '^(HOME|PG[A-Z]*|KRB5[A-Z_]*|SSL_CERT_[A-Z]*|OPENSSL_CONF|LD_LIBRARY_PATH)=';
     const tool = {
       artifact: '',
       executable: 'grep',
-      args: ['-zaE', wanted, `/proc/${server}/environ`],
+      args: ['-zaE', pattern, `/proc/${serverPid}/environ`],
       timeoutMs,
     };
     const { stdout } = await host.exec.run(tool, ctx);
-    const set = stdout.split('\0').flatMap((line) => {
-      const at = line.indexOf('=');
-      return at < 0 ? [] : [[line.slice(0, at), line.slice(at + 1)] as const];
+    const variables = stdout.split('\0').flatMap((line) => {
+      const index = line.indexOf('=');
+      return index < 0 ? [] : [[line.slice(0, index), line.slice(index + 1)] as const];
     });
-    // Empty: libpq then asks the system where the user is at home.
-    return { HOME: '', ...Object.fromEntries(set) };
+    // An empty `HOME` makes libpq look up the user's home directory.
+    return { HOME: '', ...Object.fromEntries(variables) };
   }
 
   async function run(
-    program: { readonly artifact: string; readonly executable: string },
+    binary: { readonly artifact: string; readonly executable: string },
     env: Readonly<Record<string, string>>,
     conninfo: Conninfo,
     statements: readonly string[],
   ): Promise<LogInResult | Untried> {
-    const { password, sslpassword, ...shown } = Object.fromEntries(conninfo);
+    const { password, sslpassword, ...publicOptions } = Object.fromEntries(conninfo);
     if (sslpassword !== undefined) {
-      // The sslpassword could only be an argument, which every user of the machine may read.
+      // `sslpassword` has no environment variable, and every user on the host can read command-line
+      // arguments.
       return {
         kind: 'untried',
-        why: 'primary_conninfo contains sslpassword, which cannot be passed to psql securely',
+        reason: 'primary_conninfo contains sslpassword, which cannot be passed to psql securely',
       };
     }
-    const wanted = {
-      ...atHome(shown, DataDirectory.parse(spec.host) ?? '/'),
-      // A server asks for its log like this: https://www.postgresql.org/docs/17/protocol-replication.html
+    const options = {
+      ...resolvePaths(publicOptions, DataDirectory.parse(spec.host) ?? '/'),
+      // These options open a physical replication connection.
+      // https://www.postgresql.org/docs/17/protocol-replication.html
       dbname: 'replication',
       replication: 'true',
-      connect_timeout: String(connectTimeout),
-      // The successor is no primary yet.
+      connect_timeout: String(connectTimeoutSeconds),
+      // The candidate is not a primary yet.
       target_session_attrs: 'any',
       application_name: 'rollgate',
     };
@@ -104,16 +110,16 @@ export async function psqlOf(
       '-t',
       ...statements.flatMap((s) => ['-c', s]),
       '-d',
-      formatConninfo(new Map(Object.entries(wanted))),
+      formatConninfo(new Map(Object.entries(options))),
     ];
     const secret: Readonly<Record<string, string>> = password === undefined ? {} : { PGPASSWORD: password };
     try {
-      const tool = { ...program, args, env: { ...env, ...secret }, timeoutMs };
+      const tool = { ...binary, args, env: { ...env, ...secret }, timeoutMs };
       const { code, stdout, stderr } = await host.exec.run(tool, ctx);
-      const words = wordsOf(stderr);
-      return notRun.includes(code)
-        ? { kind: 'untried', why: words }
-        : { kind: 'ended', code, stdout, words: words || `no response within ${timeoutMs} ms` };
+      const message = formatError(stderr);
+      return cannotRunCodes.includes(code)
+        ? { kind: 'untried', reason: message }
+        : { kind: 'ended', code, stdout, words: message || `no response within ${timeoutMs} ms` };
     } catch (error) {
       return untried(error);
     }
@@ -121,28 +127,30 @@ export async function psqlOf(
 
   function untried(error: unknown): Untried {
     ctx.signal.throwIfAborted();
-    if (error instanceof RollgateError) return { kind: 'untried', why: messageOf(error), isHostError: true };
+    if (error instanceof RollgateError)
+      return { kind: 'untried', reason: messageOf(error), isHostError: true };
     throw error;
   }
 }
 
-/** Options of a connection that name a file. */
+/** The connection options whose values are paths. */
 export const fileOptions = ['passfile', 'sslcert', 'sslkey', 'sslrootcert', 'sslcrl', 'sslcrldir'];
 
-/** A server works in its data directory, and finds its files from there. */
-const atHome = (
+/** Resolves relative paths against the data directory, which is the server's working directory. */
+const resolvePaths = (
   options: Readonly<Record<string, string>>,
   directory: string,
 ): Readonly<Record<string, string>> =>
   Object.fromEntries(
     Object.entries(options).map(([key, value]) => {
-      const isName = fileOptions.includes(key) && value !== '' && value !== 'system' && !isAbsolute(value);
-      return [key, isName ? join(directory, value) : value];
+      const isRelative =
+        fileOptions.includes(key) && value !== '' && value !== 'system' && !isAbsolute(value);
+      return [key, isRelative ? join(directory, value) : value];
     }),
   );
 
-/** The last words of libpq. Where TLS is only preferred, both attempts have a line. */
-const wordsOf = (stderr: string): string =>
+/** Joins the error output into one line. With `sslmode=prefer`, libpq reports both connection attempts. */
+const formatError = (stderr: string): string =>
   stderr
     .replaceAll(/^psql: (error: )?/gm, '')
     .split('\n')

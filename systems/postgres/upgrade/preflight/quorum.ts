@@ -4,42 +4,44 @@ import { othersOf } from '../switchover/control-file.js';
 import type { Answering } from './node.js';
 
 /**
- * Nodes whose commits would wait for ever once they are the primary, with every node of the cluster file back. Who streams from
- * a node now still does then. A program that only keeps the log may follow the primary by itself: that is for whoever accepts
- * the window to know.
+ * Reports candidates whose `synchronous_standby_names` could not be satisfied after a promotion, even with
+ * every node running. Standbys that already stream from a candidate count as available. So do WAL archivers,
+ * which may follow the primary automatically; the operator who acknowledges the risk must verify that.
+ * @param staying Replicas that keep their upstream after the switchover.
  */
 export function hangingCommits(
   cluster: ClusterSpec,
   nodes: readonly Answering[],
-  heirs: readonly string[],
+  candidates: readonly string[],
   staying: readonly string[] = [],
 ): RehearsalObstacle[] {
   const isNode = (name: string): boolean =>
     cluster.nodes.some((n) => n.id.toLowerCase() === name.toLowerCase());
-  const strangers = nodes.flatMap((upstream) =>
+  const unlisted = nodes.flatMap((upstream) =>
     upstream.standbys.filter((s) => !isNode(s.name)).map((s) => ({ ...s, upstream: upstream.id })),
   );
   return nodes
-    .filter((n) => heirs.includes(n.id))
-    .flatMap((heir) => {
-      const rule = ruleOf(heir.standbyNames);
+    .filter((n) => candidates.includes(n.id))
+    .flatMap((candidate) => {
+      const rule = tryParseRule(candidate.standbyNames);
       if (!rule) return [];
-      const there = [
-        ...othersOf(cluster, heir.id).filter(
+      const available = [
+        ...othersOf(cluster, candidate.id).filter(
           (id) =>
-            !staying.includes(id) || heir.standbys.some((s) => s.name.toLowerCase() === id.toLowerCase()),
+            !staying.includes(id) ||
+            candidate.standbys.some((s) => s.name.toLowerCase() === id.toLowerCase()),
         ),
-        ...strangers.filter((s) => s.upstream === heir.id || !s.applies).map((s) => s.name),
+        ...unlisted.filter((s) => s.upstream === candidate.id || !s.applies).map((s) => s.name),
       ];
-      const confirming = counted(rule, there);
-      if (confirming.length >= rule.count) return [];
-      const missing = strangers.filter((s) => s.applies && counted(rule, [s.name]).length > 0);
-      return [obstacleOf(heir, rule, confirming, missing)];
+      const eligible = counted(rule, available);
+      if (eligible.length >= rule.count) return [];
+      const missing = unlisted.filter((s) => s.applies && counted(rule, [s.name]).length > 0);
+      return [quorumObstacle(candidate, rule, eligible, missing)];
     });
 }
 
-/** A rule that cannot be read is refused where the quorum is looked at. */
-function ruleOf(text: string): StandbyRule | undefined {
+/** Returns `undefined` for an empty or invalid value. The stop safety check reports invalid values. */
+function tryParseRule(text: string): StandbyRule | undefined {
   try {
     return parseStandbyNames(text);
   } catch (error) {
@@ -48,13 +50,13 @@ function ruleOf(text: string): StandbyRule | undefined {
   }
 }
 
-function obstacleOf(
+function quorumObstacle(
   { id, standbyNames }: Answering,
   rule: StandbyRule,
-  confirming: readonly string[],
+  eligible: readonly string[],
   missing: readonly { readonly name: string; readonly upstream: string }[],
 ): RehearsalObstacle {
-  const seen = missing.map(
+  const details = missing.map(
     ({ name, upstream }) => `${name} streams from ${upstream} but is not in the cluster file`,
   );
   const names = [...new Set(missing.map((m) => m.name))].join(' and ');
@@ -62,8 +64,8 @@ function obstacleOf(
     code: 'COMMITS_WOULD_WAIT',
     node: id,
     message: [
-      `commits would block indefinitely if ${id} were promoted, because its synchronous_standby_names is "${standbyNames}" (standbys required: ${rule.count}, available: ${confirming.join(', ') || 'none'})`,
-      ...seen,
+      `commits would block indefinitely if ${id} were promoted, because its synchronous_standby_names is "${standbyNames}" (standbys required: ${rule.count}, available: ${eligible.join(', ') || 'none'})`,
+      ...details,
     ].join('; '),
     remedy:
       names === ''

@@ -9,19 +9,23 @@ import { type Answering, askAll } from './node.js';
 import { hangingCommits } from './quorum.js';
 import { pairsToTry } from './sample.js';
 
-/** Obstacles to a switchover to any of `heirs` that only a try can show. */
+/**
+ * Runs the preflight checks for a switchover to any of `candidates`: synchronous quorum, replication logins
+ * and client authentication rules.
+ * @param staying Replicas that keep their upstream after the switchover.
+ */
 export async function rehearse(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
-  heirs: readonly string[],
+  candidates: readonly string[],
   ctx: EffectContext,
   staying: readonly string[] = [],
 ): Promise<readonly Obstacle[]> {
-  const { nodes, silent } = await askAll(deps.sessions, cluster);
-  const connection = (follower: Answering, heir: Answering): Promise<LogIn['connection']> => {
-    const options = follower.conninfo || heir.conninfo;
-    const conninfo = parseConninfo(connectionTo(cluster, follower.id, heir.id, options));
-    // The other hosts of a list would let it in as well.
+  const { nodes, unreachable } = await askAll(deps.sessions, cluster);
+  const connection = (follower: Answering, candidate: Answering): Promise<LogIn['connection']> => {
+    const options = follower.conninfo || candidate.conninfo;
+    const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options));
+    // Test only the first host of a list, because a fallback to another host would hide a failure.
     return Promise.resolve({ conninfo: withTargets(conninfo, targetsOf(conninfo).slice(0, 1)) });
   };
   // A connection through the virtual IP does not prove that the login works at the primary's own address.
@@ -29,21 +33,24 @@ export async function rehearse(
   const following = nodes
     .filter((n) => !staying.includes(n.id))
     .map((n) => ({ ...n, standbys: n.standbys.filter((s) => !indirect.includes(s.name.toLowerCase())) }));
-  const pairs = await pairsToTry(deps.sessions, cluster, pairsOf(following, heirs), heirs);
-  const [logIns, clients] = await Promise.all([
+  const pairs = await pairsToTry(deps.sessions, cluster, pairsOf(following, candidates), candidates);
+  const [logins, clients] = await Promise.all([
     tryLogIns(deps, cluster, pairs, connection, ctx),
-    clientsTurnedAway(deps.sessions, cluster, nodes, heirs),
+    clientsTurnedAway(deps.sessions, cluster, nodes, candidates),
   ]);
-  return [...silent, ...hangingCommits(cluster, nodes, heirs, staying), ...logIns, ...clients];
+  return [...unreachable, ...hangingCommits(cluster, nodes, candidates, staying), ...logins, ...clients];
 }
 
-/** All other nodes have to follow a new primary, the present one too. A pair that streams already needs no try. */
-export const pairsOf = (nodes: readonly Answering[], heirs: readonly string[]): Pair[] =>
+/**
+ * Pairs each candidate with every other node of its group, including the primary, unless that node already
+ * streams from it.
+ */
+export const pairsOf = (nodes: readonly Answering[], candidates: readonly string[]): Pair[] =>
   nodes
-    .filter((heir) => heirs.includes(heir.id))
-    .flatMap((heir) =>
+    .filter((candidate) => candidates.includes(candidate.id))
+    .flatMap((candidate) =>
       nodes
-        .filter((n) => n.id !== heir.id && n.spec.group === heir.spec.group)
-        .filter((n) => !heir.standbys.some((s) => s.name.toLowerCase() === n.id.toLowerCase()))
-        .map((follower) => ({ follower, heir })),
+        .filter((n) => n.id !== candidate.id && n.spec.group === candidate.spec.group)
+        .filter((n) => !candidate.standbys.some((s) => s.name.toLowerCase() === n.id.toLowerCase()))
+        .map((follower) => ({ follower, heir: candidate })),
     );

@@ -4,55 +4,67 @@ import type { Sessions } from '../../server/sessions.js';
 import type { Pair } from './log-ins.js';
 import { toldBy } from './told.js';
 
-/** Up to so many heirs every pair is tried. */
-const few = 6;
-/** So many of the first heirs, which are the likely ones, are tried by everybody. */
-const likely = 2;
+/*
+ * Limits the number of replication logins that the preflight checks test. A cluster of 30 nodes has 870 pairs
+ * of follower and promotion candidate.
+ */
 
-/** What decides on a server who gets in: https://www.postgresql.org/docs/17/view-pg-hba-file-rules.html */
-const rules = `
+/** With at most this many candidates, every pair is tested. */
+const exhaustiveLimit = 6;
+/** This many of the most preferred candidates are tested from every follower. */
+const preferredCount = 2;
+
+/**
+ * Computes a fingerprint of a server's authentication rules.
+ * https://www.postgresql.org/docs/17/view-pg-hba-file-rules.html
+ */
+const fingerprintQuery = `
   SELECT md5(current_setting('ssl') || coalesce(string_agg(
            (type, database, user_name, address, netmask, auth_method, options, error)::text, '' ORDER BY line_number), ''))
     FROM pg_hba_file_rules`;
 
-/** The pairs that are tried: those of 30 nodes would be 870 log-ins. */
+/** Returns all pairs for a small cluster, and a representative sample for a large one. */
 export async function pairsToTry(
   sessions: Sessions,
   cluster: ClusterSpec,
   pairs: readonly Pair[],
-  heirs: readonly string[],
+  candidates: readonly string[],
 ): Promise<readonly Pair[]> {
-  if (heirs.length <= few) return pairs;
-  const { told } = await toldBy(sessions, cluster, heirs, (client) => scalar<string>(client, rules));
-  return sampleOf(pairs, heirs.slice(0, likely), new Map(told));
+  if (candidates.length <= exhaustiveLimit) return pairs;
+  const { results } = await toldBy(sessions, cluster, candidates, (client) =>
+    scalar<string>(client, fingerprintQuery),
+  );
+  return sampleOf(pairs, candidates.slice(0, preferredCount), new Map(results));
 }
 
 /**
- * Heirs with the same rules let the same followers in. So each follower meets each set of rules, and each heir some follower.
- * @param rulesOf an heir that is not in it is like no other
+ * Selects pairs so that each follower is tested against each distinct set of rules, and each candidate at
+ * least once. Candidates with the same rules accept the same followers.
+ * @param fingerprints The rules of each candidate. A candidate without an entry counts as unique.
  */
 export function sampleOf<P extends Record<keyof Pair, { readonly id: string }>>(
   pairs: readonly P[],
-  first: readonly string[],
-  rulesOf: ReadonlyMap<string, string | undefined>,
+  preferred: readonly string[],
+  fingerprints: ReadonlyMap<string, string | undefined>,
 ): P[] {
-  const [met, tried, busy] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const [covered, tested, busy] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const chosen = new Set<P>();
-  const meeting = ({ follower, heir }: P): string => `${follower.id} ${rulesOf.get(heir.id) ?? heir.id}`;
+  const coverageKey = ({ follower, heir: candidate }: P): string =>
+    `${follower.id} ${fingerprints.get(candidate.id) ?? candidate.id}`;
   const choose = (isWanted: (pair: P) => boolean): void => {
     for (const pair of pairs) {
       if (!isWanted(pair)) continue;
       chosen.add(pair);
-      met.add(meeting(pair));
-      tried.add(pair.heir.id);
+      covered.add(coverageKey(pair));
+      tested.add(pair.heir.id);
       busy.add(pair.follower.id);
     }
   };
-  choose(({ heir }) => first.includes(heir.id));
-  choose((pair) => !met.has(meeting(pair)));
-  // The heirs that are left are spread over the followers, so that no machine has all of these log-ins.
+  choose(({ heir: candidate }) => preferred.includes(candidate.id));
+  choose((pair) => !covered.has(coverageKey(pair)));
+  // Spread the remaining candidates across the followers, so that no single host performs all these logins.
   busy.clear();
-  choose(({ follower, heir }) => !tried.has(heir.id) && !busy.has(follower.id));
-  choose(({ heir }) => !tried.has(heir.id));
+  choose(({ follower, heir: candidate }) => !tested.has(candidate.id) && !busy.has(follower.id));
+  choose(({ heir: candidate }) => !tested.has(candidate.id));
   return pairs.filter((pair) => chosen.has(pair));
 }

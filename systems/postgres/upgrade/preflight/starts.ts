@@ -16,12 +16,12 @@ import { firstColumn, toldBy } from './told.js';
 
 const tryStart = program(import.meta.url, './try-start.sh');
 const timeoutMs = 20_000;
-/** Exit codes of `timeout`, and of the script where it could try nothing. */
-const notTried = [124, 125, 137];
+/** These exit codes mean that the trial timed out (124), could not be set up (125), or was killed (137). */
+const inconclusiveCodes = [124, 125, 137];
 
 /**
- * Whether each node would come up again. Its server has read settings, libraries and certificates when it was started, and none of
- * them is looked at since; the version that is to come may lack a library that the present one has.
+ * Checks with a trial start that each running node could restart. Its settings, libraries and certificates
+ * may have changed since it started, and the target version may lack a library that the current one has.
  */
 export async function tryStarts(
   deps: ReplicaDependencies,
@@ -29,21 +29,22 @@ export async function tryStarts(
   { nodes, versions }: Rehearsed,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
-  const found = nodes.map(async (id) => {
+  const obstacles = nodes.map(async (id) => {
     const spec = nodeSpec(cluster, id);
-    // A version without a directory of its own takes the place of the present one.
+    // An empty path stands for the current binaries, which a version without its own directory replaces in
+    // place.
     const targets = new Map(versions.map((v) => [cluster.artifacts[v]?.path ?? '', v]));
     if (targets.size === 0) targets.set('', '');
     const [rules, ...starts] = await Promise.all([
-      brokenRules(deps, cluster, id),
-      ...[...targets].map(([path, version]) => start(deps, cluster, spec, { path, version }, ctx)),
+      checkHbaSyntax(deps, cluster, id),
+      ...[...targets].map(([path, version]) => trialStart(deps, cluster, spec, { path, version }, ctx)),
     ]);
     return [...rules, ...starts.flat()];
   });
-  return (await Promise.all(found)).flat();
+  return (await Promise.all(obstacles)).flat();
 }
 
-async function start(
+async function trialStart(
   deps: ReplicaDependencies,
   cluster: ClusterSpec,
   spec: NodeSpec,
@@ -54,14 +55,18 @@ async function start(
   if (directory === undefined) return [];
   try {
     const { artifact, executable, args } = await serverProgram(deps, cluster, spec.id, ctx);
-    const present = artifact === '' ? executable : `${artifact}/${executable}`;
-    const words = ['-c', tryStart, 'sh', directory, target.path, present, ...args];
-    const tool = { artifact: '/bin', executable: 'sh', args: words, timeoutMs };
+    const current = artifact === '' ? executable : `${artifact}/${executable}`;
+    const shellArgs = ['-c', tryStart, 'sh', directory, target.path, current, ...args];
+    const tool = { artifact: '/bin', executable: 'sh', args: shellArgs, timeoutMs };
     const { code, stderr } = await deps.host(spec).exec.run(tool, ctx);
     if (code === 0) return [];
-    const said = wordsOf(stderr);
-    const on = target.path === '' ? 'again' : `on ${target.version}`;
-    return [notTried.includes(code) ? untried(spec.id, said) : wouldNotStart(spec.id, on, said)];
+    const message = formatError(stderr);
+    const qualifier = target.path === '' ? 'again' : `on ${target.version}`;
+    return [
+      inconclusiveCodes.includes(code)
+        ? untried(spec.id, message)
+        : wouldNotStart(spec.id, qualifier, message),
+    ];
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (error instanceof RollgateError)
@@ -70,8 +75,11 @@ async function start(
   }
 }
 
-/** `2026-12-24 04:30:37.149 UTC [23277] FATAL:  could not access file "x"` → its words; a line of `LOG` says more than the last */
-const wordsOf = (stderr: string): string =>
+/**
+ * Joins the server's log lines without their prefixes, such as `2026-12-24 04:30:37.149 UTC [23277] FATAL:`.
+ * All lines are kept, because an earlier `LOG` line often explains more than the last one.
+ */
+const formatError = (stderr: string): string =>
   stderr
     .split('\n')
     .map((line) => line.replace(/^.*?\[\d+\] (?:[A-Z]+: *)?/, '').trim())
@@ -79,29 +87,32 @@ const wordsOf = (stderr: string): string =>
     .join('; ')
     .slice(0, 1000);
 
-const wouldNotStart = (node: string, on: string, why: string): Obstacle => ({
+const wouldNotStart = (node: string, qualifier: string, reason: string): Obstacle => ({
   code: 'PG_WOULD_NOT_START',
   node,
-  message: `${node} is running, but would fail to start ${on}: ${why}`,
+  message: `${node} is running, but would fail to start ${qualifier}: ${reason}`,
   remedy: `Fix the startup error on ${node} before the server is restarted.`,
 });
 
-const untried = (node: string, why: string): Obstacle => ({
+const untried = (node: string, reason: string): Obstacle => ({
   code: 'PG_START_UNTRIED',
   node,
-  message: `could not verify that ${node} would restart: ${why}`,
+  message: `could not verify that ${node} would restart: ${reason}`,
   remedy: `Allow the PostgreSQL system user to run commands and create a directory in /tmp on the host of ${node}.`,
   acceptAs: 'start-untried',
 });
 
-/** A server goes on with the rules that it has, and does not start with a file that it cannot read. */
-async function brokenRules(
+/**
+ * Reports errors in `pg_hba.conf`. A running server keeps its previous rules, but cannot start with an
+ * invalid file.
+ */
+async function checkHbaSyntax(
   { sessions }: ReplicaDependencies,
   cluster: ClusterSpec,
   node: string,
 ): Promise<readonly Obstacle[]> {
   const statement = `SELECT format('line %s of pg_hba.conf: %s', line_number, error) FROM pg_hba_file_rules WHERE error IS NOT NULL`;
-  const { told, silent } = await toldBy(sessions, cluster, [node], firstColumn(statement));
-  const wrong = told.flatMap(([, lines]) => lines);
-  return wrong.length === 0 ? silent : [wouldNotStart(node, 'again', wrong.join('; '))];
+  const { results, unreachable } = await toldBy(sessions, cluster, [node], firstColumn(statement));
+  const errors = results.flatMap(([, lines]) => lines);
+  return errors.length === 0 ? unreachable : [wouldNotStart(node, 'again', errors.join('; '))];
 }

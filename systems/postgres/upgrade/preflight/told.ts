@@ -7,36 +7,40 @@ import type { Sessions } from '../../server/sessions.js';
 const insufficientPrivilege = '42501';
 
 /**
- * What each node says, of those that answer. One that a busy machine has kept waiting is asked once more, and then an obstacle: nothing
- * is known of it. A role that may not see this is refused for that (`PG_PRIVILEGES`).
+ * Runs a query on several nodes concurrently, and returns `[node, result]` pairs in the order of `nodes`. An
+ * unreachable node is retried once, in case its host was busy, and then reported as a blocker. Nodes on which
+ * the role lacks privileges are omitted, because `PG_PRIVILEGES` reports them.
  */
 export async function toldBy<T>(
   sessions: Sessions,
   cluster: ClusterSpec,
   nodes: readonly string[],
-  question: (client: ClientBase) => Promise<T>,
-): Promise<{ readonly told: readonly (readonly [string, T])[]; readonly silent: readonly Obstacle[] }> {
-  const told: [string, T][] = [];
-  const silent: Obstacle[] = [];
-  const ask = async (id: string): Promise<void> =>
-    void told.push([id, await sessions.on(cluster, id, question)]);
+  query: (client: ClientBase) => Promise<T>,
+): Promise<{
+  readonly results: readonly (readonly [string, T])[];
+  readonly unreachable: readonly Obstacle[];
+}> {
+  const results: [string, T][] = [];
+  const unreachable: Obstacle[] = [];
+  const queryNode = async (id: string): Promise<void> =>
+    void results.push([id, await sessions.on(cluster, id, query)]);
   await Promise.all(
     nodes.map(async (id) => {
       try {
-        await ask(id).catch((error: unknown) => {
-          if (isUnreachable(error)) return ask(id);
+        await queryNode(id).catch((error: unknown) => {
+          if (isUnreachable(error)) return queryNode(id);
           throw error;
         });
       } catch (error) {
-        if (isUnreachable(error)) silent.push(notTried(id, messageOf(error)));
+        if (isUnreachable(error)) unreachable.push(notTried(id, messageOf(error)));
         else if (sqlState(error) !== insufficientPrivilege) throw error;
       }
     }),
   );
-  return { told: told.sort(([a], [b]) => nodes.indexOf(a) - nodes.indexOf(b)), silent };
+  return { results: results.sort(([a], [b]) => nodes.indexOf(a) - nodes.indexOf(b)), unreachable };
 }
 
-/** Builds a query for {@link toldBy} that returns the first column of every row. */
+/** Builds a query for {@link queryNodes} that returns the first column of every row. */
 export const firstColumn =
   <T = string>(statement: string) =>
   (client: ClientBase): Promise<T[]> =>

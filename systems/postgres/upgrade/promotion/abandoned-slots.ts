@@ -9,23 +9,24 @@ const unsynchronized = `
      AND (to_jsonb(s)->>'synced')::bool IS NOT TRUE ORDER BY 1`;
 
 /**
- * The idle logical slots on previous primaries. They are reported instead of dropped, because a subscriber can still
- * read its remaining changes from them: after a failback, or from the standby in version 16 and later.
+ * Returns follow-up tasks for the idle logical slots on previous primaries. The slots are not dropped,
+ * because a subscriber can still read its remaining changes after a failback, or from the standby in version
+ * 16 and later.
  */
 export async function findAbandonedSlots(
   sessions: Sessions,
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<FollowUp[]> {
-  const { told, silent } = await toldBy(sessions, cluster, nodes, firstColumn(unsynchronized));
+  const { results, unreachable } = await toldBy(sessions, cluster, nodes, firstColumn(unsynchronized));
   return [
-    ...told.flatMap(([node, slots]) =>
+    ...results.flatMap(([node, slots]) =>
       slots.map((slot) => ({
         what: `The logical slot ${slot} retains WAL on the previous primary ${node}. Drop the slot on ${node} unless it is still in use`,
         command: `SELECT pg_drop_replication_slot('${slot}');`,
       })),
     ),
-    ...silent.map(({ node = '' }) => ({
+    ...unreachable.map(({ node = '' }) => ({
       what: `The previous primary ${node} was unreachable. Check it for logical slots that retain WAL`,
       command: "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT active;",
     })),

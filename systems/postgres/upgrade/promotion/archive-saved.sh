@@ -1,4 +1,8 @@
-# Archives the saved segment `$2` of the server in `$1` with the command in ARCHIVE, and removes it. 44: the segment was not saved.
+# Archives a WAL segment that save-unarchived.sh copied, and removes the copy. Run by unarchived.ts.
+#
+# $1 is the data directory, $2 the path of the copy, and ARCHIVE the expanded archive_command. The included
+# file provides `as_server`. Prints nothing. Exits with 44 if the segment was not saved, and with 1 if
+# archiving fails.
 . ../../server/environment.sh
 cd "$1" || exit
 status=pg_wal/archive_status/${2##*/}

@@ -8,6 +8,11 @@ import { isManaged, settingsOf } from '../../server/sessions.js';
 import { whyVirtualIpIsUnused } from '../virtual-ip.js';
 import { type ArchiveDependencies, archiveGap, archiveSaved, findUnarchived } from './unarchived.js';
 
+/*
+ * Consumers depend on the primary and must follow it after a switchover. They are WAL archiving, logical
+ * subscribers, the virtual IP and repmgr.
+ */
+
 /**
  * An `archive_command` that hangs reports no failure, so an old backlog counts as one.
  * https://www.postgresql.org/docs/18/monitoring-stats.html#MONITORING-PG-STAT-ARCHIVER-VIEW
@@ -19,12 +24,15 @@ const archivingWorks = `
      AND NOT EXISTS (SELECT FROM pg_ls_archive_statusdir()
                       WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute')`;
 
-/** The slots of initial table copies end by themselves. */
+/** Selects the active logical slots, except the short-lived slots of initial table synchronization. */
 const activeSlots = `
   SELECT slot_name::text FROM pg_replication_slots
    WHERE slot_type = 'logical' AND active AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1`;
 
-/** A subscriber that fails and reconnects in a loop also receives WAL, but does not stay connected for this long, ms. */
+/**
+ * A subscriber that fails and reconnects in a loop also receives WAL, but does not stay connected for this
+ * long.
+ */
 const connectedMs = 2000;
 
 /** Returns why the consumer has not made progress yet, or `undefined` once it has. */
@@ -72,16 +80,19 @@ async function watchSubscriber(
   };
 }
 
-/** WAL archiving, logical subscribers, the virtual IP and repmgr. */
+/**
+ * Creates the facet that lists working consumers before a switchover, and reports those that have not resumed
+ * after it.
+ */
 export const createConsumers = ({ sessions, host }: ArchiveDependencies): ConsumersFacet => ({
   list: (cluster, primary) =>
     sessions.on(cluster, primary, async (client): Promise<Consumer[]> => {
       const slots = await columnOf<string>(client, activeSlots);
       const subscribers = slots.map((slot) => ({ kind: 'subscriber', slot }) as const);
-      const found: Consumer[] = [...subscribers, ...(await repmgrConsumers(sessions, cluster, primary))];
+      const consumers: Consumer[] = [...subscribers, ...(await repmgrConsumers(sessions, cluster, primary))];
       if (settingsOf(cluster).primaryAddress !== undefined && !isManaged(cluster))
-        found.push({ kind: 'virtual-ip' });
-      return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...found] : found;
+        consumers.push({ kind: 'virtual-ip' });
+      return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...consumers] : consumers;
     }),
 
   findAbandoned: async (cluster, { nodes, accept }) => [

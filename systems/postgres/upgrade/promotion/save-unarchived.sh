@@ -1,5 +1,8 @@
-# Copies the WAL segments that the stopped server in `$1` has not archived into the directory `$2`. A segment that cannot be copied, or
-# that exceeds the count `$3`, is recorded as an empty file.
+# Copies the WAL segments that a stopped primary has not archived. Run by unarchived.ts.
+#
+# $1 is the data directory, $2 the destination, and $3 the maximum number of copies. A segment that exceeds
+# the limit or cannot be copied is recorded as an empty file. The included file provides `flush`. Prints
+# nothing, and exits with a nonzero code if a segment cannot be recorded.
 . ../../../../shell/flush.sh
 cd "$1" && umask 077 || exit
 left=$3

@@ -4,6 +4,11 @@ import { treatmentOf } from '../../server/reviewed-settings.js';
 import type { Sessions } from '../../server/sessions.js';
 import { toldBy } from '../preflight/told.js';
 
+/*
+ * Compares server settings between the primary and the promotion candidates. Depending on the setting, a
+ * difference blocks the switchover or becomes a note in the plan.
+ */
+
 interface Difference {
   readonly name: string;
   /** The primary first, then the candidates that differ from it. */
@@ -21,11 +26,11 @@ function differ(primary: Setting | undefined, candidate: Setting | undefined): b
 
 async function findDifferences(sessions: Sessions, cluster: ClusterSpec, candidates: readonly NodeId[]) {
   const ids = cluster.nodes.map((node) => node.id);
-  const { told, silent } = await toldBy(sessions, cluster, ids, readSettings);
+  const { results, unreachable } = await toldBy(sessions, cluster, ids, readSettings);
   // A cluster without a primary is rejected by another check.
-  const primary = told.find(([, node]) => node.isPrimary);
-  if (!primary) return { differences: [], silent };
-  const nodes = [primary, ...told.filter(([id, node]) => !node.isPrimary && candidates.includes(id))];
+  const primary = results.find(([, node]) => node.isPrimary);
+  if (!primary) return { differences: [], unreachable };
+  const nodes = [primary, ...results.filter(([id, node]) => !node.isPrimary && candidates.includes(id))];
   const names = new Set(nodes.flatMap(([, node]) => Object.keys(node.settings)));
   const differences = [...names].sort().flatMap((name): Difference[] => {
     const values = nodes
@@ -33,19 +38,19 @@ async function findDifferences(sessions: Sessions, cluster: ClusterSpec, candida
       .filter(([, setting], i) => i === 0 || differ(primary[1].settings[name], setting));
     return values.length > 1 ? [{ name, values }] : [];
   });
-  return { differences, silent };
+  return { differences, unreachable };
 }
 
-/** The settings that would change for clients if one of the candidates were promoted. */
+/** Reports the settings that would change for clients if one of the candidates were promoted. */
 export async function settingObstacles(
   sessions: Sessions,
   cluster: ClusterSpec,
   candidates: readonly NodeId[],
 ): Promise<Obstacle[]> {
-  const { differences, silent } = await findDifferences(sessions, cluster, candidates);
+  const { differences, unreachable } = await findDifferences(sessions, cluster, candidates);
   const blocking = differences.filter(({ name }) => treatmentOf(name) === 'block');
   return [
-    ...silent,
+    ...unreachable,
     ...blocking.map(({ name, values }) => ({
       code: 'PG_CANDIDATE_SETTING',
       message: `${name} differs between the primary and a promotion candidate, and would change at the switchover (${values.map(([id, setting]) => `${id}: ${describeValue(setting)}`).join('; ')})`,
@@ -56,7 +61,7 @@ export async function settingObstacles(
   ];
 }
 
-/** A note for the plan if tuning settings differ. {@link settingObstacles} reports nodes that do not answer. */
+/** Returns a plan note if tuning settings differ. {@link settingObstacles} reports unreachable nodes. */
 export async function tuningNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
   const candidates = cluster.nodes.filter((node) => node.promote !== 'never').map((node) => node.id);
   const { differences } = await findDifferences(sessions, cluster, candidates);

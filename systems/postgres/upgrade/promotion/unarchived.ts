@@ -28,7 +28,7 @@ export type ArchiveDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>
 
 const save = program(import.meta.url, './save-unarchived.sh');
 const archive = program(import.meta.url, './archive-saved.sh');
-const notSaved = 44;
+const notSavedExitCode = 44;
 
 const directory = 'pg_wal/rollgate-unarchived';
 /** Limits the disk space and the time that the copies take. */
@@ -44,8 +44,13 @@ const backlog = `
 const allNodes = ({ nodes }: ClusterSpec): NodeId[] => nodes.map(({ id }) => id);
 
 export async function backlogObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const { told, silent } = await toldBy(sessions, cluster, allNodes(cluster), firstColumn<number>(backlog));
-  const found = told.flatMap(([node, counts]) =>
+  const { results, unreachable } = await toldBy(
+    sessions,
+    cluster,
+    allNodes(cluster),
+    firstColumn<number>(backlog),
+  );
+  const obstacles = results.flatMap(([node, counts]) =>
     counts.map((count): Obstacle => ({
       code: 'PG_ARCHIVE_BACKLOG',
       node,
@@ -55,10 +60,14 @@ export async function backlogObstacles(sessions: Sessions, cluster: ClusterSpec)
       blocksSwitchover: true,
     })),
   );
-  return [...silent, ...found];
+  return [...unreachable, ...obstacles];
 }
 
-/** Call this before the previous primary `node` makes its first restartpoint. Idempotent. @throws HOST_UNKNOWN */
+/**
+ * Copies the unarchived segments of the previous primary `node`. This is idempotent, and must precede the
+ * node's first restartpoint.
+ * @throws `HOST_UNKNOWN`.
+ */
 export async function saveUnarchived(
   { sessions, host }: ArchiveDependencies,
   cluster: ClusterSpec,
@@ -90,14 +99,14 @@ const savedSegments = (client: ClientBase): Promise<string[]> =>
     `SELECT name FROM pg_ls_dir('${directory}', true, false) name WHERE name ~ '^[0-9A-F]{24}$' ORDER BY 1`,
   );
 
-/** Archives the saved segments of all nodes. @returns why one of them remains */
+/** Archives the saved segments of all nodes. Returns why a segment remains, or `undefined` on success. */
 export async function archiveSaved(
   { sessions, host }: ArchiveDependencies,
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { told, silent } = await toldBy(sessions, cluster, allNodes(cluster), savedSegments);
-  for (const [node, name] of told.flatMap(([id, names]) => names.map((each) => [id, each] as const))) {
+  const { results, unreachable } = await toldBy(sessions, cluster, allNodes(cluster), savedSegments);
+  for (const [node, name] of results.flatMap(([id, names]) => names.map((file) => [id, file] as const))) {
     const spec = nodeSpec(cluster, node);
     const path = `${directory}/${name}`;
     const remains = (reason: string): string =>
@@ -108,13 +117,15 @@ export async function archiveSaved(
     if (!command) return remains('archive_command is not set');
     const placeholders: Readonly<Record<string, string>> = { '%f': name, '%p': path, '%%': '%' };
     // The command and its error output may contain credentials, so neither appears in arguments or messages.
-    const env = { ARCHIVE: command.replaceAll(/%./g, (found) => placeholders[found] ?? found) };
+    const env = { ARCHIVE: command.replaceAll(/%./g, (match) => placeholders[match] ?? match) };
     const args = [DataDirectory.parse(spec.host) ?? '', path];
     const { code } = await runScript(host(spec), { script: archive, args, env }, ctx);
     if (code !== 0)
-      return remains(code === notSaved ? `${name} could not be saved` : `archive_command failed for ${name}`);
+      return remains(
+        code === notSavedExitCode ? `${name} could not be saved` : `archive_command failed for ${name}`,
+      );
   }
-  return silent[0]?.message;
+  return unreachable[0]?.message;
 }
 
 export async function findUnarchived(
@@ -122,12 +133,12 @@ export async function findUnarchived(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<FollowUp[]> {
-  const { told, silent } = await toldBy(sessions, cluster, nodes, savedSegments);
-  const unchecked = silent.map(({ node = '' }) => ({
+  const { results, unreachable } = await toldBy(sessions, cluster, nodes, savedSegments);
+  const unchecked = unreachable.map(({ node = '' }) => ({
     what: `The previous primary ${node} was unreachable. Check it for unarchived WAL`,
     command: `SELECT pg_ls_dir('${directory}', true, false);`,
   }));
-  const saved = told
+  const saved = results
     .filter(([, names]) => names.length > 0)
     .map(([node, names]) => ({
       what: `The previous primary ${node} has not archived ${listed(names)}`,

@@ -4,6 +4,8 @@ import { columnOf } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
 import { firstColumn, toldBy } from '../preflight/told.js';
 
+/* A preflight check for data that a switchover would lose because it is not written to the WAL. */
+
 /** The databases of a primary; a replica returns none. A connection limit of -2 marks a database whose `DROP DATABASE` was interrupted. */
 const databases = `SELECT datname::text FROM pg_database WHERE NOT pg_is_in_recovery() AND datallowconn AND datconnlimit <> -2 ORDER BY 1`;
 
@@ -24,9 +26,9 @@ const acceptAs = 'unlogged-data-lost';
  */
 export async function unloggedObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
   const ids = cluster.nodes.map((node) => node.id);
-  const { told, silent } = await toldBy(sessions, cluster, ids, firstColumn(databases));
-  const found = told.map(([node, names]) => checkDatabases(sessions, cluster, node, names));
-  return [...silent, ...(await Promise.all(found)).flat()];
+  const { results, unreachable } = await toldBy(sessions, cluster, ids, firstColumn(databases));
+  const obstacles = results.map(([node, names]) => checkDatabases(sessions, cluster, node, names));
+  return [...unreachable, ...(await Promise.all(obstacles)).flat()];
 }
 
 async function checkDatabases(
@@ -49,9 +51,9 @@ async function checkDatabases(
       unchecked.push(`${database} (${messageOf(error)})`);
     }
   }
-  const found: Obstacle[] = [];
+  const obstacles: Obstacle[] = [];
   if (relations.length > 0) {
-    found.push({
+    obstacles.push({
       code: 'PG_UNLOGGED_DATA',
       node,
       message: `unlogged tables and sequences are not replicated, and would be empty after the switchover from ${node}: ${listed(relations)}`,
@@ -62,7 +64,7 @@ async function checkDatabases(
     });
   }
   if (unchecked.length > 0) {
-    found.push({
+    obstacles.push({
       code: 'PG_UNLOGGED_DATA',
       node,
       message: `databases on ${node} could not be checked for unlogged tables, which would be empty after the switchover: ${listed(unchecked)}`,
@@ -70,5 +72,5 @@ async function checkDatabases(
       acceptAs,
     });
   }
-  return found;
+  return obstacles;
 }

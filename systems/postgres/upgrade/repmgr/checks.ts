@@ -5,6 +5,11 @@ import { toldBy } from '../preflight/told.js';
 import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
 import { corrections, findRepmgr, recordOf, type Repmgr } from './metadata.js';
 
+/*
+ * Checks a repmgr cluster. Before a switchover, its metadata must match the cluster file. Afterward, the
+ * metadata and the daemons must reflect the new primary.
+ */
+
 function mismatches(repmgr: Repmgr, candidates: readonly NodeId[]): Pick<Obstacle, 'message' | 'remedy'>[] {
   const ids = repmgr.cluster.nodes.map((n) => n.id);
   const unregistered = ids
@@ -35,18 +40,23 @@ export async function repmgrObstacles(
 ): Promise<Obstacle[]> {
   const [node] = candidates;
   if (node === undefined) return [];
-  const { told, silent } = await toldBy(sessions, cluster, [node], () => findRepmgr(sessions, cluster, node));
-  const found = told.flatMap(([, repmgr]) => (repmgr ? mismatches(repmgr, candidates) : []));
+  const { results, unreachable } = await toldBy(sessions, cluster, [node], () =>
+    findRepmgr(sessions, cluster, node),
+  );
+  const problems = results.flatMap(([, repmgr]) => (repmgr ? mismatches(repmgr, candidates) : []));
   return [
-    ...silent,
-    ...found.map((each) => ({ ...each, code: 'REPMGR_MISMATCH', acceptAs: 'failover-manager' })),
+    ...unreachable,
+    ...problems.map((problem) => ({ ...problem, code: 'REPMGR_MISMATCH', acceptAs: 'failover-manager' })),
   ];
 }
 
-/** An unreachable node has no note, because the plan rejects it. */
+/**
+ * Returns plan notes about how rollgate treats repmgr. An unreachable node has no note, because the plan
+ * rejects it.
+ */
 export async function repmgrNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
   const notes = cluster.nodes.map(async ({ id }) => {
-    const { told } = await toldBy(sessions, cluster, [id], async () => {
+    const { results } = await toldBy(sessions, cluster, [id], async () => {
       const repmgr = await findRepmgr(sessions, cluster, id);
       if (!repmgr) return [];
       const { paused } = await readDaemon(sessions, repmgr, id);
@@ -54,12 +64,15 @@ export async function repmgrNotes(sessions: Sessions, cluster: ClusterSpec): Pro
         ? `repmgrd on ${id} is already paused and will remain paused. To enable automatic failover, run "repmgr service unpause"`
         : 'repmgr manages this cluster. During a switchover, rollgate pauses repmgrd and updates repmgr.nodes. rollgate does not register new nodes with repmgr';
     });
-    return told.flatMap(([, note]) => note);
+    return results.flatMap(([, note]) => note);
   });
   return [...new Set((await Promise.all(notes)).flat())];
 }
 
-/** Metadata that names none of the nodes is a leftover, which the operator has acknowledged. */
+/**
+ * Returns repmgr as a consumer to verify after the switchover. Metadata that names none of the nodes is a
+ * leftover, which the operator has acknowledged.
+ */
 export async function repmgrConsumers(
   sessions: Sessions,
   cluster: ClusterSpec,
@@ -71,7 +84,10 @@ export async function repmgrConsumers(
   return [{ kind: 'failover-manager', daemons }];
 }
 
-/** `undefined` if the metadata is correct, and repmgrd on each of `daemons` monitors its current upstream. */
+/**
+ * Returns what is outdated, or `undefined` if the metadata is correct and repmgrd on each of `daemons`
+ * monitors its current upstream.
+ */
 export async function whyRepmgrIsBehind(
   sessions: Sessions,
   cluster: ClusterSpec,
@@ -80,8 +96,8 @@ export async function whyRepmgrIsBehind(
 ): Promise<string | undefined> {
   const repmgr = await findRepmgr(sessions, cluster, primary);
   if (!repmgr || !recordOf(repmgr, primary)) return `the primary ${primary} is not registered in repmgr`;
-  const [wrong] = await corrections(sessions, repmgr, primary);
-  if (wrong) return `repmgr.nodes has an outdated record for ${wrong.name}`;
+  const [outdated] = await corrections(sessions, repmgr, primary);
+  if (outdated) return `repmgr.nodes has an outdated record for ${outdated.name}`;
   for (const node of daemons) {
     const daemon = await readDaemon(sessions, repmgr, node);
     if (!daemon.running) return `repmgrd is not running on ${node}`;

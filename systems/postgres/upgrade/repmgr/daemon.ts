@@ -2,7 +2,10 @@ import type { NodeId } from '../../../../core/index.js';
 import type { Sessions } from '../../server/sessions.js';
 import { recordOf, type Repmgr } from './metadata.js';
 
-/** What repmgrd keeps in its server's shared memory. After a server restart it counts as not running until it has reconnected. */
+/**
+ * The state that repmgrd, repmgr's failover daemon, keeps in its server's shared memory. After a server
+ * restart, the daemon counts as not running until it has reconnected.
+ */
 interface Daemon {
   readonly node: NodeId;
   /** `null` if the library is not preloaded, so that repmgrd cannot run. */

@@ -5,6 +5,11 @@ import { columnOf, finds, transaction } from '../../server/query.js';
 import { inDatabase, isManaged, type Sessions } from '../../server/sessions.js';
 import { toldBy } from '../preflight/told.js';
 
+/*
+ * Reads repmgr's table of nodes, and updates it after a switchover so that repmgr agrees with the actual
+ * topology.
+ */
+
 /** A row of `repmgr.nodes`. repmgr uses `name` as the `application_name` of a standby, as rollgate does the node ID. */
 interface NodeRecord {
   readonly id: number;
@@ -19,7 +24,9 @@ interface NodeRecord {
 export interface Repmgr {
   /** The cluster, with its sessions in repmgr's database. */
   readonly cluster: ClusterSpec;
-  /** Without witnesses, which cannot be promoted and copy the metadata themselves. */
+  /**
+   * The rows of `repmgr.nodes`, except witnesses, which cannot be promoted and copy the metadata themselves.
+   */
   readonly records: readonly NodeRecord[];
 }
 
@@ -40,7 +47,7 @@ async function readRecords(client: ClientBase): Promise<NodeRecord[]> {
   return rows;
 }
 
-/** repmgr's metadata as `node` has it, or `undefined` if the cluster does not use repmgr. */
+/** Reads repmgr's metadata from `node`. Returns `undefined` if the cluster does not use repmgr. */
 export async function findRepmgr(
   sessions: Sessions,
   cluster: ClusterSpec,
@@ -50,9 +57,9 @@ export async function findRepmgr(
   for (const name of await sessions.on(cluster, node, (client) =>
     columnOf<string>(client, databasesToSearch),
   )) {
-    const there = inDatabase(cluster, name);
-    const records = await sessions.on(there, node, readRecords);
-    if (records.length > 0) return { cluster: there, records };
+    const repmgrCluster = inDatabase(cluster, name);
+    const records = await sessions.on(repmgrCluster, node, readRecords);
+    if (records.length > 0) return { cluster: repmgrCluster, records };
   }
   return undefined;
 }
@@ -60,7 +67,7 @@ export async function findRepmgr(
 export const recordOf = ({ records }: Repmgr, node: string): NodeRecord | undefined =>
   records.find(({ name }) => name.toLowerCase() === node.toLowerCase());
 
-/** The records that differ from the replication topology, with their correct values. */
+/** Returns the records that differ from the replication topology, with their correct values. */
 export async function corrections(
   sessions: Sessions,
   repmgr: Repmgr,
@@ -68,13 +75,13 @@ export async function corrections(
 ): Promise<NodeRecord[]> {
   const { cluster, records } = repmgr;
   const ids = cluster.nodes.map((n) => n.id);
-  const { told } = await toldBy(sessions, cluster, ids, (client) =>
+  const { results } = await toldBy(sessions, cluster, ids, (client) =>
     client.query<{ name: string; slot: string | null }>(
       `SELECT application_name AS name, slot_name AS slot FROM pg_stat_replication
          LEFT JOIN pg_replication_slots ON active_pid = pid AND NOT temporary WHERE slot_type IS DISTINCT FROM 'logical'`,
     ),
   );
-  const senders = told.flatMap(([node, { rows }]) => rows.map((row) => ({ ...row, node })));
+  const senders = results.flatMap(([node, { rows }]) => rows.map((row) => ({ ...row, node })));
   const corrected = (record: NodeRecord): NodeRecord => {
     if (record === recordOf(repmgr, primary))
       return { ...record, type: 'primary', active: true, upstream: null };
@@ -88,7 +95,9 @@ export async function corrections(
   return records.map(corrected).filter((record, i) => JSON.stringify(record) !== JSON.stringify(records[i]));
 }
 
-/** Update `repmgr.nodes` to the current topology, as `repmgr standby switchover` does. Idempotent. */
+/**
+ * Updates `repmgr.nodes` to the current topology, as `repmgr standby switchover` does. This is idempotent.
+ */
 export async function registerTopology(
   sessions: Sessions,
   cluster: ClusterSpec,

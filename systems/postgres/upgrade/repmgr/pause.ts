@@ -15,7 +15,10 @@ const pauseSetting = 'repmgrd_paused';
 /** With repmgr's defaults, a daemon that has lost a server reconnects every 10 s. */
 const noticeLimits = { timeoutMs: 90_000, pollMs: 250 };
 
-/** A daemon that an operator has paused stays paused. One that does not run is paused too, because it may start at any time. */
+/**
+ * Returns the overrides that pause repmgrd. A daemon that an operator has paused stays paused. A stopped
+ * daemon is paused too, because it may start at any time.
+ */
 export async function pauseRequests(
   sessions: Sessions,
   cluster: ClusterSpec,

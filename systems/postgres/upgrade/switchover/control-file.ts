@@ -13,6 +13,11 @@ import {
 import { formatLsn } from '../../server/primary.js';
 import type { Sessions } from '../../server/sessions.js';
 
+/*
+ * Parses `pg_control`, from which a switchover learns whether a server shut down cleanly and where its WAL
+ * ends. This module also holds the types and helpers that the switchover steps share.
+ */
+
 const controlFile = 'global/pg_control';
 
 export async function readControl(host: NodeHost, ctx: EffectContext): Promise<ControlFile> {
@@ -31,44 +36,50 @@ export const hostUnknown = (node: string, reason: string): RollgateError =>
     'rollgate retries the operation automatically.',
   );
 
-/** The other nodes of the same replication group. */
+/** Returns the other nodes of the same replication group. */
 export const othersOf = (cluster: ClusterSpec, node: string): string[] =>
   cluster.nodes.filter((n) => n.id !== node && n.group === nodeSpec(cluster, node).group).map((n) => n.id);
 
-/** What a server's `global/pg_control` says; the position is the last one only of a server that is stopped. */
+/** The relevant fields of `global/pg_control`. The LSNs are final only if the server is stopped. */
 export interface ControlFile {
   readonly systemIdentifier: string;
-  /** The server was shut down as a primary, by itself, and had shipped everything. */
+  /** Whether the server shut down cleanly as a primary. */
   readonly cleanPrimary: boolean;
-  /** The server was shut down as a standby, by itself. */
+  /** Whether the server shut down cleanly as a standby. */
   readonly cleanStandby: boolean;
-  /** The server was a standby when this was written, running or not: a promotion changes it before a write. */
+  /** Whether the server is a running or stopped standby. A promotion clears this before the first write. */
   readonly inRecovery: boolean;
   readonly timeline: number;
-  /** Where the last checkpoint record begins. */
+  /** The LSN at which the last checkpoint record starts. */
   readonly checkpoint: Position;
-  /** Where a clean primary's log ends: behind the shutdown checkpoint, its last record. */
+  /** The LSN after that record, which is the end of WAL for a cleanly stopped primary. */
   readonly end: Position;
 }
 
-/** sizeof(CheckPoint) by pg_control_version: 13 to 16, 17, 18. A version that is not here is not guessed. */
+/**
+ * `sizeof(CheckPoint)` by `pg_control_version`, for PostgreSQL 13 to 16, 17 and 18. Other versions are
+ * rejected.
+ */
 const checkpointSizes: Readonly<Record<number, number>> = { 1300: 88, 1700: 88, 1800: 88 };
-/** Where the copy of the checkpoint begins. */
-const checkpointAt = 40;
-/** The distance from the end of that copy to floatFormat, a constant that proves the layout. */
+/** The byte offset of `checkPointCopy`. */
+const checkpointOffset = 40;
+/** The distance from the end of `checkPointCopy` to `floatFormat`, a constant that verifies the layout. */
 const toFloatFormat = 80;
 const floatFormat = 1234567;
 
+/** This and the next two constants are values of PostgreSQL's `DBState`. */
 const dbShutdowned = 1;
 const dbShutdownedInRecovery = 2;
 const dbInArchiveRecovery = 5;
 const walPageSize = 8192n;
 
 /**
- * Read pg_control, as pg_controldata does. Only the fields at its head are used; the layout of each version is
- * in the source header src/include/catalog/pg_control.h, and the checksum proves that it was read right.
+ * Parses `pg_control` as defined in PostgreSQL's src/include/catalog/pg_control.h, and verifies its checksum.
  *
- * @throws FORMAT_UNKNOWN for a version or a checksum that does not fit
+ * The system identifier is at offset 0, the version at 8, the state at 16, the checkpoint LSN at 32 and the
+ * timeline at 48. A checkpoint record consists of a 24-byte record header, a 2-byte data header and the
+ * `CheckPoint` structure.
+ * @throws `FORMAT_UNKNOWN` for an unsupported version or layout, or an incorrect checksum.
  */
 export function parseControlFile(bytes: Buffer): ControlFile {
   const version = bytes.length >= 296 ? bytes.readUInt32LE(8) : 0;
@@ -79,8 +90,8 @@ export function parseControlFile(bytes: Buffer): ControlFile {
     );
   }
   findChecksum(bytes);
-  // A wrong size would give a wrong end, silently.
-  if (bytes.readDoubleLE(checkpointAt + size + toFloatFormat) !== floatFormat) {
+  // An incorrect structure size would silently produce an incorrect end of WAL.
+  if (bytes.readDoubleLE(checkpointOffset + size + toFloatFormat) !== floatFormat) {
     throw unknownFormat(`pg_control version ${version} has an unrecognized layout on this platform`);
   }
   const state = bytes.readInt32LE(16);
@@ -98,47 +109,56 @@ export function parseControlFile(bytes: Buffer): ControlFile {
 }
 
 /**
- * Where a record that begins at `start` ends: its bytes, aligned to 8, plus the header of each WAL page that it
- * runs into (24 bytes, 40 at the head of a segment).
+ * Returns the LSN after a record, aligned to 8 bytes. Each WAL page that the record continues on adds a
+ * header of 24 bytes, or 40 at the start of a segment.
  */
 function endOfRecord(start: bigint, length: bigint, segmentSize: bigint): bigint {
-  let at = start;
-  let left = length;
+  let offset = start;
+  let remaining = length;
   for (;;) {
-    const room = walPageSize - (at % walPageSize);
-    if (left <= room) {
-      const end = at + left;
+    const pageSpace = walPageSize - (offset % walPageSize);
+    if (remaining <= pageSpace) {
+      const end = offset + remaining;
       return (end + 7n) & ~7n;
     }
-    left -= room;
-    at += room;
-    at += at % segmentSize === 0n ? 40n : 24n;
+    remaining -= pageSpace;
+    offset += pageSpace;
+    offset += offset % segmentSize === 0n ? 40n : 24n;
   }
 }
 
-/** The checksum is a CRC-32C over everything before it; it lies behind the fields, at an offset of its version. */
+/**
+ * Returns the offset of the checksum, which varies by version, by searching for a CRC-32C of all preceding
+ * bytes.
+ */
 function findChecksum(bytes: Buffer): number {
-  for (let at = 200; at + 4 <= Math.min(bytes.length, 512); at += 4) {
-    if (bytes.readUInt32LE(at) !== 0 && crc32c(bytes.subarray(0, at)) === bytes.readUInt32LE(at)) return at;
+  for (let offset = 200; offset + 4 <= Math.min(bytes.length, 512); offset += 4) {
+    if (bytes.readUInt32LE(offset) !== 0 && crc32c(bytes.subarray(0, offset)) === bytes.readUInt32LE(offset))
+      return offset;
   }
   throw unknownFormat('incorrect checksum in pg_control');
 }
 
-/** xlog_seg_size: the one power of two from 1 MiB to 1 GiB behind blcksz, relseg_size and xlog_blcksz. */
+/**
+ * Finds `xlog_seg_size`, a power of two from 1 MiB to 1 GiB that follows `blcksz`, `relseg_size` and
+ * `xlog_blcksz`.
+ */
 function findSegmentSize(bytes: Buffer): bigint {
   const end = findChecksum(bytes);
-  for (let at = 128; at + 16 <= end; at += 4) {
-    const [block, segment, walBlock, walSegment] = [0, 4, 8, 12].map((o) => bytes.readUInt32LE(at + o));
+  for (let offset = 128; offset + 16 <= end; offset += 4) {
+    const [block, segment, walBlock, walSegment] = [0, 4, 8, 12].map((o) => bytes.readUInt32LE(offset + o));
     if (block === undefined || segment === undefined || walBlock === undefined || walSegment === undefined)
       break;
-    const power = walSegment >= 2 ** 20 && walSegment <= 2 ** 30 && (walSegment & (walSegment - 1)) === 0;
-    if (walBlock === Number(walPageSize) && block >= 1024 && block <= 32768 && power)
+    const isValidSize =
+      walSegment >= 2 ** 20 && walSegment <= 2 ** 30 && (walSegment & (walSegment - 1)) === 0;
+    if (walBlock === Number(walPageSize) && block >= 1024 && block <= 32768 && isValidSize)
       return BigInt(walSegment);
   }
   throw unknownFormat('pg_control does not specify the supported WAL page size of 8192 bytes');
 }
 
-const table = Array.from({ length: 256 }, (_, n) => {
+/** The lookup table for CRC-32C, whose reversed polynomial is 0x82f63b78. */
+const crcTable = Array.from({ length: 256 }, (_, n) => {
   let c = n;
   for (let k = 0; k < 8; k++) c = c & 1 ? 0x82f63b78 ^ (c >>> 1) : c >>> 1;
   return c >>> 0;
@@ -146,20 +166,20 @@ const table = Array.from({ length: 256 }, (_, n) => {
 
 function crc32c(bytes: Buffer): number {
   let crc = 0xffffffff;
-  for (const byte of bytes) crc = (table[(crc ^ byte) & 0xff] ?? 0) ^ (crc >>> 8);
+  for (const byte of bytes) crc = (crcTable[(crc ^ byte) & 0xff] ?? 0) ^ (crc >>> 8);
   return (crc ^ 0xffffffff) >>> 0;
 }
 
-const unknownFormat = (seen: string): RollgateError =>
+const unknownFormat = (message: string): RollgateError =>
   new RollgateError(
     'FORMAT_UNKNOWN',
-    seen,
+    message,
     'Use a supported PostgreSQL version and build. rollgate must read the final LSN from pg_control to switch over safely.',
   );
 
 /**
- * The server behind the node's address holds the data that we are about to act on, by its system identifier.
- * @throws IDENTITY_CHANGED
+ * Verifies that the server at a node's address has the expected system identifier.
+ * @throws `IDENTITY_CHANGED`.
  */
 export function requireIdentity(
   cluster: ClusterSpec,
@@ -175,7 +195,7 @@ export function requireIdentity(
   );
 }
 
-/** The node that is to take over, and a session on it. */
+/** The node to promote, with an open session on it. */
 export interface Candidate {
   readonly id: string;
   readonly client: ClientBase;
@@ -185,7 +205,10 @@ export interface SwitchoverDependencies {
   readonly sessions: Sessions;
   readonly host: HostLookup;
   readonly launch: (cluster: ClusterSpec, node: string) => LaunchSpec;
-  /** A promotion by another manager, which has the others follow too; returns when the candidate takes writes. */
+  /**
+   * Promotes through a cluster manager, which also repoints the other replicas. Resolves when the candidate
+   * accepts writes.
+   */
   readonly lead?: (
     cluster: ClusterSpec,
     candidate: Candidate,

@@ -7,47 +7,54 @@ import type { ControlFile, SwitchoverDependencies } from './control-file.js';
 import { describeControl, hostUnknown, readControl } from './control-file.js';
 import { readSignal, writeGuard } from './guard.js';
 
-/** Guard the primary against a foreign start, stop it cleanly, read where its log ends. */
+/**
+ * Fences the primary and returns its final LSN. The step verifies the server's role and identity, writes the
+ * guard (a `standby.signal` file that prevents a restart as primary), lets the caller pause clients, and
+ * shuts the server down cleanly. Repeating it returns the existing fence.
+ */
 export const fence =
   (deps: SwitchoverDependencies): FencedSwitchover['fence'] =>
   async (cluster, primary, options, ctx) => {
     const spec = nodeSpec(cluster, primary);
     const host = deps.host(spec);
     const launch = deps.launch(cluster, primary);
-    const { epoch, heir, timeoutMs, pollMs, beforeStop } = options;
-    // The last record of a primary is the shutdown checkpoint: after it the process only ships and archives the log.
-    let closed: ControlFile | undefined;
-    const isClosed = async (): Promise<boolean> => {
+    const { epoch, heir: candidate, timeoutMs, pollMs, beforeStop } = options;
+    // The shutdown checkpoint is the last WAL record. After it, the process only sends and archives WAL, so
+    // its exit is not awaited.
+    let finalControl: ControlFile | undefined;
+    const isShutDown = async (): Promise<boolean> => {
       const control = await readControl(host, ctx);
-      if (control.cleanPrimary && control.timeline === epoch) closed = control;
-      return closed !== undefined;
+      if (control.cleanPrimary && control.timeline === epoch) finalControl = control;
+      return finalControl !== undefined;
     };
     const [status, { guard, standby }] = await Promise.all([
       host.lifecycle.status(launch, ctx),
       readSignal(host, ctx),
     ]);
     if (status.kind === 'unknown') throw hostUnknown(primary, status.reason);
-    const since = guard?.at ?? new Date().toISOString();
-    if (status.kind === 'running' && !(guard && (await isClosed()))) {
+    const fencedAt = guard?.at ?? new Date().toISOString();
+    if (status.kind === 'running' && !(guard && (await isShutDown()))) {
       const pidFile = await requirePrimary(deps, cluster, primary, epoch);
-      const why = await whyNotOnHost(host, pidFile, ctx);
-      if (why !== undefined) {
+      const mismatch = await whyNotOnHost(host, pidFile, ctx);
+      if (mismatch !== undefined) {
         const remedy = `Nothing was changed. Correct the address or data directory of ${primary} in the cluster file, then start a new run.`;
-        throw new RollgateError('IDENTITY_CHANGED', why, remedy);
+        throw new RollgateError('IDENTITY_CHANGED', mismatch, remedy);
       }
-      // The guard comes first: it does nothing while the server runs, and there is no moment without it afterwards.
-      await writeGuard(host, { runId: ctx.runId, was: 'primary', heir, at: since }, ctx);
-      // The checks above grow old meanwhile. No write depends on them: the fence is what the control file says after the stop.
+      // Write the guard first. It does not affect the running server, and the stopped server is then never
+      // unguarded.
+      await writeGuard(host, { runId: ctx.runId, was: 'primary', heir: candidate, at: fencedAt }, ctx);
+      // The checks above can become stale during this call. That is safe, because the fence is read from
+      // `pg_control` after the stop.
       try {
         await beforeStop?.();
       } catch (error) {
-        // It goes on serving, perhaps for long: its next start must not make a replica of it.
+        // The node remains the primary, so its next start must not make it a replica.
         if (!standby) await host.files.remove(standbySignal, ctx);
         throw error;
       }
-      await host.lifecycle.stop(launch, { timeoutMs, pollMs: Math.min(pollMs, 2), enough: isClosed }, ctx);
+      await host.lifecycle.stop(launch, { timeoutMs, pollMs: Math.min(pollMs, 2), enough: isShutDown }, ctx);
     }
-    const control = closed ?? (await readControl(host, ctx));
+    const control = finalControl ?? (await readControl(host, ctx));
     if (!control.cleanPrimary || control.timeline !== epoch) {
       throw new RollgateError(
         'FENCE_UNCLEAN',
@@ -63,11 +70,11 @@ export const fence =
       stopped: true,
       clean: true,
       guard: `${standbySignal} ensures that the node can restart only as a read-only replica`,
-      at: since,
+      at: fencedAt,
     });
   };
 
-/** Returns what the primary says of its process. */
+/** Verifies that the node is the primary on timeline `epoch`, and returns its `postmaster.pid` content. */
 async function requirePrimary(
   { sessions }: SwitchoverDependencies,
   cluster: ClusterSpec,

@@ -3,17 +3,20 @@ import type { EffectContext, Guard, NodeHost } from '../../../../core/index.js';
 import { jsonIn } from '../../../../util/json.js';
 import { standbySignal } from '../replica.js';
 
-const GuardNote = z.object({
+/*
+ * A guard records that rollgate stopped a node, its role (`was`), and the promotion candidate (`heir`). It is
+ * stored as JSON in `standby.signal`, which makes PostgreSQL start as a standby and whose content the server
+ * ignores. https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-OPERATION
+ */
+
+const GuardSchema = z.object({
   runId: z.string(),
   was: z.enum(['primary', 'replica']),
   heir: z.string().optional(),
   at: z.string(),
 }) satisfies z.ZodType<Guard>;
 
-/**
- * PostgreSQL starts as a standby when standby.signal is there and never looks into it, so the guard is written there
- * (https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-OPERATION).
- */
+/** Returns whether `standby.signal` exists, and the guard in it, if any. */
 export async function readSignal(
   host: NodeHost,
   ctx: EffectContext,
@@ -24,26 +27,29 @@ export async function readSignal(
   return { standby: true, ...(guard && { guard }) };
 }
 
-/** The guard's file while a former primary starts, which `standby.signal` would forbid; the server ignores it. */
-const resuming = 'rollgate.resume';
+/**
+ * This file holds the guard while a node restarts as the primary, which `standby.signal` would prevent.
+ * PostgreSQL ignores it.
+ */
+const resumeFile = 'rollgate.resume';
 
 export async function readResuming(host: NodeHost, ctx: EffectContext): Promise<Guard | undefined> {
-  return parse((await host.files.read(resuming, ctx))?.toString('utf8') ?? '');
+  return parse((await host.files.read(resumeFile, ctx))?.toString('utf8') ?? '');
 }
 
 export const writeResuming = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
-  host.files.write(resuming, `${JSON.stringify(guard)}\n`, ctx);
+  host.files.write(resumeFile, `${JSON.stringify(guard)}\n`, ctx);
 
 export const liftResuming = (host: NodeHost, ctx: EffectContext): Promise<void> =>
-  host.files.remove(resuming, ctx);
+  host.files.remove(resumeFile, ctx);
 
-/** Text that others have written there is no guard of ours. */
+/** Returns `undefined` for content that rollgate did not write. */
 const parse = (text: string): Guard | undefined =>
-  text.startsWith('{') ? GuardNote.safeParse(jsonIn(text)).data : undefined;
+  text.startsWith('{') ? GuardSchema.safeParse(jsonIn(text)).data : undefined;
 
 export const writeGuard = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
   host.files.write(standbySignal, `${JSON.stringify(guard)}\n`, ctx);
 
-/** Make the node an ordinary replica. */
+/** Clears the guard but keeps `standby.signal`, which leaves an ordinary replica. */
 export const liftGuard = (host: NodeHost, ctx: EffectContext): Promise<void> =>
   host.files.write(standbySignal, '', ctx);

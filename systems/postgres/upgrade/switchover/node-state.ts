@@ -20,85 +20,94 @@ import type { ControlFile, SwitchoverDependencies } from './control-file.js';
 import { describeControl, hostUnknown, readControl } from './control-file.js';
 import { readResuming, readSignal } from './guard.js';
 
-/** The shortest timeout of a status query, ms. Slow nodes get more: see {@link queryInTime}. */
-const answerMs = 1000;
-/** The same while writes are blocked, ms. */
+/*
+ * Determines each node's state for the switchover state machine, from a status query and from the files on
+ * its host. A string in place of either result is the reason why it is unavailable.
+ */
+
+/** The minimum timeout of a status query. {@link queryInTime} extends it for slow nodes. */
+const minTimeoutMs = 1000;
+/** The minimum timeout while writes are blocked. */
 const quickMs = 200;
 
+/**
+ * Observes all nodes of a group. The cached states in `known` save round trips to hosts while writes are
+ * blocked.
+ */
 export const look =
   (deps: SwitchoverDependencies): FencedSwitchover['look'] =>
   async (cluster, group, { quick, known = [] }, ctx) => {
     const nodes = cluster.nodes.filter((n) => n.group === group);
-    const seen = await Promise.all(
+    const results = await Promise.all(
       nodes.map(async (spec) => {
-        const before = known.find((n) => n.node === spec.id);
-        if (before?.kind === 'closed') return before;
-        const asked = queryInTime(cluster, spec.id, quick ? quickMs : answerMs, () =>
-          ask(deps, cluster, spec.id),
+        const cached = known.find((n) => n.node === spec.id);
+        if (cached?.kind === 'closed') return cached;
+        const query = queryInTime(cluster, spec.id, quick ? quickMs : minTimeoutMs, () =>
+          queryStatus(deps, cluster, spec.id),
         );
-        if (before?.kind === 'replica') {
-          const answer = await asked;
-          if (typeof answer !== 'string' && answer.replica)
-            return { node: spec.id, answer, onHost: 'the host was not checked' };
+        if (cached?.kind === 'replica') {
+          const server = await query;
+          if (typeof server !== 'string' && server.replica)
+            return { node: spec.id, server, onHost: 'the host was not checked' };
         }
-        const [answer, onHost] = await Promise.all([
-          asked,
-          lookAtHost(deps, cluster, spec, ctx).catch((error: unknown) => messageOf(error)),
+        const [server, onHost] = await Promise.all([
+          query,
+          inspectHost(deps, cluster, spec, ctx).catch((error: unknown) => messageOf(error)),
         ]);
-        // Another server may have taken the address of one that is stopped.
-        const elsewhere =
-          typeof answer === 'string' ? undefined : await whyNotOnHost(deps.host(spec), answer.pidFile, ctx);
-        return { node: spec.id, answer: elsewhere ?? answer, onHost };
+        // Another server may be listening on the address of a stopped node.
+        const mismatch =
+          typeof server === 'string' ? undefined : await whyNotOnHost(deps.host(spec), server.pidFile, ctx);
+        return { node: spec.id, server: mismatch ?? server, onHost };
       }),
     );
     ctx.signal.throwIfAborted();
-    const identities = seen.flatMap((s) =>
+    const identities = results.flatMap((s) =>
       'kind' in s || typeof s.onHost === 'string' ? [] : s.onHost.control.systemIdentifier,
     );
     const isMixed = new Set(identities).size > 1;
     const senderOf = (replica: string): string | undefined =>
-      seen.find(
+      results.find(
         (s) =>
-          'answer' in s && typeof s.answer === 'object' && s.answer.standbys.includes(replica.toLowerCase()),
+          'server' in s && typeof s.server === 'object' && s.server.standbys.includes(replica.toLowerCase()),
       )?.node;
-    return seen.map((s) =>
-      'kind' in s ? s : nodeStateOf(cluster, { ...s, ...(isMixed && { onHost: mixed }) }, senderOf),
+    return results.map((s) =>
+      'kind' in s ? s : deriveState(cluster, { ...s, ...(isMixed && { onHost: mixedClusters }) }, senderOf),
     );
   };
 
-const mixed = 'the data directories in the cluster file belong to different clusters';
+const mixedClusters = 'the data directories in the cluster file belong to different clusters';
 
-function nodeStateOf(
+function deriveState(
   cluster: ClusterSpec,
-  { node, answer, onHost }: { node: string; answer: Answer | string; onHost: OnHost | string },
+  { node, server, onHost }: { node: string; server: ServerStatus | string; onHost: HostFacts | string },
   senderOf: (replica: string) => string | undefined,
 ): NodeState {
   const { guard, latest } = typeof onHost === 'string' ? {} : onHost;
-  const who = { node, ...(guard && { guard }), ...(latest !== undefined && { latest }) };
-  if (typeof answer !== 'string') {
-    const { replica, timeline, replayed } = answer;
-    if (!replica) return { ...who, kind: 'primary', epoch: timeline };
-    const isIndirect = answer.sender && isVirtualIp(cluster, connectedTo(answer.sender, answer.conninfo));
-    const upstream = isIndirect ? senderOf(node) : upstreamOf(cluster, node, answer);
-    if (upstream === undefined && answer.sender !== null) {
+  const base = { node, ...(guard && { guard }), ...(latest !== undefined && { latest }) };
+  if (typeof server !== 'string') {
+    const { replica, timeline, replayed } = server;
+    if (!replica) return { ...base, kind: 'primary', epoch: timeline };
+    const isIndirect = server.sender && isVirtualIp(cluster, connectedTo(server.sender, server.conninfo));
+    const upstream = isIndirect ? senderOf(node) : upstreamOf(cluster, node, server);
+    if (upstream === undefined && server.sender !== null) {
       return {
-        ...who,
+        ...base,
         kind: 'unknown',
         reason: 'the node streams from a server that is not in the cluster file',
       };
     }
     return {
-      ...who,
+      ...base,
       kind: 'replica',
       ...(replayed !== null && { position: parseLsn(replayed) }),
       ...(upstream !== undefined && { upstream }),
     };
   }
-  if (typeof onHost === 'string') return { ...who, kind: 'unknown', reason: `${answer}; ${onHost}` };
-  return silent(who, answer, onHost);
+  if (typeof onHost === 'string') return { ...base, kind: 'unknown', reason: `${server}; ${onHost}` };
+  return stateFromHost(base, server, onHost);
 }
 
-interface OnHost {
+interface HostFacts {
   readonly status: HostStatus;
   readonly control: ControlFile;
   readonly standby: boolean;
@@ -106,12 +115,12 @@ interface OnHost {
   readonly latest: number;
 }
 
-async function lookAtHost(
+async function inspectHost(
   { host: hostOf, launch }: SwitchoverDependencies,
   cluster: ClusterSpec,
   spec: NodeSpec,
   ctx: EffectContext,
-): Promise<OnHost> {
+): Promise<HostFacts> {
   const host = hostOf(spec);
   const [status, control, signal, resuming] = await Promise.all([
     host.lifecycle.status(launch(cluster, spec.id), ctx),
@@ -119,56 +128,66 @@ async function lookAtHost(
     readSignal(host, ctx),
     readResuming(host, ctx),
   ]);
-  // A promotion writes this file first: https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
+  // A promotion first writes the next timeline's history file.
+  // https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
   const next = (control.timeline + 1).toString(16).toUpperCase().padStart(8, '0');
-  const isNoted = (await host.files.read(`pg_wal/${next}.history`, ctx)) !== undefined;
+  const hasHistory = (await host.files.read(`pg_wal/${next}.history`, ctx)) !== undefined;
   const guard = signal.guard ?? resuming;
   return {
     status,
     control,
     standby: signal.standby,
     ...(guard && { guard }),
-    latest: control.timeline + (isNoted ? 1 : 0),
+    latest: control.timeline + (hasHistory ? 1 : 0),
   };
 }
 
-/** The state of a node by its data, because its server is silent. A promotion is there before the first write. */
-function silent(
-  who: Pick<NodeState, 'node' | 'guard' | 'latest'>,
-  silence: string,
-  { status, control, standby, guard }: OnHost,
+/**
+ * Derives the state of an unresponsive node from its files, which record a promotion before the first write.
+ */
+function stateFromHost(
+  base: Pick<NodeState, 'node' | 'guard' | 'latest'>,
+  queryError: string,
+  { status, control, standby, guard }: HostFacts,
 ): NodeState {
   const { timeline: epoch, end: position, cleanPrimary, inRecovery } = control;
-  // Under the guard, a process that is still there is ending: it writes nothing after its shutdown checkpoint.
+  // A guarded server that is still running after its shutdown checkpoint is exiting, and writes no more WAL.
   if (cleanPrimary && (status.kind === 'stopped' || (standby && guard !== undefined))) {
-    return { ...who, kind: 'closed', epoch, position, ours: guard !== undefined || isOurs(status) };
+    return {
+      ...base,
+      kind: 'closed',
+      epoch,
+      position,
+      ours: guard !== undefined || isStoppedByRollgate(status),
+    };
   }
   if (status.kind === 'stopped') {
     const was = inRecovery ? 'replica' : 'primary';
-    // A promotion is in pg_control at once, but its timeline only with the next checkpoint, minutes later.
-    const of = inRecovery ? epoch : (who.latest ?? epoch);
+    // `pg_control` shows a promotion immediately, but shows the new timeline only after the next checkpoint,
+    // minutes later.
+    const lastEpoch = inRecovery ? epoch : (base.latest ?? epoch);
     return {
-      ...who,
+      ...base,
       kind: 'down',
       was,
       startsAs: standby ? 'replica' : 'primary',
-      epoch: of,
+      epoch: lastEpoch,
       ours: status.ours,
     };
   }
-  if (inRecovery) return { ...who, kind: 'replica' };
-  if (standby && guard?.was === 'primary' && status.kind === 'running') return { ...who, kind: 'closing' };
+  if (inRecovery) return { ...base, kind: 'replica' };
+  if (standby && guard?.was === 'primary' && status.kind === 'running') return { ...base, kind: 'closing' };
   const process = status.kind === 'unknown' ? status.reason : `process ${status.pid} is running`;
   return {
-    ...who,
+    ...base,
     kind: 'unknown',
-    reason: `${silence}; ${process} (pg_control: ${describeControl(control)})`,
+    reason: `${queryError}; ${process} (pg_control: ${describeControl(control)})`,
   };
 }
 
-const isOurs = (status: HostStatus): boolean => status.kind === 'stopped' && status.ours;
+const isStoppedByRollgate = (status: HostStatus): boolean => status.kind === 'stopped' && status.ours;
 
-interface Answer {
+interface ServerStatus {
   readonly replica: boolean;
   readonly timeline: number;
   readonly replayed: string | null;
@@ -176,13 +195,17 @@ interface Answer {
   readonly pidFile: string;
   /** The `application_name` of each WAL sender, in lower case. */
   readonly standbys: readonly string[];
-  /** Whom a replica receives from. */
+  /** The server from which a replica is streaming. */
   readonly sender: { readonly host: string; readonly port: string } | null;
 }
 
-function ask({ sessions }: SwitchoverDependencies, cluster: ClusterSpec, node: string): Promise<Answer> {
+function queryStatus(
+  { sessions }: SwitchoverDependencies,
+  cluster: ClusterSpec,
+  node: string,
+): Promise<ServerStatus> {
   return sessions.on(cluster, node, async (client) => {
-    const { rows } = await client.query<Answer>(
+    const { rows } = await client.query<ServerStatus>(
       `SELECT r.replica, pg_last_wal_replay_lsn()::text AS replayed, current_setting('primary_conninfo') AS conninfo,
               ${readPidFile} AS "pidFile", ARRAY(SELECT lower(application_name) FROM pg_stat_replication) AS standbys,
               (SELECT json_build_object('host', sender_host, 'port', sender_port::text)
@@ -197,17 +220,24 @@ function ask({ sessions }: SwitchoverDependencies, cluster: ClusterSpec, node: s
   });
 }
 
-/** The node that a replica follows or, while it receives nothing, tries first; `undefined`: none of this cluster. */
-function upstreamOf(cluster: ClusterSpec, node: string, { sender, conninfo }: Answer): string | undefined {
+/**
+ * Returns the node from which a replica streams, or else its first configured host. Returns `undefined` if
+ * that is not a cluster node.
+ */
+function upstreamOf(
+  cluster: ClusterSpec,
+  node: string,
+  { sender, conninfo }: ServerStatus,
+): string | undefined {
   const target = sender ? connectedTo(sender, conninfo) : targetsOf(parseConninfo(conninfo))[0];
   const from = nodeSpec(cluster, node);
   return target && cluster.nodes.find((n) => leadsTo(target, from, n))?.id;
 }
 
 /**
- * Is this node a primary? Asked of the server; of its control file when the server does not answer, because a
- * promotion is written there before the first write is taken.
- * @throws HOST_UNKNOWN when neither tells: such a node counts as neither
+ * Returns whether a node is a running primary. If the server does not respond, `pg_control` decides, because
+ * it records a promotion before the first write.
+ * @throws `HOST_UNKNOWN` if neither is conclusive.
  */
 async function isPrimary(
   deps: SwitchoverDependencies,
@@ -215,10 +245,10 @@ async function isPrimary(
   id: string,
   ctx: EffectContext,
 ): Promise<boolean> {
-  const answer = await queryInTime(cluster, id, quickMs, () =>
+  const server = await queryInTime(cluster, id, quickMs, () =>
     deps.sessions.on(cluster, id, async (client) => ({ primary: await takesWrites(client) })),
   );
-  if (typeof answer !== 'string') return answer.primary;
+  if (typeof server !== 'string') return server.primary;
   const spec = nodeSpec(cluster, id);
   const control = await readControl(deps.host(spec), ctx);
   if (control.inRecovery) return false;
@@ -226,26 +256,29 @@ async function isPrimary(
     return false;
   throw hostUnknown(
     id,
-    `the node may be a primary (pg_control: ${describeControl(control)}), but the status query failed: ${answer}`,
+    `the node may be a primary (pg_control: ${describeControl(control)}), but the status query failed: ${server}`,
   );
 }
 
-/** @throws PRIMARY_MOVED when one of them is a primary, HOST_UNKNOWN when that cannot be learned */
+/**
+ * Verifies that none of `nodes` is a running primary.
+ * @throws `PRIMARY_MOVED` if one is, or `HOST_UNKNOWN` if a role cannot be determined.
+ */
 export async function requireNoPrimary(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
   nodes: readonly string[],
-  consequence: string,
+  remedy: string,
   ctx: EffectContext,
 ): Promise<void> {
-  const found = await Promise.all(
+  const results = await Promise.all(
     nodes.map(async (id) => ((await isPrimary(deps, cluster, id, ctx)) ? [id] : [])),
   );
-  const primaries = found.flat();
+  const primaries = results.flat();
   if (primaries.length === 0) return;
   throw new RollgateError(
     'PRIMARY_MOVED',
     `${primaries.join(' and ')} ${plural(primaries.length, 'is now a primary', 'are now primaries')}`,
-    consequence,
+    remedy,
   );
 }

@@ -12,98 +12,117 @@ import { describeControl, othersOf, readControl, requireIdentity } from './contr
 import { readSignal, writeGuard } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
 
-/** How often a promotion is looked for, ms: clients wait for it. */
+/** The candidate is polled frequently because writes are blocked. */
 const promotionPollMs = 3;
-/** How often a promotion is asked for again, ms. */
-const askAgainMs = 10;
-/** How often a server that has taken up the request is woken, ms. Each time adds a line to its log. */
-const wakeAgainMs = 50;
-/** How long the other replicas are waited for, ms. */
+/** The interval between repeated promotion requests. */
+const requestEveryMs = 10;
+/**
+ * The interval between reloads that wake a server which has accepted the request. Each adds a line to the
+ * server log.
+ */
+const reloadEveryMs = 50;
+/** How long to wait for the other replicas to stream from the new primary. */
 const followWithinMs = 200;
 
-/** Promote a candidate that has applied exactly the fence's position, and re-point the other replicas. */
+/**
+ * Promotes the candidate and points the other replicas at it. The step first verifies that the fence is
+ * intact, that no other node is a primary, and that the candidate has replayed exactly to the fence's LSN. A
+ * retry accepts a candidate that was already promoted at that LSN.
+ */
 export const promote =
   (deps: SwitchoverDependencies): FencedSwitchover['promote'] =>
-  async (cluster, candidate, held, options, ctx) => {
+  async (cluster, candidate, fence, options, ctx) => {
     const { sessions, lead } = deps;
-    const others = othersOf(cluster, held.node).filter((id) => id !== candidate);
+    const others = othersOf(cluster, fence.node).filter((id) => id !== candidate);
     const followers = lead ? [] : others.filter((id) => options.staying?.includes(id) !== true);
-    /** A replica that cannot be re-pointed must not keep the cluster without a primary: the run follows up. */
-    const repointOthers = (client: ClientBase, once?: Promise<void>): Promise<PromiseSettledResult<void>[]> =>
+    /**
+     * Ignores failures, which must not leave the cluster without a primary. A later `rejoin` step repairs
+     * those replicas.
+     */
+    const repointOthers = (
+      client: ClientBase,
+      ready?: Promise<void>,
+    ): Promise<PromiseSettledResult<void>[]> =>
       Promise.allSettled(
-        followers.map((id) => repoint(sessions, cluster, id, { id: candidate, client }, once)),
+        followers.map((id) => repoint(sessions, cluster, id, { id: candidate, client }, ready)),
       );
     return sessions.on(cluster, candidate, async (client) => {
       const before = await readRecovery(client);
-      let pointed: Promise<PromiseSettledResult<void>[]>;
+      let repointing: Promise<PromiseSettledResult<void>[]>;
       if (before?.replica === true) {
-        const moved = 'rollgate did not promote a node. It rechecks the cluster and continues automatically.';
+        const remedy =
+          'rollgate did not promote a node. It rechecks the cluster and continues automatically.';
         await Promise.all([
-          // The guard names the candidate: whoever goes on after a crash must know whom we may have asked.
-          nameHeir(deps, cluster, candidate, held, ctx),
-          verifyFence(deps, cluster, { id: candidate, identity: before.identity }, held, ctx),
-          requireNoPrimary(deps, cluster, others, moved, ctx),
+          // Record the candidate in the old primary's guard, so that a retry knows which node may have been
+          // promoted.
+          recordCandidate(deps, cluster, candidate, fence, ctx),
+          verifyFence(deps, cluster, { id: candidate, identity: before.identity }, fence, ctx),
+          requireNoPrimary(deps, cluster, others, remedy, ctx),
         ]);
-        requirePosition(candidate, before.replayed, held, options.begun);
+        requirePosition(candidate, before.replayed, fence, options.begun);
         const promoted =
-          lead?.(cluster, { id: candidate, client }, held.node, options, ctx) ??
-          askToLead(client, candidate, options, ctx);
-        // The others follow after the promotion: one that sees a timeline which is taken back follows nobody else.
-        pointed = repointOthers(client, promoted);
+          lead?.(cluster, { id: candidate, client }, fence.node, options, ctx) ??
+          promoteServer(client, candidate, options, ctx);
+        // Repoint only after the promotion. A replica that has seen an abandoned timeline cannot stream from
+        // any other node.
+        repointing = repointOthers(client, promoted);
         await promoted;
       } else {
-        requirePromotedThere(candidate, before?.replayed ?? null, held);
-        pointed = repointOthers(client);
+        requirePromotedAtFence(candidate, before?.replayed ?? null, fence);
+        repointing = repointOthers(client);
       }
       const timeline = (await timelineOf(client)) ?? 0;
-      const isNext = timeline === held.epoch + 1 || (options.begun && timeline > held.epoch);
+      const isNext = timeline === fence.epoch + 1 || (options.begun && timeline > fence.epoch);
       if (!isNext) {
         throw new RollgateError(
           'PRIMARY_MOVED',
-          `${candidate} is a primary on timeline ${timeline}, but the promotion should have created timeline ${held.epoch + 1}`,
+          `${candidate} is a primary on timeline ${timeline}, but the promotion should have created timeline ${fence.epoch + 1}`,
           'A promotion took place outside this run. rollgate rechecks the cluster and continues automatically.',
         );
       }
       const at = new Date().toISOString();
-      // Commits may need the replicas, for the old primary comes back later. One that hangs is seen when it answers.
-      const late = sleep(followWithinMs, [], { signal: ctx.signal });
-      const told = (await Promise.race([pointed, late])).filter((r) => r.status === 'fulfilled');
-      if (told.length > 0) await untilFollowed(client, told.length, ctx);
-      await removeRequest(deps, cluster, { id: candidate, client }, ctx);
-      return { group: held.group, node: candidate, epoch: timeline, at };
+      // Commits may need these replicas, because the old primary rejoins later. A hung replica is repaired
+      // once it responds.
+      const timeout = sleep(followWithinMs, [], { signal: ctx.signal });
+      const repointed = (await Promise.race([repointing, timeout])).filter((r) => r.status === 'fulfilled');
+      if (repointed.length > 0) await awaitReplicas(client, repointed.length, ctx);
+      await removeSignalFile(deps, cluster, { id: candidate, client }, ctx);
+      return { group: fence.group, node: candidate, epoch: timeline, at };
     });
   };
 
 /**
- * A server that has just lost its upstream sleeps for the rest of wal_retrieve_retry_interval, 5 s by default, before
- * it looks for more. A request to promote that comes at that moment is forgotten until then, or taken up and not acted
- * on. Another request wakes the server in the first case, a reload in the second. Seen with 17.5 and 17.10, when the
- * request came 20 ms after the stop of the primary: one in four was forgotten, one in thirty taken up.
+ * Calls `pg_promote` and waits until recovery has ended.
+ *
+ * A standby that has just lost its upstream sleeps for the rest of `wal_retrieve_retry_interval` (5 s by
+ * default). During that time it can miss the request, or accept it without acting. Another request wakes it
+ * in the first case, and a reload in the second. With 17.5 and 17.10 and a request 20 ms after the primary
+ * stopped, these cases occurred in one of four and one of thirty promotions.
  * https://www.postgresql.org/docs/17/runtime-config-replication.html#GUC-WAL-RETRIEVE-RETRY-INTERVAL
- * @throws PROMOTION_UNVERIFIED
+ * @throws `PROMOTION_UNVERIFIED`.
  */
-async function askToLead(
+async function promoteServer(
   client: ClientBase,
   candidate: string,
   { timeoutMs }: Limits,
   ctx: EffectContext,
 ): Promise<void> {
-  let askedAt = -Infinity;
-  let wokenAt = performance.now();
+  let requestedAt = -Infinity;
+  let reloadedAt = performance.now();
   const isPrimary = async (): Promise<boolean> => {
     const now = performance.now();
-    const isFirst = askedAt === -Infinity;
-    const asks = now - askedAt >= askAgainMs;
-    const wakes = now - wokenAt >= wakeAgainMs;
-    // A request that the server has taken up is not made again: its file would stay.
-    const again = `CASE WHEN ${requestIsThere} THEN pg_promote(false) ${wakes ? 'ELSE pg_reload_conf()' : ''} END`;
-    // No wait in pg_promote: it polls slowly. A server that has ended its recovery would refuse the call.
-    const ask = `, CASE WHEN pg_is_in_recovery() THEN ${isFirst ? 'pg_promote(false)' : again} END`;
+    const isFirst = requestedAt === -Infinity;
+    const shouldRequest = now - requestedAt >= requestEveryMs;
+    const shouldReload = now - reloadedAt >= reloadEveryMs;
+    // Do not repeat a request that the server has accepted, because the new signal file would be left behind.
+    const retrySql = `CASE WHEN ${signalFileExists} THEN pg_promote(false) ${shouldReload ? 'ELSE pg_reload_conf()' : ''} END`;
+    // The wait option of `pg_promote` polls too slowly. The function also fails once recovery has ended.
+    const requestSql = `, CASE WHEN pg_is_in_recovery() THEN ${isFirst ? 'pg_promote(false)' : retrySql} END`;
     const { rows } = await client.query<{ replica: boolean }>(
-      `SELECT pg_is_in_recovery() AS replica${asks ? ask : ''}`,
+      `SELECT pg_is_in_recovery() AS replica${shouldRequest ? requestSql : ''}`,
     );
-    if (asks) askedAt = performance.now();
-    if (asks && wakes) wokenAt = askedAt;
+    if (shouldRequest) requestedAt = performance.now();
+    if (shouldRequest && shouldReload) reloadedAt = requestedAt;
     return rows[0]?.replica === false;
   };
   if (await waitUntil(isPrimary, { timeoutMs, pollMs: promotionPollMs }, ctx)) return;
@@ -114,23 +133,29 @@ async function askToLead(
   );
 }
 
-/** `pg_promote` asks by an empty file in the data directory, which the server removes when it begins to end its recovery. */
-const request = 'promote';
-const requestIsThere = `(pg_stat_file('${request}', true)).size IS NOT NULL`;
+/**
+ * `pg_promote` creates this file in the data directory, and the server removes it when it accepts the
+ * request.
+ */
+const signalFile = 'promote';
+const signalFileExists = `(pg_stat_file('${signalFile}', true)).size IS NOT NULL`;
 
-/** One that came later than that is left until the next start. */
-async function removeRequest(
+/**
+ * Removes the signal file of a request that arrived too late, which would otherwise remain until the next
+ * start.
+ */
+async function removeSignalFile(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
   { id, client }: Candidate,
   ctx: EffectContext,
 ): Promise<void> {
-  if (!(await finds(client, `SELECT WHERE ${requestIsThere}`))) return;
+  if (!(await finds(client, `SELECT WHERE ${signalFileExists}`))) return;
   const spec = nodeSpec(cluster, id);
-  await deps.host(spec).files.remove(request, ctx);
+  await deps.host(spec).files.remove(signalFile, ctx);
 }
 
-const untilFollowed = (client: ClientBase, replicas: number, ctx: EffectContext): Promise<boolean> =>
+const awaitReplicas = (client: ClientBase, replicas: number, ctx: EffectContext): Promise<boolean> =>
   waitUntil(
     async () => {
       const streaming = `SELECT count(*)::int FROM ${senders} WHERE state = 'streaming'`;
@@ -140,7 +165,7 @@ const untilFollowed = (client: ClientBase, replicas: number, ctx: EffectContext)
     ctx,
   );
 
-async function nameHeir(
+async function recordCandidate(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
   candidate: string,
@@ -171,49 +196,60 @@ async function readRecovery(
   return rows[0];
 }
 
-/** The fence is still true: the log ends where it ended, and the candidate is of the same cluster. */
+/**
+ * Verifies that the old primary is still shut down at the fence's LSN, and that the candidate belongs to the
+ * same cluster.
+ */
 async function verifyFence(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
   candidate: { readonly id: string; readonly identity: string },
-  held: Fence,
+  fence: Fence,
   ctx: EffectContext,
 ): Promise<void> {
-  const spec = nodeSpec(cluster, held.node);
+  const spec = nodeSpec(cluster, fence.node);
   const host = deps.host(spec);
-  // A process that is there still only ships and archives the log, as long as its data says that it is shut down.
+  // While `pg_control` shows a clean shutdown, a remaining process can only send and archive WAL.
   const control = await readControl(host, ctx);
-  if (!control.cleanPrimary || control.end.offset !== held.position.offset) {
+  if (!control.cleanPrimary || control.end.offset !== fence.position.offset) {
     throw new RollgateError(
       'FENCE_VOID',
-      `${held.node} is no longer fenced at LSN ${held.position.text} (pg_control: ${describeControl(control)})`,
-      `rollgate did not promote a node. Find out what started ${held.node}, then retry.`,
+      `${fence.node} is no longer fenced at LSN ${fence.position.text} (pg_control: ${describeControl(control)})`,
+      `rollgate did not promote a node. Find out what started ${fence.node}, then retry.`,
     );
   }
-  const expected = { identity: control.systemIdentifier, source: `the old primary ${held.node}` };
+  const expected = { identity: control.systemIdentifier, source: `the old primary ${fence.node}` };
   requireIdentity(cluster, candidate, expected);
 }
 
-/** A candidate may be ahead by the record with which its new timeline begins: that is nobody's write. */
-function requirePosition(candidate: string, replayed: string | null, held: Fence, begun: boolean): void {
-  const ahead = replayed === null ? Number.NaN : parseLsn(replayed).offset - held.position.offset;
-  if (ahead === 0 || (begun && ahead > 0)) return;
+/**
+ * Requires the candidate to be at the fence's LSN. After an interrupted promotion it may be ahead by the
+ * record that starts the new timeline, which is not a client write.
+ */
+function requirePosition(
+  candidate: string,
+  replayed: string | null,
+  fence: Fence,
+  wasInterrupted: boolean,
+): void {
+  const ahead = replayed === null ? Number.NaN : parseLsn(replayed).offset - fence.position.offset;
+  if (ahead === 0 || (wasInterrupted && ahead > 0)) return;
   throw new RollgateError(
     'CANDIDATE_BEHIND',
-    `${candidate} replayed ${replayed === null ? 'no WAL' : `WAL up to LSN ${replayed}`}, but the old primary stopped at LSN ${held.position.text}`,
+    `${candidate} replayed ${replayed === null ? 'no WAL' : `WAL up to LSN ${replayed}`}, but the old primary stopped at LSN ${fence.position.text}`,
     'rollgate did not promote a node. It rechecks the cluster and continues automatically.',
   );
 }
 
 /**
- * A candidate that is a primary already was promoted at the fence, by us or by hand, or it has left writes behind.
- * A server that was restarted since no longer says what it had replayed; its timeline is then all there is.
+ * Verifies that a candidate that is already a primary was promoted at the fence's LSN, and so lost no writes.
+ * A restarted server no longer reports its replay LSN, which leaves only the caller's timeline check.
  */
-function requirePromotedThere(candidate: string, replayed: string | null, held: Fence): void {
-  if (replayed === null || parseLsn(replayed).offset === held.position.offset) return;
+function requirePromotedAtFence(candidate: string, replayed: string | null, fence: Fence): void {
+  if (replayed === null || parseLsn(replayed).offset === fence.position.offset) return;
   throw new RollgateError(
     'PRIMARY_MOVED',
-    `${candidate} was promoted outside this run at LSN ${replayed}, but the old primary stopped at LSN ${held.position.text}`,
-    `Nothing was changed. If ${candidate} was promoted before it caught up, the remaining commits up to LSN ${held.position.text} may exist only on ${held.node}.`,
+    `${candidate} was promoted outside this run at LSN ${replayed}, but the old primary stopped at LSN ${fence.position.text}`,
+    `Nothing was changed. If ${candidate} was promoted before it caught up, the remaining commits up to LSN ${fence.position.text} may exist only on ${fence.node}.`,
   );
 }

@@ -11,7 +11,11 @@ import { hostUnknown, type SwitchoverDependencies } from './control-file.js';
 import { liftGuard, liftResuming } from './guard.js';
 import { answersAs, awaitRole, end } from './resume.js';
 
-/** Make a node a running replica of `upstream`, whatever it was, and lift its guard when it is one. */
+/**
+ * Makes a node stream from `upstream` after a switchover. A running replica is repointed. Any other node is
+ * stopped, reconfigured and started as a replica. The guard, which marks the node's switchover as unfinished,
+ * is cleared last.
+ */
 export const rejoin =
   (deps: SwitchoverDependencies): FencedSwitchover['rejoin'] =>
   async (cluster, node, upstream, { stopMs, staying, ...limits }, ctx) => {
@@ -39,16 +43,19 @@ export const rejoin =
       await host.lifecycle.start(launch, ctx);
       await awaitRole(deps, cluster, node, 'replica', limits, ctx);
     }
-    // With a delay it receives nothing before it has applied what it had.
-    const isLate = "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'";
-    if (!(await sessions.on(cluster, node, (client) => finds(client, isLate))))
+    // A delayed replica does not reconnect until it has replayed the WAL that it already has.
+    const delayQuery = "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'";
+    if (!(await sessions.on(cluster, node, (client) => finds(client, delayQuery))))
       await awaitStream(deps, cluster, node, upstream, limits, ctx);
     await tidy(sessions, cluster, node, staying);
     await liftGuard(host, ctx);
     await liftResuming(host, ctx);
   };
 
-/** @throws NODE_UNHEALTHY */
+/**
+ * Waits until `node` streams from `upstream`.
+ * @throws `NODE_UNHEALTHY` on timeout.
+ */
 export async function awaitStream(
   { sessions }: Pick<SwitchoverDependencies, 'sessions'>,
   cluster: ClusterSpec,
@@ -57,9 +64,9 @@ export async function awaitStream(
   limits: Limits,
   ctx: EffectContext,
 ): Promise<void> {
-  const streams = (): Promise<boolean> =>
+  const isStreaming = (): Promise<boolean> =>
     sessions.on(cluster, upstream, (client) => streamsFrom(client, node));
-  if (await waitUntil(streams, { ...limits, pollMs: 20 }, ctx)) return;
+  if (await waitUntil(isStreaming, { ...limits, pollMs: 20 }, ctx)) return;
   throw new RollgateError(
     'NODE_UNHEALTHY',
     `replica ${node} did not start streaming from ${upstream} within ${limits.timeoutMs} ms`,

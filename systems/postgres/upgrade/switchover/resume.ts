@@ -6,11 +6,19 @@ import { hostUnknown, othersOf, readControl, type SwitchoverDependencies } from 
 import { liftResuming, writeGuard, writeResuming } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
 
-/** A server that is at rest ends at once unless its archive or a standby keeps it, ms. */
+/*
+ * The steps that recover from a failed or interrupted switchover. `core/switchover/next-step.ts` decides
+ * which one applies.
+ */
+
+/**
+ * How long to wait for a server to exit after its shutdown checkpoint. Only archiving or a standby can delay
+ * the exit.
+ */
 const lingerMs = 1000;
 const never = (): Promise<boolean> => Promise.resolve(false);
 
-/** Let a fenced primary take writes again, once it is certain that no other node is a primary. */
+/** Restarts a fenced primary as the primary, after verifying that no other node is one. */
 export const resume =
   (deps: SwitchoverDependencies): FencedSwitchover['resume'] =>
   async (cluster, primary, options, ctx) => {
@@ -19,8 +27,8 @@ export const resume =
     const launch = deps.launch(cluster, primary);
     const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(primary, status.reason);
-    const isBack = status.kind === 'running' && (await answersAs(deps, cluster, primary, 'primary'));
-    if (!isBack) {
+    const isPrimary = status.kind === 'running' && (await answersAs(deps, cluster, primary, 'primary'));
+    if (!isPrimary) {
       const others = othersOf(cluster, primary);
       await requireNoPrimary(
         deps,
@@ -29,26 +37,29 @@ export const resume =
         `Do not start ${primary} manually. rollgate will restart it as a replica.`,
         ctx,
       );
-      // Somebody may have started it as a standby. Nothing was written since the fence: it may be primary again.
+      // An operator may have started the node as a standby. It has written nothing since the fence, so it can
+      // still resume.
       await end(deps, cluster, primary, { ...options, lingerMs, isNeeded: never }, ctx);
     }
-    // The node is ours to start until it answers: a start may fail, or we may die in the middle of it.
-    if (!isBack)
+    // Keep a guard until the node responds, so that a retry starts it again after a failed start or a worker
+    // crash.
+    if (!isPrimary)
       await writeResuming(host, { runId: ctx.runId, was: 'primary', at: new Date().toISOString() }, ctx);
     await host.files.remove(standbySignal, ctx);
-    if (!isBack) {
+    if (!isPrimary) {
       await host.lifecycle.start(launch, ctx);
       await awaitRole(deps, cluster, primary, 'primary', options, ctx);
     }
     await liftResuming(host, ctx);
   };
 
-/** A server kills what does not end by SIGQUIT within 5 s, ms. */
+/** The timeout of an immediate shutdown. PostgreSQL kills backends that have not exited 5 s after SIGQUIT. */
 const quitMs = 15_000;
 
 /**
- * A shutdown waits for every backend, also one that hangs. Nobody is told of a commit meanwhile, so the server may be ended
- * at once: it recovers when it starts. https://www.postgresql.org/docs/17/server-shutdown.html (Immediate Shutdown)
+ * Stops a primary whose shutdown is waiting for a hung backend, with an immediate shutdown if necessary. This
+ * is safe because no commits are acknowledged in the meantime, and the server runs crash recovery at its next
+ * start. https://www.postgresql.org/docs/17/server-shutdown.html
  */
 export const abandon =
   ({ host: hostOf, launch: launchOf }: SwitchoverDependencies): FencedSwitchover['abandon'] =>
@@ -67,7 +78,10 @@ export const abandon =
     }
   };
 
-/** Start a candidate whose promotion was cut short: it goes on from its own timeline, and waits to be promoted. */
+/**
+ * Starts a candidate whose promotion was interrupted. It continues as a standby on its own timeline until it
+ * is promoted again.
+ */
 export const revive =
   (deps: SwitchoverDependencies): FencedSwitchover['revive'] =>
   async (cluster, node, limits, ctx) => {
@@ -78,10 +92,9 @@ export const revive =
   };
 
 /**
- * pg_promote returns before the server acts on it, so a promotion that was asked for can still come. A server that
- * is stopped promotes no more, and forgets the request when it starts
- * (https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-RECOVERY-CONTROL). Whether it was promoted before
- * it stopped is seen at the next look.
+ * Stops a replica, which cancels any pending promotion. `pg_promote` returns before the server acts, but a
+ * restart discards the request. The next observation shows whether the node was promoted before it stopped.
+ * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-RECOVERY-CONTROL
  */
 export const restrain =
   (deps: SwitchoverDependencies): FencedSwitchover['restrain'] =>
@@ -89,46 +102,47 @@ export const restrain =
     const spec = nodeSpec(cluster, node);
     const host = deps.host(spec);
     const guard = { runId: ctx.runId, was: 'replica', at: new Date().toISOString() } as const;
-    // A promotion removes the file near its end; one that was cut short leaves a server that would start as a primary.
+    // The guard is written twice because a promotion removes `standby.signal`. If interrupted after that, the
+    // node would start as a primary.
     await writeGuard(host, guard, ctx);
     await host.lifecycle.stop(deps.launch(cluster, node), limits, ctx);
     if ((await readControl(host, ctx)).inRecovery) await writeGuard(host, guard, ctx);
   };
 
 /**
- * Wait until the process of a stopped or standing-by server has gone. One that is at rest and lingers, because its
- * archive_command or a standby hangs, is ended by an immediate shutdown, which loses nothing of its data then.
- * https://www.postgresql.org/docs/17/server-shutdown.html
- *
- * @param limits.lingerMs how long a server at rest is waited for
- * @param limits.isNeeded writes wait for the node's return: then the process is not waited for
+ * Stops a fenced primary or a standby, and waits for its process to exit. If a hung `archive_command` or
+ * standby delays the exit after the shutdown checkpoint, an immediate shutdown follows, which loses no data
+ * at that point. https://www.postgresql.org/docs/17/server-shutdown.html
+ * @param limits.lingerMs How long to wait after the shutdown checkpoint.
+ * @param limits.isNeeded Returns whether commits are blocked until this node rejoins, which ends the wait
+ * early.
  */
 export async function end(
   { host: hostOf, launch: launchOf }: SwitchoverDependencies,
   cluster: ClusterSpec,
   node: string,
-  { timeoutMs, pollMs, lingerMs: patience, isNeeded }: Lingering,
+  { timeoutMs, pollMs, lingerMs: graceMs, isNeeded }: StopLimits,
   ctx: EffectContext,
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
   const host = hostOf(spec);
   const launch = launchOf(cluster, node);
-  const atRest = async (): Promise<boolean> => (await readControl(host, ctx)).cleanPrimary;
-  const soon = (await atRest()) ? patience : timeoutMs;
-  const enough = async (): Promise<boolean> => (await atRest()) && (await isNeeded());
+  const isShutDown = async (): Promise<boolean> => (await readControl(host, ctx)).cleanPrimary;
+  const waitMs = (await isShutDown()) ? graceMs : timeoutMs;
+  const enough = async (): Promise<boolean> => (await isShutDown()) && (await isNeeded());
   try {
-    await host.lifecycle.stop(launch, { timeoutMs: soon, pollMs, enough }, ctx);
+    await host.lifecycle.stop(launch, { timeoutMs: waitMs, pollMs, enough }, ctx);
   } catch (error) {
     const lingers = error instanceof RollgateError && error.code === 'HOST_STOP_TIMED_OUT';
-    if (!lingers || !(await atRest())) throw error;
+    if (!lingers || !(await isShutDown())) throw error;
   }
   if ((await host.lifecycle.status(launch, ctx)).kind === 'stopped') return;
   await host.lifecycle.stop({ ...launch, stopSignal: 'SIGQUIT' }, { timeoutMs, pollMs }, ctx);
 }
 
-type Lingering = Limits & { readonly lingerMs: number; readonly isNeeded: () => Promise<boolean> };
+type StopLimits = Limits & { readonly lingerMs: number; readonly isNeeded: () => Promise<boolean> };
 
-/** @returns false also when the node does not answer */
+/** Returns whether the node is reachable and has the given role. */
 export const answersAs = (
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
@@ -155,16 +169,17 @@ export async function awaitRole(
 ): Promise<void> {
   const spec = nodeSpec(cluster, id);
   const launch = deps.launch(cluster, id);
-  const answers = (): Promise<boolean> => answersAs(deps, cluster, id, role);
-  // A server that has ended again, e.g. without its port, is not waited for: it is started anew at once.
-  const hasEnded = async (): Promise<boolean> =>
+  const hasRole = (): Promise<boolean> => answersAs(deps, cluster, id, role);
+  // Stop waiting if the server has exited, for example because its port is in use, so that the start is
+  // retried promptly.
+  const hasExited = async (): Promise<boolean> =>
     (await deps.host(spec).lifecycle.status(launch, ctx)).kind === 'stopped';
-  const seen: { ended: boolean } = { ended: false };
-  const isOver = async (): Promise<boolean> => (await answers()) || (seen.ended = await hasEnded());
-  if ((await waitUntil(isOver, { ...limits, pollMs: 20 }, ctx)) && !seen.ended) return;
+  const server: { ended: boolean } = { ended: false };
+  const isDone = async (): Promise<boolean> => (await hasRole()) || (server.ended = await hasExited());
+  if ((await waitUntil(isDone, { ...limits, pollMs: 20 }, ctx)) && !server.ended) return;
   throw new RollgateError(
     'NODE_UNHEALTHY',
-    seen.ended
+    server.ended
       ? `${id} exited shortly after it was started`
       : `${id} was started but did not accept connections as a ${role} within ${limits.timeoutMs} ms`,
     `Check the server log of ${id}.`,

@@ -15,10 +15,10 @@ import { rejoin } from './rejoin.js';
 import { abandon, restrain, resume, revive } from './resume.js';
 
 /**
- * The switchover of PostgreSQL. The fence is a clean (fast) shutdown: the server ends all sessions, ships its whole
- * log with a shutdown checkpoint as the last record to the replicas, and exits
- * (https://www.postgresql.org/docs/17/server-shutdown.html). Its control file then says where the log ends, and a
- * standby.signal in its data directory makes whoever starts it get a standby and no second primary.
+ * Creates the switchover steps for PostgreSQL without Patroni. The fence is a fast shutdown, in which the
+ * server ends all sessions, sends its WAL through the shutdown checkpoint to the replicas, and exits.
+ * `pg_control` then gives the final LSN, and `standby.signal` ensures that a restart cannot create a second
+ * primary. https://www.postgresql.org/docs/17/server-shutdown.html
  */
 export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover => ({
   kind: 'fence',
@@ -43,13 +43,13 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   },
 });
 
-/** A checkpoint of a busy server takes as long as it has to write. */
-const patient = { statementTimeoutMs: 300_000 };
+/** A checkpoint on a busy server can take minutes. */
+const checkpointLimits = { statementTimeoutMs: 300_000 };
 
 /**
- * Flush what the shutdown would have to, and make the slots that replicas will use on each candidate. A replica that
- * changes its upstream gets the segment in which it stands once more, from its beginning, for each timeline: a new
- * segment is a short one.
+ * Does the slow work before writes are blocked. It creates the replicas' slots on each candidate, runs
+ * checkpoints to shorten the shutdown, and starts a new WAL segment. A repointed replica fetches its current
+ * segment again from the start for each timeline, which is fast if the segment is nearly empty.
  */
 async function prepare(
   { sessions, host }: SwitchoverDependencies,
@@ -61,19 +61,20 @@ async function prepare(
 ): Promise<void> {
   await Promise.all(candidates.map((candidate) => awaitCopies(sessions, cluster, { from, candidate }, ctx)));
   await bypassVirtualIp(sessions, cluster, from, ctx);
-  const ofOthers = await slotsOfOthers(sessions, cluster, from);
+  const externalSlots = await slotsOfOthers(sessions, cluster, from);
   const { group } = cluster.nodes.find((n) => n.id === from) ?? {};
   const members = cluster.nodes.filter((n) => n.group === group && !staying.includes(n.id)).map((n) => n.id);
-  const named = await Promise.all(
+  const configured = await Promise.all(
     members.map(async (id) => ({ id, slot: await sessions.on(cluster, id, primarySlotName) })),
   );
-  const replicasUseSlots = named.some(({ id, slot }) => id !== from && slot !== undefined);
-  // The old primary becomes a replica, with the slot that startAsReplica will give it.
-  const wanted = named.map(({ id, slot }) => ({
+  const replicasUseSlots = configured.some(({ id, slot }) => id !== from && slot !== undefined);
+  // The old primary becomes a replica, and needs the slot that `startAsReplica` will configure.
+  const required = configured.map(({ id, slot }) => ({
     id,
     slot: slot ?? (id === from && replicasUseSlots ? slotOf(id) : undefined),
   }));
-  // These slots have no reader until the promotion. `tidy` removes the limit.
+  // These slots have no reader until the promotion, so limit the WAL that they retain. `cleanUpSlots` removes
+  // the limit.
   if (replicasUseSlots)
     await Promise.all(candidates.map((id) => limitSlots(host, serverOf(sessions, cluster, id), ctx)));
   await Promise.all(
@@ -82,12 +83,12 @@ async function prepare(
         cluster,
         candidate,
         async (client) => {
-          for (const { id, slot } of wanted)
+          for (const { id, slot } of required)
             if (id !== candidate && slot !== undefined) await ensureSlot(client, slot);
-          for (const slot of ofOthers) await ensureSlot(client, slot, false);
+          for (const slot of externalSlots) await ensureSlot(client, slot, false);
           await client.query('CHECKPOINT');
         },
-        patient,
+        checkpointLimits,
       ),
     ),
   );
@@ -98,6 +99,6 @@ async function prepare(
       await client.query('CHECKPOINT');
       await client.query('SELECT pg_switch_wal()');
     },
-    patient,
+    checkpointLimits,
   );
 }
