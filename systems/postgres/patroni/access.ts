@@ -13,8 +13,9 @@ import { requireTool } from './tool.js';
 type Dependencies = SwitchoverDependencies & { readonly client: PatroniClient };
 
 /**
- * What a switchover asks of Patroni, by the same ways: changes on each node, and patronictl on its machine. Not in maintenance mode,
- * where whatever wakes a Patroni can cost its node the lock.
+ * Checks the access that a switchover needs on each node: write requests to the REST API, and `patronictl` on
+ * the host. The check is skipped in maintenance mode, where triggering Patroni's HA loop can cost a node the
+ * leader lock.
  */
 export async function tryAccess(
   deps: Dependencies,
@@ -23,14 +24,16 @@ export async function tryAccess(
   ctx: EffectContext,
 ): Promise<readonly RehearsalObstacle[]> {
   if (typeof shared === 'string' || isPaused(shared)) return [];
-  // A node that does not answer is refused for that.
-  const asked = nodes.flatMap(({ id, status }) =>
+  // Another check reports unreachable nodes.
+  const reachable = nodes.flatMap(({ id, status }) =>
     typeof status === 'string' ? [] : [{ id, scope: status.patroni.scope }],
   );
-  const changes = asked.map(({ id }) => refusalOf(id, () => changeNothing(deps.client, cluster, id)));
+  const apiChecks = reachable.map(({ id }) =>
+    catchObstacle(id, () => changeNothing(deps.client, cluster, id)),
+  );
   const callbacks: { readonly node: NodeId; readonly callback: string }[] = [];
-  const machines = asked.map(({ id, scope }) =>
-    refusalOf(id, async () => {
+  const hostChecks = reachable.map(({ id, scope }) =>
+    catchObstacle(id, async () => {
       if (settingsOf(cluster).patroni.switchover === 'patroni') return;
       const spec = nodeSpec(cluster, id);
       const callback = stopCallbackIn(await requireTool(deps.host(spec), scope, ctx));
@@ -38,12 +41,12 @@ export async function tryAccess(
         callbacks.push({ node: id, callback: `on_stop: ${callback.command}` });
     }),
   );
-  const found = await Promise.all([...changes, ...machines]);
+  const obstacles = await Promise.all([...apiChecks, ...hostChecks]);
   ctx.signal.throwIfAborted();
-  return [...found.flat(), ...callbackLate(callbacks)];
+  return [...obstacles.flat(), ...callbackObstacles(callbacks)];
 }
 
-async function refusalOf(node: NodeId, attempt: () => Promise<unknown>): Promise<RehearsalObstacle[]> {
+async function catchObstacle(node: NodeId, attempt: () => Promise<unknown>): Promise<RehearsalObstacle[]> {
   try {
     await attempt();
     return [];
@@ -53,15 +56,16 @@ async function refusalOf(node: NodeId, attempt: () => Promise<unknown>): Promise
 }
 
 /**
- * Patroni runs `on_stop` where it stops a server itself. After ours it runs `on_role_change`, when it starts the server as a replica.
- * https://github.com/patroni/patroni/blob/v4.1.4/patroni/postgresql/__init__.py (stop, follow)
+ * Reports `on_stop` callbacks that rollgate cannot run. Patroni runs `on_stop` only when it stops a server
+ * itself. After a fence it runs only `on_role_change`, when it restarts the server as a replica. See `stop`
+ * and `follow` in https://github.com/patroni/patroni/blob/v4.1.4/patroni/postgresql/__init__.py
  */
-function callbackLate(
-  found: readonly { readonly node: NodeId; readonly callback: string }[],
+function callbackObstacles(
+  callbacks: readonly { readonly node: NodeId; readonly callback: string }[],
 ): RehearsalObstacle[] {
-  const [first] = found;
+  const [first] = callbacks;
   if (!first) return [];
-  const nodes = found.map((f) => f.node).sort();
+  const nodes = callbacks.map((c) => c.node).sort();
   return [
     {
       code: 'CALLBACK_LATE',

@@ -3,10 +3,14 @@ import type { PatroniFacts } from './facts.js';
 import { hasTag, isOn, isSynchronous } from './status.js';
 
 /**
- * Why a member is not like the others: by its tags, or as its server says. Patroni itself tells each whom to follow, and keeps
- * the log for it. https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags
+ * Returns why a member must not be promoted (an `Aside`), based on its Patroni tags and its server's state,
+ * or `undefined` for an ordinary member. Patroni itself sets each member's upstream and retains WAL for it.
+ * https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags
  */
-export function asideOf({ id, aside: own }: NodeView, shared: PatroniFacts['shared']): Aside | undefined {
+export function asideOf(
+  { id, aside: fromServer }: NodeView,
+  shared: PatroniFacts['shared'],
+): Aside | undefined {
   const member = typeof shared === 'string' ? undefined : shared.cluster.members.find((m) => m.name === id);
   const isSync = typeof shared !== 'string' && isSynchronous(shared.settings);
   const tags = [
@@ -15,13 +19,13 @@ export function asideOf({ id, aside: own }: NodeView, shared: PatroniFacts['shar
     ...(isOn(member?.tags?.['nostream']) ? ['nostream'] : []),
   ];
   const reasons = [
-    ...(own ? [own.reason] : []),
+    ...(fromServer ? [fromServer.reason] : []),
     ...(tags.length > 0 ? [`is tagged ${tags.join(' and ')} in Patroni`] : []),
   ];
   if (reasons.length === 0) return undefined;
-  const isLate = own?.late === true || tags.includes('nostream');
+  const isDelayed = fromServer?.late === true || tags.includes('nostream');
   return {
     reason: reasons.join(', and '),
-    ...(isLate ? { late: true } : own?.follows !== undefined && { follows: own.follows }),
+    ...(isDelayed ? { late: true } : fromServer?.follows !== undefined && { follows: fromServer.follows }),
   };
 }

@@ -10,13 +10,17 @@ import { settingsOf } from '../server/sessions.js';
 import type { PatroniSettings } from '../settings.js';
 import { remedyOfRefusal, remedyOfSilence } from './remedy.js';
 
-/** The REST API of Patroni on each node: https://patroni.readthedocs.io/en/latest/rest_api.html */
+/** A client for the Patroni REST API of each node. https://patroni.readthedocs.io/en/latest/rest_api.html */
 export interface PatroniClient {
-  /** @throws SYSTEM_UNREACHABLE, FORMAT_UNKNOWN */
+  /**
+   * Reads and validates a JSON resource.
+   * @throws `SYSTEM_UNREACHABLE` or `FORMAT_UNKNOWN`.
+   */
   get<T>(cluster: ClusterSpec, node: NodeId, path: string, schema: ZodType<T>): Promise<T>;
   /**
-   * Change something. An answer says what was asked for, not what has become of it.
-   * @throws SYSTEM_UNREACHABLE when no answer came: it may have been done; SYSTEM_REFUSED with what Patroni said
+   * Requests a change. Success means that Patroni accepted the request, not that it has taken effect.
+   * @throws `SYSTEM_REFUSED` with Patroni's response, or `SYSTEM_UNREACHABLE`, in which case the change may
+   * have been made.
    */
   send(
     cluster: ClusterSpec,
@@ -39,21 +43,21 @@ export class PatroniRejection extends RollgateError {
   }
 }
 
-/** The shortest timeout of a request, ms. A Patroni that has recently been slow gets more. */
-const answerMs = 3000;
+/** The minimum request timeout. It is extended for an endpoint that has recently been slow. */
+const minTimeoutMs = 3000;
 
 export function createPatroniClient(secrets: SecretResolver): PatroniClient {
   const agents = new Map<string, Promise<Agent>>();
   const agentOf = (tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> => {
     const name = JSON.stringify([tls, connectMs]);
-    const made = agents.get(name) ?? connecting(tls, connectMs);
-    agents.set(name, made);
-    // A file that could not be read may be there the next time.
-    made.catch(() => agents.delete(name));
-    return made;
+    const agent = agents.get(name) ?? createAgent(tls, connectMs);
+    agents.set(name, agent);
+    // Do not cache a failure, because an unreadable TLS file may be fixed before the next request.
+    agent.catch(() => agents.delete(name));
+    return agent;
   };
 
-  const ask = async (
+  const call = async (
     cluster: ClusterSpec,
     node: NodeId,
     path: string,
@@ -68,7 +72,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     const address = addressOf(cluster, node);
     // `/patroni` is slow while its server is stopped, so each path is measured separately. A change needs the DCS, as `/cluster` does.
     const endpoint = `${address}${change ? '/cluster' : path}`;
-    const usualMs = derivedTimeout(endpoint, Math.max(answerMs, responseTimeout));
+    const usualMs = derivedTimeout(endpoint, Math.max(minTimeoutMs, responseTimeout));
     // A read continues after its timeout, so that a late response is measured. A change is aborted.
     const timeout = Math.ceil(change ? (change.timeoutMs ?? usualMs) : Math.max(usualMs, longestMs));
     const credentials =
@@ -103,11 +107,12 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
 
   return {
     async get(cluster, node, path, schema) {
-      // The status says whether the node has a role that a load balancer asks for, not whether the answer is good.
-      const { status, text } = await ask(cluster, node, path);
+      // The HTTP status reports the node's role to load balancers, so an error status can have a valid body.
+      const { status, text } = await call(cluster, node, path);
       const parsed = schema.safeParse(jsonIn(text));
       if (parsed.success) return parsed.data;
-      // The leader of a new cluster writes them a round after its server takes writes (do_GET_config in patroni/api.py).
+      // A new cluster's leader writes the configuration one HA loop after its server accepts writes. See
+      // `do_GET_config` in patroni/api.py.
       if (path === '/config' && status === 502) {
         throw new RollgateError(
           'SYSTEM_UNREACHABLE',
@@ -122,7 +127,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
       );
     },
     async send(cluster, node, method, path, body, timeoutMs) {
-      const { status, text } = await ask(cluster, node, path, { method, body, timeoutMs });
+      const { status, text } = await call(cluster, node, path, { method, body, timeoutMs });
       if (status < 300) return;
       throw new PatroniRejection(
         status,
@@ -133,14 +138,14 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
   };
 }
 
-/** `host:port` */
+/** Returns the address of a node's REST API as `host:port`. */
 export function addressOf(cluster: ClusterSpec, node: NodeId): string {
   const { addresses, port } = settingsOf(cluster).patroni;
   const { host } = endpointOf(nodeSpec(cluster, node));
   return addresses[node] ?? `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
-async function connecting(tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> {
+async function createAgent(tls: PatroniSettings['tls'], connectMs: number): Promise<Agent> {
   const read = async (path: string | undefined): Promise<string | undefined> =>
     path === undefined ? undefined : readFile(path, 'utf8');
   const files = { ca: await read(tls?.ca), cert: await read(tls?.cert), key: await read(tls?.key) };

@@ -6,46 +6,48 @@ import { causeMessageOf, createSessions } from '../server/sessions.js';
 import { createPatroniClient, PatroniRejection, type PatroniClient } from './client.js';
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
 
+/* Builds a cluster definition from the URL of one Patroni member, for `rollgate discover`. */
+
 type Tls = { readonly ca?: string; readonly cert?: string; readonly key?: string };
 
-/** Whether Patroni answers there, and not the etcd that the same form of address may lead to. */
+/** Returns whether the URL leads to Patroni. An etcd URL has the same form. */
 export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<boolean> =>
   createPatroniClient(secrets)
-    .get(asked(url, tls), 'first', '/patroni', NodeStatus)
+    .get(stubCluster(url, tls), 'first', '/patroni', NodeStatus)
     .then(
       () => true,
       () => false,
     );
 
 /**
- * The cluster that a member belongs to, by the word of Patroni; the servers are asked for their data directories, as
- * `PGUSER` (default `postgres`) with `PGPASSWORD`.
- * @throws SYSTEM_UNREACHABLE
+ * Reads the member list from Patroni, and queries each server for its data directory as `PGUSER` (default
+ * `postgres`) with `PGPASSWORD`. A node's `decide` lists what the operator must complete manually.
+ * @throws `SYSTEM_UNREACHABLE`, or `SYSTEM_REFUSED` if authentication fails.
  */
 export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolver): Promise<FoundCluster> {
   const client = createPatroniClient(secrets);
-  const cluster = asked(url, tls);
+  const cluster = stubCluster(url, tls);
   const [{ patroni }, { members }] = await Promise.all([
     client.get(cluster, 'first', '/patroni', NodeStatus),
     client.get(cluster, 'first', '/cluster', ClusterStatus),
   ]);
-  const login = await loginFor(client, cluster);
+  const login = await detectLogin(client, cluster);
   const sessions = createSessions(secrets);
-  const [one] = members;
-  const asMember = one && `${one.host ?? url.hostname}:${String(one.port ?? 5432)}`;
-  // One that does not answer is asked again below, and said to be decided.
+  const [first] = members;
+  const firstAddress = first && `${first.host ?? url.hostname}:${String(first.port ?? 5432)}`;
+  // An unreachable server is queried again below, where the failure is reported.
   const settings =
-    asMember === undefined ? role : await settingsFor(sessions, role, asMember).catch(() => role);
-  const refusals: unknown[] = [];
+    firstAddress === undefined ? role : await settingsFor(sessions, role, firstAddress).catch(() => role);
+  const errors: unknown[] = [];
   const nodes = await Promise.all(
     members.map(async (member): Promise<FoundNode> => {
       const address = `${member.host ?? url.hostname}:${String(member.port ?? 5432)}`;
       const process = { program: 'postgres', file: 'postmaster.pid', supervised: true } as const;
       try {
-        const found = nodeAt(address, await ask(sessions, settings, address));
-        return { ...found, id: member.name, process: { ...found.process, supervised: true }, decide: [] };
+        const node = nodeAt(address, await ask(sessions, settings, address));
+        return { ...node, id: member.name, process: { ...node.process, supervised: true }, decide: [] };
       } catch (error) {
-        refusals.push(error);
+        errors.push(error);
         const decide = [
           `set settings.user and dataDir manually, because PostgreSQL could not be queried: ${messageOf(error)}`,
         ];
@@ -53,13 +55,10 @@ export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolve
       }
     }),
   );
-  if (
-    refusals.length === members.length &&
-    refusals.some((error) => /password/i.test(causeMessageOf(error)))
-  ) {
+  if (errors.length === members.length && errors.some((error) => /password/i.test(causeMessageOf(error)))) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `PostgreSQL authentication failed for ${role.user}: ${messageOf(refusals[0])}`,
+      `PostgreSQL authentication failed for ${role.user}: ${messageOf(errors[0])}`,
       'Set PGPASSWORD, and set PGUSER if the superuser is not postgres. Then run the command again.',
     );
   }
@@ -69,23 +68,28 @@ export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolve
     settings: {
       ...settings,
       manager: 'patroni',
-      patroni: { ...whereFrom(url, members), ...tlsIn(url, tls), ...login },
+      patroni: { ...apiSettings(url, members), ...tlsSettings(url, tls), ...login },
     },
     nodes: nodes.map((node, i) =>
       i > 0 || !login || process.env[apiUser] !== undefined
         ? node
-        : { ...node, decide: [...node.decide, whoseLogin] },
+        : { ...node, decide: [...node.decide, loginHint] },
     ),
   };
 }
 
-/** As patronictl has them in its environment: https://patroni.readthedocs.io/en/latest/ENVIRONMENT.html */
+/**
+ * These are the variables that `patronictl` uses. https://patroni.readthedocs.io/en/latest/ENVIRONMENT.html
+ */
 const [apiUser, apiPassword] = ['PATRONI_RESTAPI_USERNAME', 'PATRONI_RESTAPI_PASSWORD'];
 
-const whoseLogin = `the Patroni REST API requires authentication for changes. Check that settings.patroni.login matches restapi.authentication, and set ${apiPassword} in the environment of the workers`;
+const loginHint = `the Patroni REST API requires authentication for changes. Check that settings.patroni.login matches restapi.authentication, and set ${apiPassword} in the environment of the workers`;
 
-/** Only what changes something asks for it, and a change without content is refused after that. */
-async function loginFor(client: PatroniClient, cluster: ClusterSpec): Promise<object | undefined> {
+/**
+ * Returns the `login` setting if the REST API requires one. Only write requests are authenticated, so this
+ * sends an empty change, which Patroni rejects after checking credentials.
+ */
+async function detectLogin(client: PatroniClient, cluster: ClusterSpec): Promise<object | undefined> {
   try {
     await client.send(cluster, 'first', 'PATCH', '/config', {});
   } catch (error) {
@@ -100,28 +104,36 @@ const role = {
   ...(process.env['PGPASSWORD'] !== undefined && { password: 'env:PGPASSWORD' }),
 };
 
-const tlsIn = (url: URL, tls: Tls): { tls?: Tls } => (url.protocol === 'https:' ? { tls } : {});
+const tlsSettings = (url: URL, tls: Tls): { tls?: Tls } => (url.protocol === 'https:' ? { tls } : {});
 
 const portOf = ({ port, protocol }: URL): number => Number(port || (protocol === 'https:' ? 443 : 80));
 
-/** One port says it all where each API listens beside its server. */
-function whereFrom(url: URL, members: readonly Member[]): Record<string, unknown> {
+/**
+ * Returns a single `port` if every REST API uses it on its server's host, and otherwise each member's
+ * address.
+ */
+function apiSettings(url: URL, members: readonly Member[]): Record<string, unknown> {
   const apis = members.map(({ name, host, api_url: api }) => ({
     name,
     host,
-    at: api !== undefined && URL.canParse(api) ? new URL(api) : undefined,
+    apiUrl: api !== undefined && URL.canParse(api) ? new URL(api) : undefined,
   }));
   const port = portOf(url);
-  if (apis.every(({ host, at }) => at === undefined || (at.hostname === host && portOf(at) === port)))
+  if (
+    apis.every(
+      ({ host, apiUrl }) => apiUrl === undefined || (apiUrl.hostname === host && portOf(apiUrl) === port),
+    )
+  )
     return { port };
   return {
     addresses: Object.fromEntries(
-      apis.flatMap(({ name, at }) => (at ? [[name, `${at.hostname}:${portOf(at)}`]] : [])),
+      apis.flatMap(({ name, apiUrl }) => (apiUrl ? [[name, `${apiUrl.hostname}:${portOf(apiUrl)}`]] : [])),
     ),
   };
 }
 
-const asked = (url: URL, tls: Tls): ClusterSpec =>
+/** Builds a one-node cluster definition through which the client can reach `url`. */
+const stubCluster = (url: URL, tls: Tls): ClusterSpec =>
   ClusterSchema.parse({
     name: 'discovered',
     system: 'postgres',
@@ -129,6 +141,6 @@ const asked = (url: URL, tls: Tls): ClusterSpec =>
     settings: {
       ...role,
       manager: 'patroni',
-      patroni: { addresses: { first: `${url.hostname}:${portOf(url)}` }, ...tlsIn(url, tls) },
+      patroni: { addresses: { first: `${url.hostname}:${portOf(url)}` }, ...tlsSettings(url, tls) },
     },
   });

@@ -1,37 +1,42 @@
-# End the maintenance mode that a switchover of ours has begun, unless somebody has already. A primary that we have stopped may alone
-# have everything: as long as nobody leads it goes on first, and only then may Patroni choose.
-# `$2` the scope, `$3` the name of the member.
+# The watchdog script that ends the Patroni maintenance mode of an abandoned switchover. It runs on each host
+# when no worker has renewed the timer (see watchdog.ts). A fenced primary may be the only node with every
+# write, so if there is no leader, it is restarted before Patroni may elect one.
+#
+# Arguments: $1 is the data directory, $2 the Patroni scope, and $3 the member name.
+# The included file provides `$data` and `ctl`, and exits with 1 if Patroni is not running. The output is not
+# parsed.
 . ./own-tool.sh
 scope=$2 member=$3
-ours() { said=$(ctl show-config) || return 0; echo "$said" | grep -q '^rollgate:'; }
-# The answer of `led`: 0, somebody leads; 1, nobody leads; 2, it is not known.
-led() {
-  said=$(ctl list -f json) || return 2
-  all=$(echo "$said" | sed 's/}, {/}\n{/g')
-  # With Citus all groups are listed, each with a leader of its own.
-  group=$(echo "$all" | grep -F "\"Member\": \"$member\"," | grep -o '"Group": [0-9]*,')
-  echo "$all" | grep -F -- "$group" | grep -qE '"Role": "(Standby )?Leader"'
+# A failed query counts as paused, so that the watchdog keeps trying.
+paused_by_rollgate() { output=$(ctl show-config) || return 0; echo "$output" | grep -q '^rollgate:'; }
+# Returns 0 if the cluster has a leader, 1 if it has none, and 2 if the query failed.
+has_leader() {
+  output=$(ctl list -f json) || return 2
+  members=$(echo "$output" | sed 's/}, {/}\n{/g')
+  # With Citus, the list includes every group, and each has its own leader.
+  group=$(echo "$members" | grep -F "\"Member\": \"$member\"," | grep -o '"Group": [0-9]*,')
+  echo "$members" | grep -F -- "$group" | grep -qE '"Role": "(Standby )?Leader"'
 }
-if ! ours; then
-  # A Patroni that hangs does what was asked of it when it wakes: it may begin the mode once more.
+if ! paused_by_rollgate; then
+  # A hung Patroni may still process a pending pause request, so wait for it to respond and check again.
   tries=0; until ctl version "$scope" "$member" | grep -q ': Patroni' || [ $tries -ge 30 ]; do sleep 1; tries=$((tries + 1)); done
-  sleep 3; ours || exit 0
+  sleep 3; paused_by_rollgate || exit 0
 fi
 if grep -q '^{.*"was":"primary"' "$data/standby.signal" 2>/dev/null; then
-  # The primary was not stopped after all: with this file the next start would make it a replica.
+  # If the primary is still running, remove the guard, which would make it a replica at its next start.
   if sed -n 8p "$data/postmaster.pid" 2>/dev/null | grep -q ready; then rm -f "$data/standby.signal"; fi
-  while led; answer=$?; [ $answer = 2 ]; do sleep 1; done
-  if [ $answer = 1 ]; then
+  while has_leader; leader_status=$?; [ $leader_status = 2 ]; do sleep 1; done
+  if [ $leader_status = 1 ]; then
     rm -f "$data/standby.signal"
     ctl restart --force "$scope" "$member"
   fi
 fi
-# The stopped primary goes on first, but its machine may be gone.
-tries=0; until led || [ $tries -ge 30 ]; do sleep 1; tries=$((tries + 1)); done
-# Patroni or its store may be gone for good: then there is nobody to tell.
-tries=0; while ours && [ $tries -lt 1000 ]; do
+# Give the fenced primary time to become the leader, but not indefinitely, because its host may be down.
+tries=0; until has_leader || [ $tries -ge 30 ]; do sleep 1; tries=$((tries + 1)); done
+# Limit the retries, because Patroni or its DCS may be permanently gone.
+tries=0; while paused_by_rollgate && [ $tries -lt 1000 ]; do
   ctl resume
-  # The REST API may refuse the tool here. This goes to the store, which Patroni reads again after a while.
+  # The REST API may reject `resume`. This command writes directly to the DCS, which Patroni polls.
   ctl edit-config --quiet --force -s pause=null -s rollgate=null
   sleep 1; tries=$((tries + 1))
 done

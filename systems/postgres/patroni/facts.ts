@@ -3,18 +3,19 @@ import { addressOf, type PatroniClient } from './client.js';
 import { nameAt, streamingAsSeen } from './former-versions.js';
 import { ClusterStatus, isLeader, NodeStatus, SharedSettings } from './status.js';
 
-/** What Patroni says of a cluster: each node of itself, and one of them of the whole. */
+/** Patroni's view of a cluster. A string in place of a value is the reason why it could not be read. */
 export interface PatroniFacts {
   readonly nodes: readonly {
     readonly id: NodeId;
     readonly status: NodeStatus | string;
-    /** Why it has no status, and what to do. */
+    /** How to fix the error if `status` could not be read. */
     readonly remedy?: string;
   }[];
-  /** The whole, or why it is not known. */
+  /** The member list and the dynamic configuration, as one node read them from the DCS. */
   readonly shared: { readonly cluster: ClusterStatus; readonly settings: SharedSettings } | string;
 }
 
+/** Queries the REST API of every node. Errors are returned in the result instead of thrown. */
 export async function readPatroni(client: PatroniClient, cluster: ClusterSpec): Promise<PatroniFacts> {
   const ids = cluster.nodes.map((n) => n.id);
   const nodes = await Promise.all(
@@ -27,9 +28,9 @@ export async function readPatroni(client: PatroniClient, cluster: ClusterSpec): 
       }
     }),
   );
-  const answering = nodes.flatMap(({ id, status }) => (typeof status === 'string' ? [] : [{ id, status }]));
-  // The leader has written what the others read.
-  const [first] = [...answering.filter(({ status }) => isLeader(status)), ...answering];
+  const reachable = nodes.flatMap(({ id, status }) => (typeof status === 'string' ? [] : [{ id, status }]));
+  // Prefer the leader, because it writes the state that the other members read.
+  const [first] = [...reachable.filter(({ status }) => isLeader(status)), ...reachable];
   if (!first) return { nodes, shared: 'Patroni is unreachable on all nodes' };
   try {
     const [status, settings] = await Promise.all([
@@ -39,12 +40,12 @@ export async function readPatroni(client: PatroniClient, cluster: ClusterSpec): 
     return {
       nodes: nodes.map((node) => ({
         ...node,
-        status: named(node.status, addressOf(cluster, node.id), status),
+        status: withName(node.status, addressOf(cluster, node.id), status),
       })),
       shared: {
         cluster: streamingAsSeen(
           status,
-          answering.map((n) => n.status),
+          reachable.map((n) => n.status),
         ),
         settings,
       },
@@ -54,7 +55,11 @@ export async function readPatroni(client: PatroniClient, cluster: ClusterSpec): 
   }
 }
 
-const named = (status: NodeStatus | string, address: string, cluster: ClusterStatus): NodeStatus | string =>
+const withName = (
+  status: NodeStatus | string,
+  address: string,
+  cluster: ClusterStatus,
+): NodeStatus | string =>
   typeof status === 'string' || status.patroni.name !== undefined
     ? status
     : { ...status, patroni: { ...status.patroni, name: nameAt(address, cluster) } };

@@ -1,28 +1,37 @@
 import type { ClusterStatus, NodeStatus } from './status.js';
 import { isLeader } from './status.js';
 
-/**
- * Before 3.2.0 a member does not say its name, so it is found by where its REST API listens. `undefined`: it is not found.
+/*
+ * Fills in status fields that older Patroni versions do not report.
  * https://patroni.readthedocs.io/en/latest/releases.html
- * @param address `host:port`, where we have asked
+ */
+
+/**
+ * Returns the name of the member whose REST API is at `address` (`host:port`), or `undefined` unless exactly
+ * one matches. Before Patroni 3.2.0, a member does not report its own name.
  */
 export function nameAt(address: string, { members }: ClusterStatus): string | undefined {
-  const places = members.flatMap(({ name, host, api_url: api }) => {
+  const endpoints = members.flatMap(({ name, host, api_url: api }) => {
     if (api === undefined || !URL.canParse(api)) return [];
     const { hostname, port, protocol } = new URL(api);
-    const at = port || (protocol === 'https:' ? '443' : '80');
-    // Both addresses of a member lead to one machine, and may be written in two ways.
-    return [hostname, host ?? hostname].map((each) => ({ name, at: `${each}:${at}` }));
+    const apiPort = port || (protocol === 'https:' ? '443' : '80');
+    // A member's API address and PostgreSQL address may use different names for the same host.
+    return [hostname, host ?? hostname].map((alias) => ({ name, address: `${alias}:${apiPort}` }));
   });
-  const found = new Set(places.filter((place) => place.at === address).map((place) => place.name));
-  return found.size === 1 ? [...found][0] : undefined;
+  const names = new Set(
+    endpoints.filter((endpoint) => endpoint.address === address).map((endpoint) => endpoint.name),
+  );
+  return names.size === 1 ? [...names][0] : undefined;
 }
 
-/** Before 3.0.4 a replica that streams is only said to be running; its leader has always known. */
-export function streamingAsSeen(cluster: ClusterStatus, answers: readonly NodeStatus[]): ClusterStatus {
-  const seen = answers.find((status) => isLeader(status))?.replication ?? [];
+/**
+ * Marks replicas as `streaming` based on the leader's status. Before Patroni 3.0.4, they are listed only as
+ * `running`.
+ */
+export function streamingAsSeen(cluster: ClusterStatus, statuses: readonly NodeStatus[]): ClusterStatus {
+  const senders = statuses.find((status) => isLeader(status))?.replication ?? [];
   const streams = (name: string): boolean =>
-    seen.some((r) => r.application_name === name && r.state === 'streaming');
+    senders.some((r) => r.application_name === name && r.state === 'streaming');
   return {
     ...cluster,
     members: cluster.members.map((member) =>

@@ -19,131 +19,144 @@ import { ClusterStatus, confirms, hasTag, isStrict, isSynchronous, NodeStatus } 
 
 type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
 
-/** Patroni makes a replica of a node that it finds without data: https://patroni.readthedocs.io/en/latest/replica_bootstrap.html */
+/**
+ * Adds and rebuilds nodes of a Patroni cluster. `retire` stops a node and moves its data away, `fill` creates
+ * an empty data directory, `start` lets Patroni clone the primary into it, and `admit` enables synchronous
+ * mode if planned. https://patroni.readthedocs.io/en/latest/replica_bootstrap.html
+ */
 export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
   const { client, sessions } = deps;
   return {
     inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(noProspect),
 
-    async retire(cluster, joining, { suffix, forGood, stopMs }, ctx) {
+    async retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx) {
       const { node } = joining;
       const { added, becomesSynchronous } = beforeOf(joining);
       const others = without(cluster, node);
       const primary = await primaryBeside(deps, cluster, node);
-      const machine = joinerOf(deps, cluster, node, ctx);
+      const joiner = joinerOf(deps, cluster, node, ctx);
       const shared = await readShared(client, others);
-      const able = await confirming(client, primary);
+      const eligible = await eligibleStandbys(client, primary);
       const isLast = others.nodes.length < 3 || !others.nodes.some((n) => added.includes(n.id));
-      if (isSynchronous(shared) && forGood && becomesSynchronous && isLast) {
-        await machine.host.lock.claim(ctx);
+      if (isSynchronous(shared) && permanently && becomesSynchronous && isLast) {
+        await joiner.host.lock.claim(ctx);
         await changeShared(client, others, { synchronous_mode: false });
-      } else if (isSynchronous(shared) && isStrict(shared) && able.join() === node)
+      } else if (isSynchronous(shared) && isStrict(shared) && eligible.join() === node)
         throw isNeeded(node, primary);
-      if (forGood && becomesSynchronous && isLast) {
-        const waitsForNone = async () =>
+      if (permanently && becomesSynchronous && isLast) {
+        const isAsynchronous = async () =>
           (await askPrimary(sessions, others)).settings['synchronous_standby_names'] === '';
-        await untilLeaderHas(client, primary, 'disable synchronous replication', waitsForNone, ctx);
+        await awaitLeaderAction(client, primary, 'disable synchronous replication', isAsynchronous, ctx);
       }
 
       const launch = deps.launch(cluster, node);
-      await machine.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
-      await endBackups(machine);
-      const kept = await setAside(deps.host, machine, suffix, launch);
-      if (forGood) {
-        const isForgotten = async () => !(await membersOf(client, primary)).some((m) => m.name === node);
-        await untilLeaderHas(client, primary, `remove ${node} from its member list`, isForgotten, ctx);
+      await joiner.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
+      await endBackups(joiner);
+      const kept = await setAside(deps.host, joiner, suffix, launch);
+      if (permanently) {
+        const isRemoved = async () => !(await readMembers(client, primary)).some((m) => m.name === node);
+        await awaitLeaderAction(client, primary, `remove ${node} from its member list`, isRemoved, ctx);
       }
       const slot = slotOf(node);
       await dropSlot(primary, slot, node, ctx);
-      // It may have been lost. Patroni does not always look whether a slot that it has made is still there.
-      if (!forGood && primary.slots.some((s) => s.name === slot))
+      // The slot may have been invalidated, so it is recreated. Patroni does not always notice that one of
+      // its slots is missing.
+      if (!permanently && primary.slots.some((s) => s.name === slot))
         await primary.on((session) => ensureSlot(session, slot));
       return kept;
     },
 
     async fill(cluster, { node }, ctx) {
-      const machine = joinerOf(deps, cluster, node, ctx);
-      const joined = await joinedOf(deps, without(cluster, node));
-      // Installing a package may have changed its files since they were looked at.
-      const wrong = (await joinerObstacles(deps, cluster, machine, joined)).find(
+      const joiner = joinerOf(deps, cluster, node, ctx);
+      const existing = await inspectCluster(deps, without(cluster, node));
+      // A package installation may have changed the Patroni configuration since the preflight check.
+      const mismatch = (await joinerObstacles(deps, cluster, joiner, existing)).find(
         (o) => o.code === 'PATRONI_JOINER',
       );
-      if (wrong) throw new RollgateError('SYSTEM_REFUSED', wrong.message, wrong.remedy);
-      await machine.host.data.create(ctx);
+      if (mismatch) throw new RollgateError('SYSTEM_REFUSED', mismatch.message, mismatch.remedy);
+      await joiner.host.data.create(ctx);
     },
 
     async start(cluster, { node }, ctx) {
-      const machine = joinerOf(deps, cluster, node, ctx);
+      const joiner = joinerOf(deps, cluster, node, ctx);
       try {
-        await machine.host.lifecycle.start(deps.launch(cluster, node), ctx);
+        await joiner.host.lifecycle.start(deps.launch(cluster, node), ctx);
       } catch (error) {
-        // A host waits a minute for the server.
+        // The host waits only a minute for the server, and the base backup can take longer.
         if (!(error instanceof RollgateError) || error.code !== 'HOST_START_FAILED') throw error;
-        if (!(await untilCopied(deps, cluster, machine))) throw error;
+        if (!(await awaitReplica(deps, cluster, joiner))) throw error;
       }
-      // The leader makes its slot now, and not only in its next round.
+      // Make the leader create the node's slot now instead of in its next HA loop.
       const primary = await askPrimary(sessions, without(cluster, node));
       await changeNothing(client, cluster, primary.node);
     },
 
     async admit(cluster, joining, ctx) {
       const primary = await askPrimary(sessions, cluster);
-      if (!beforeOf(joining).becomesSynchronous || (await confirming(client, primary)).length < 2) return;
+      if (!beforeOf(joining).becomesSynchronous || (await eligibleStandbys(client, primary)).length < 2)
+        return;
       if (!isSynchronous(await readShared(client, cluster))) {
         const { host } = joinerOf(deps, cluster, joining.node, ctx);
         await host.lock.claim(ctx);
         await changeShared(client, cluster, { synchronous_mode: true });
       }
-      await untilLeaderHas(
+      await awaitLeaderAction(
         client,
         primary,
         'select a synchronous standby',
-        async () => (await membersOf(client, primary)).some(confirms),
+        async () => (await readMembers(client, primary)).some(confirms),
         ctx,
       );
     },
   };
 }
 
-const membersOf = async (client: PatroniClient, { cluster, node }: Member) =>
+const readMembers = async (client: PatroniClient, { cluster, node }: Member) =>
   (await client.get(cluster, node, '/cluster', ClusterStatus)).members;
 
-/** The members that Patroni could let confirm commits now. */
-const confirming = async (client: PatroniClient, primary: Member): Promise<string[]> =>
-  (await membersOf(client, primary))
+/** Returns the members that Patroni could currently select as synchronous standbys. */
+const eligibleStandbys = async (client: PatroniClient, primary: Member): Promise<string[]> =>
+  (await readMembers(client, primary))
     .filter((m) => streamingFrom(primary).includes(m.name.toLowerCase()) && !hasTag(m, 'nosync'))
     .map((m) => m.name);
 
-/** A member is forgotten after `ttl`, by default 30 s; all else is done in the next round. @throws SYSTEM_REFUSED */
-async function untilLeaderHas(
+/**
+ * Triggers the leader's HA loop and waits for `isDone`. Most changes take one loop, but a stopped member is
+ * removed only after `ttl` (30 s by default).
+ * @throws `SYSTEM_REFUSED` on timeout.
+ */
+async function awaitLeaderAction(
   client: PatroniClient,
   { cluster, node }: Member,
-  what: string,
-  holds: () => Promise<boolean>,
+  action: string,
+  isDone: () => Promise<boolean>,
   ctx: EffectContext,
 ): Promise<void> {
   const timeoutMs = (Number((await readShared(client, cluster))['ttl'] ?? 30) + 60) * 1000;
   await changeNothing(client, cluster, node);
-  if (await waitUntil(holds, { timeoutMs, pollMs: 500 }, ctx)) return;
+  if (await waitUntil(isDone, { timeoutMs, pollMs: 500 }, ctx)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `Patroni on ${node} did not ${what} within ${timeoutMs} ms`,
+    `Patroni on ${node} did not ${action} within ${timeoutMs} ms`,
     `Check the Patroni log on ${node}, then retry.`,
   );
 }
 
-/** `undefined`: no Patroni answers there. */
-const stateOf = (client: PatroniClient, cluster: ClusterSpec, node: string): Promise<string | undefined> =>
+/** Returns a member's state, or `undefined` if its Patroni is unreachable. */
+const readState = (client: PatroniClient, cluster: ClusterSpec, node: string): Promise<string | undefined> =>
   client.get(cluster, node, '/patroni', NodeStatus).then((status) => status.state, ifUnreachable(undefined));
 
-/** Patroni begins a copy that fails again and again, with pauses: a minute of these, or of silence, is the end. */
-async function untilCopied(
+/**
+ * Waits for Patroni to create the replica, and returns whether its server started. Patroni retries a failed
+ * copy indefinitely, so this gives up after about a minute in total without a copy in progress.
+ */
+async function awaitReplica(
   { client, launch }: Dependencies,
   cluster: ClusterSpec,
   { id, host, ctx }: Machine,
 ): Promise<boolean> {
   for (let idle = 0; idle < 60;) {
-    if ((await stateOf(client, cluster, id)) !== 'creating replica') {
+    if ((await readState(client, cluster, id)) !== 'creating replica') {
       if ((await host.lifecycle.status(launch(cluster, id), ctx)).kind === 'running') return true;
       idle++;
     }
@@ -153,7 +166,8 @@ async function untilCopied(
   return false;
 }
 
-async function joinedOf({ sessions, client }: Dependencies, cluster: ClusterSpec) {
+/** Describes the existing cluster that the nodes will join. */
+async function inspectCluster({ sessions, client }: Dependencies, cluster: ClusterSpec) {
   const members = await askMembers(sessions, cluster);
   const { patroni } = await client.get(cluster, members.primary.node, '/patroni', NodeStatus);
   return { ...members, scope: patroni.scope, shared: await readShared(client, cluster) };
@@ -166,22 +180,22 @@ async function inspect(
   ctx: EffectContext,
 ): Promise<GrowthProspect> {
   const { client } = deps;
-  const { rebuild, add, begun } = wanted;
+  const { rebuild, add, begun: started } = wanted;
   const joining = [...rebuild, ...add];
-  const joined = await joinedOf(deps, without(cluster, ...joining));
-  const { primary, shared } = joined;
+  const existing = await inspectCluster(deps, without(cluster, ...joining));
+  const { primary, shared } = existing;
   const slots = Object.fromEntries(joining.map((id) => [id, slotOf(id)]));
   const obstacles = await sourceObstacles(primary, joinerOf(deps, cluster, primary.node, ctx), wanted, slots);
   const sizes = await sizesOf(primary);
   for (const id of joining) {
-    const machine = joinerOf(deps, cluster, id, ctx);
+    const joiner = joinerOf(deps, cluster, id, ctx);
     try {
-      const { places } = await lookAtDisks(machine, primary.tablespaces);
+      const { places } = await lookAtDisks(joiner, primary.tablespaces);
       obstacles.push(
-        ...placeObstacles(machine, places, begun.includes(id) ? undefined : sizes),
-        ...(await joinerObstacles(deps, cluster, machine, joined)),
+        ...placeObstacles(joiner, places, started.includes(id) ? undefined : sizes),
+        ...(await joinerObstacles(deps, cluster, joiner, existing)),
       );
-      if (add.includes(id) && !begun.includes(id) && (await stateOf(client, cluster, id)) !== undefined) {
+      if (add.includes(id) && !started.includes(id) && (await readState(client, cluster, id)) !== undefined) {
         obstacles.push({
           code: 'PATRONI_JOINER',
           node: id,
@@ -201,14 +215,14 @@ async function inspect(
         'Remove maxRate, and set max-rate under postgresql.basebackup in the Patroni configuration of the new nodes.',
     });
   }
-  const able = await confirming(client, primary);
-  if (isSynchronous(shared) && able.length === 1 && able[0] === rebuild[0])
-    obstacles.push(soleReplica(able.join(), isStrict(shared)));
+  const eligible = await eligibleStandbys(client, primary);
+  if (isSynchronous(shared) && eligible.length === 1 && eligible[0] === rebuild[0])
+    obstacles.push(soleStandbyObstacle(eligible.join(), isStrict(shared)));
 
-  const isAsked =
+  const wantsSynchronous =
     !isSynchronous(shared) && (wanted.synchronous ?? wanted.members.length + rebuild.length === 1);
-  const becomesSynchronous = isAsked && new Set([...able, ...joining]).size >= 2;
-  const members = await membersOf(client, primary);
+  const becomesSynchronous = wantsSynchronous && new Set([...eligible, ...joining]).size >= 2;
+  const members = await readMembers(client, primary);
   const timelines = new Set(members.flatMap((m) => (joining.includes(m.name) ? [] : (m.timeline ?? []))));
   return {
     obstacles,
@@ -219,7 +233,7 @@ async function inspect(
       ...(timelines.size < 2 ? ['PATRONI_TIMELINES'] : []),
     ],
     notes:
-      isAsked && !becomesSynchronous
+      wantsSynchronous && !becomesSynchronous
         ? ['synchronous_mode remains off, because rollgate enables it only with at least two replicas']
         : [],
     joinsAs: 'replica',
@@ -231,7 +245,7 @@ async function inspect(
   };
 }
 
-const soleReplica = (node: string, isStrictMode: boolean): Obstacle => ({
+const soleStandbyObstacle = (node: string, isStrictMode: boolean): Obstacle => ({
   code: isStrictMode ? 'COMMITS_WOULD_WAIT' : 'PATRONI_ASYNCHRONOUS',
   message: `${node} is the only eligible synchronous standby, so commits would ${isStrictMode ? 'block (synchronous_mode_strict)' : 'be acknowledged without replication'} while it is rebuilt`,
   remedy: 'Add another replica first.',

@@ -9,20 +9,21 @@ import { askForPromotion } from './promotion.js';
 import { ClusterStatus } from './status.js';
 
 /**
- * Patroni moves the primary: it stops the old one and promotes the candidate as it is, also one that lacks the last writes. So
- * it is asked only when the candidate has what the primary had when its clients began to wait. The request names the leader: one
- * that comes late, or twice, is refused by Patroni once another one leads.
+ * Lets Patroni perform the switchover (`settings.patroni.switchover: patroni`). Patroni promotes the
+ * candidate even if it lacks the last writes, so this first waits until it has received all WAL written
+ * before the clients were paused. The request names the leader, so Patroni rejects a delayed or repeated
+ * request once the leader has changed.
  * https://patroni.readthedocs.io/en/latest/rest_api.html#switchover-and-failover-endpoints
  */
 export async function handOver(
   deps: { readonly client: PatroniClient; readonly sessions: Sessions },
   cluster: ClusterSpec,
   from: NodeId,
-  { heir, epoch, timeoutMs, pollMs }: Parameters<Handover>[1],
+  { heir: candidate, epoch, timeoutMs, pollMs }: Parameters<Handover>[1],
   ctx: EffectContext,
 ): Promise<void> {
   const { client, sessions } = deps;
-  const end = await sessions.on(cluster, from, async (session) => {
+  const primaryLsn = await sessions.on(cluster, from, async (session) => {
     const timeline = (await takesWrites(session)) ? await timelineOf(session) : undefined;
     if (timeline === epoch) return scalar<string>(session, 'SELECT pg_current_wal_lsn()::text');
     throw new RollgateError(
@@ -31,29 +32,31 @@ export async function handOver(
       'rollgate did not request a Patroni switchover. It rechecks the cluster and continues automatically.',
     );
   });
-  let seen = 'nothing';
-  const hasAll = async (): Promise<boolean> => {
-    const received = 'SELECT pg_last_wal_receive_lsn()::text';
-    seen = (await sessions.on(cluster, heir, (session) => scalar<string>(session, received))) ?? seen;
-    return seen !== 'nothing' && parseLsn(seen).offset >= parseLsn(end ?? '').offset;
+  let received = 'nothing';
+  const hasCaughtUp = async (): Promise<boolean> => {
+    const query = 'SELECT pg_last_wal_receive_lsn()::text';
+    received =
+      (await sessions.on(cluster, candidate, (session) => scalar<string>(session, query))) ?? received;
+    return received !== 'nothing' && parseLsn(received).offset >= parseLsn(primaryLsn ?? '').offset;
   };
-  if (!(await waitUntil(hasAll, { timeoutMs, pollMs }, ctx))) {
+  if (!(await waitUntil(hasCaughtUp, { timeoutMs, pollMs }, ctx))) {
     throw new RollgateError(
       'CANDIDATE_BEHIND',
-      `${heir} is behind: it received ${seen === 'nothing' ? 'no WAL' : `WAL up to LSN ${seen}`}, but ${from} is at LSN ${end ?? ''}`,
-      `rollgate did not request a Patroni switchover, and ${from} is still the primary. Find out why ${heir} is lagging, then retry.`,
+      `${candidate} is behind: it received ${received === 'nothing' ? 'no WAL' : `WAL up to LSN ${received}`}, but ${from} is at LSN ${primaryLsn ?? ''}`,
+      `rollgate did not request a Patroni switchover, and ${from} is still the primary. Find out why ${candidate} is lagging, then retry.`,
     );
   }
-  // A Patroni that hangs would move the primary later, when clients are held no more.
+  // Check that Patroni responds. A hung Patroni would switch over later, when the clients are no longer
+  // paused.
   await client.get(cluster, from, '/cluster', ClusterStatus);
-  const ask = (): Promise<void> =>
-    client.send(cluster, from, 'POST', '/switchover', { leader: from, candidate: heir }, timeoutMs);
-  const leads = (): Promise<boolean> => sessions.on(cluster, heir, takesWrites);
-  const why = await askForPromotion(ask, leads, { timeoutMs }, ctx);
-  if (why === undefined) return;
+  const request = (): Promise<void> =>
+    client.send(cluster, from, 'POST', '/switchover', { leader: from, candidate }, timeoutMs);
+  const isPrimary = (): Promise<boolean> => sessions.on(cluster, candidate, takesWrites);
+  const failure = await askForPromotion(request, isPrimary, { timeoutMs }, ctx);
+  if (failure === undefined) return;
   throw new RollgateError(
     'PROMOTION_UNVERIFIED',
-    `Patroni did not complete the switchover from ${from} to ${heir}: ${why}`,
+    `Patroni did not complete the switchover from ${from} to ${candidate}: ${failure}`,
     'Check the Patroni logs, then retry.',
   );
 }

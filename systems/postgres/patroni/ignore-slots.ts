@@ -3,6 +3,11 @@ import type { PatroniClient } from './client.js';
 import { changeShared, readShared } from './shared-settings.js';
 import type { SharedSettings } from './status.js';
 
+/*
+ * Patroni drops inactive replication slots unless its `ignore_slots` setting lists them. This module protects
+ * rollgate's slots that way. https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
+ */
+
 interface Slots {
   readonly names: readonly string[];
   readonly type: 'logical' | 'physical';
@@ -14,20 +19,17 @@ const nameOf = (entry: unknown): string =>
 export const ignoredOf = ({ names }: Slots, settings: SharedSettings | undefined): string[] =>
   (settings?.ignore_slots ?? []).map(nameOf).filter((name) => names.includes(name));
 
-/**
- * Patroni drops slots that nobody reads at the moment, but for those in this list. What others have in it stays.
- * https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
- */
+/** Adds the slots to `ignore_slots`, or removes them if `ignore` is false. Other entries are preserved. */
 export async function ignoreSlots(
   client: PatroniClient,
   cluster: ClusterSpec,
   slots: Slots,
-  wanted: boolean,
+  ignore: boolean,
 ): Promise<void> {
   const { names, type } = slots;
   const settings = await readShared(client, cluster);
-  if (ignoredOf(slots, settings).length === (wanted ? names.length : 0)) return;
+  if (ignoredOf(slots, settings).length === (ignore ? names.length : 0)) return;
   const others = (settings.ignore_slots ?? []).filter((entry) => !names.includes(nameOf(entry)));
-  const list = [...others, ...(wanted ? names.map((name) => ({ name, type })) : [])];
+  const list = [...others, ...(ignore ? names.map((name) => ({ name, type })) : [])];
   await changeShared(client, cluster, { ignore_slots: list.length === 0 ? null : list });
 }

@@ -21,152 +21,167 @@ import type { Conninfo } from '../server/conninfo.js';
 import type { Script } from '../server/job.js';
 import { settingsOf } from '../server/sessions.js';
 
-/** One file, or those of a directory, of which later ones count: https://patroni.readthedocs.io/en/latest/patroni_configuration.html */
+/*
+ * Reads the Patroni configuration of a joiner (a node that is being added or rebuilt), and checks it before
+ * Patroni starts there.
+ */
+
+/**
+ * Prints a configuration file, or a directory's YAML files separated by NUL. Later files take precedence.
+ * https://patroni.readthedocs.io/en/latest/patroni_configuration.html
+ */
 const readFiles = `[ -d "$1" ] || exec cat "$1"
 for file in "$1"/*; do case $file in *.yml | *.yaml) cat "$file" && printf '\\0' || exit ;; esac; done`;
 
 const Section = z.record(z.string(), z.unknown());
 const valueAt = (document: unknown, path: string): unknown =>
-  path.split('.').reduce((at, key) => Section.safeParse(at).data?.[key], document);
+  path.split('.').reduce((section, key) => Section.safeParse(section).data?.[key], document);
 
-/** What the unit of a node would give its Patroni. It holds passwords: never log or return it. */
+/**
+ * The configuration with which a node's service would start Patroni. It contains passwords, so never log it
+ * or return it from an activity.
+ */
 export interface Given {
-  readonly program: string;
+  readonly executable: string;
   readonly file: string | undefined;
   readonly env: NextStart['env'];
   value(path: string): unknown;
-  /** The environment counts first: https://patroni.readthedocs.io/en/latest/ENVIRONMENT.html */
-  word(path: string): string | undefined;
+  /**
+   * Returns a scalar setting by its dotted path. Unlike `value`, it lets environment variables override the
+   * files. https://patroni.readthedocs.io/en/latest/ENVIRONMENT.html
+   */
+  setting(path: string): string | undefined;
 }
 
-/** patronictl, as that Patroni would have it. */
-export const ctl = ({ program, file, env }: Given, ...words: readonly string[]): Script => ({
+/** Builds a `patronictl` command that uses this configuration. */
+export const ctl = ({ executable, file, env }: Given, ...args: readonly string[]): Script => ({
   script: 'ctl=$1ctl; shift; [ -x "$ctl" ] || ctl=patronictl; "$ctl" "$@"',
-  args: [program, ...(file === undefined ? [] : ['-c', file]), ...words],
+  args: [executable, ...(file === undefined ? [] : ['-c', file]), ...args],
   env,
 });
 
 /** Runs `patronictl list`. A failure includes only the last line of the error, because the others may quote passwords. */
-export async function listMembers(machine: Machine, given: Given) {
-  const { code, stdout, stderr } = await runOn(machine, ctl(given, 'list', '--extended'));
+export async function listMembers(node: Machine, config: Given) {
+  const { code, stdout, stderr } = await runOn(node, ctl(config, 'list', '--extended'));
   const reason = wordsOf(stderr.trim().split('\n').at(-1) ?? '') || 'no output';
   return { stdout, failure: code === 0 ? undefined : `patronictl list failed: ${reason}` };
 }
 
 /** Returns the directories in which Patroni searches for the PostgreSQL binaries. */
-export function binDirectories(given: Given): string[] {
-  const configured = given.word('postgresql.bin_dir');
-  return configured ? [configured] : (given.env['PATH'] ?? '').split(':');
+export function binDirectories(config: Given): string[] {
+  const configured = config.setting('postgresql.bin_dir');
+  return configured ? [configured] : (config.env['PATH'] ?? '').split(':');
 }
 
-export async function givenTo(machine: Machine, { command, env }: NextStart): Promise<Given | undefined> {
-  const at = command.findIndex((word) => /(^|\/)patroni$/.test(word));
-  const [program, file] = at < 0 ? [] : command.slice(at);
-  if (program === undefined) return undefined;
+/**
+ * Reads the configuration from a service's start command. Returns `undefined` if the command does not run
+ * Patroni.
+ */
+export async function givenTo(node: Machine, { command, env }: NextStart): Promise<Given | undefined> {
+  const index = command.findIndex((arg) => /(^|\/)patroni$/.test(arg));
+  const [executable, file] = index < 0 ? [] : command.slice(index);
+  if (executable === undefined) return undefined;
   const texts =
     file === undefined
       ? (env['PATRONI_CONFIGURATION'] ?? '')
-      : await outputOf(machine, `read ${file}`, { script: readFiles, args: [file] });
-  // What is wrong with a file, patronictl says.
+      : await outputOf(node, `read ${file}`, { script: readFiles, args: [file] });
+  // Syntax errors are ignored here, because `patronictl` reports them.
   const documents = texts.split('\0').map((text): unknown => parseDocument(text, { merge: true }).toJS());
   const value = (path: string): unknown =>
-    documents.map((d) => valueAt(d, path)).findLast((found) => found !== undefined);
-  const word = (path: string): string | undefined => {
-    const found =
+    documents.map((d) => valueAt(d, path)).findLast((entry) => entry !== undefined);
+  const setting = (path: string): string | undefined => {
+    const entry =
       env[`PATRONI_${path.replace('postgresql.authentication.', '').replaceAll('.', '_').toUpperCase()}`] ??
       value(path);
-    return typeof found === 'string' || typeof found === 'number' ? String(found) : undefined;
+    return typeof entry === 'string' || typeof entry === 'number' ? String(entry) : undefined;
   };
-  return { program, file, env, value, word };
+  return { executable, file, env, value, setting };
 }
 
 export interface Joined extends Members {
   readonly scope: string;
-  /** What all members share. */
+  /** Patroni's dynamic configuration. */
   readonly shared: unknown;
 }
 
 /**
- * Whether the Patroni of a node, started on an empty directory, would become this member of this cluster. With another scope,
- * namespace or store it makes a cluster of its own, whose primary a load balancer takes for ours:
- * https://github.com/patroni/patroni/blob/v4.1.4/patroni/ha.py (bootstrap)
+ * Checks that Patroni, started on an empty data directory, would join this cluster as the expected member.
+ * With a different scope, namespace or DCS, it would bootstrap a new cluster whose primary could receive
+ * traffic from the load balancer. See `bootstrap` in
+ * https://github.com/patroni/patroni/blob/v4.1.4/patroni/ha.py
  */
 export async function joinerObstacles(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
-  machine: Machine,
-  joined: Joined,
+  node: Machine,
+  existing: Joined,
 ): Promise<Obstacle[]> {
-  const { id, host, ctx } = machine;
-  const untried = (why: string): Obstacle => ({
+  const { id, host, ctx } = node;
+  const unverified = (reason: string): Obstacle => ({
     code: 'PATRONI_JOINER_UNTRIED',
     node: id,
     acceptAs: 'patroni-untried',
-    message: `could not verify that Patroni on ${id} would join this cluster instead of bootstrapping a new one: ${why}`,
+    message: `could not verify that Patroni on ${id} would join this cluster instead of bootstrapping a new one: ${reason}`,
     remedy:
       'Run patroni directly from a systemd unit, with configuration files that the PostgreSQL system user can read. Alternatively, check the scope, name, namespace and DCS settings manually.',
   });
   const next = await host.lifecycle.nextStart?.(ctx);
-  const given = next && (await givenTo(machine, next));
-  if (!given) return [untried('no patroni command was found in the service definition')];
-  const wrong = await strangeness(cluster, machine, given, joined);
-  const remedy = `Correct ${given.file ?? 'the Patroni environment variables'} on ${id}, or correct the cluster file.`;
-  const message = `the Patroni configuration on ${id} does not match this cluster: ${wrong.join('; ')}`;
-  const found =
-    wrong.length > 0
+  const config = next && (await givenTo(node, next));
+  if (!config) return [unverified('no patroni command was found in the service definition')];
+  const mismatches = await clusterMismatches(cluster, node, config, existing);
+  const remedy = `Correct ${config.file ?? 'the Patroni environment variables'} on ${id}, or correct the cluster file.`;
+  const message = `the Patroni configuration on ${id} does not match this cluster: ${mismatches.join('; ')}`;
+  const obstacles =
+    mismatches.length > 0
       ? [{ code: 'PATRONI_JOINER', node: id, remedy, message }]
-      : await serverObstacles(deps, cluster, machine, given, joined);
-  if (next.unread.length === 0) return found;
+      : await serverObstacles(deps, cluster, node, config, existing);
+  if (next.unread.length === 0) return obstacles;
   const reasons = [
     `could not read ${next.unread.map((u) => u.path).join(', ')}`,
-    ...found.map((o) => `based on the configuration files that could be read, ${o.message}`),
+    ...obstacles.map((o) => `based on the configuration files that could be read, ${o.message}`),
   ];
-  return [untried(reasons.join('; '))];
+  return [unverified(reasons.join('; '))];
 }
 
-/** In what its Patroni is not the member that the cluster file names. */
+/** Describes each difference between a node's Patroni configuration and the cluster file. */
 export async function misfits(
   cluster: ClusterSpec,
-  machine: Machine,
-  given: Given,
+  node: Machine,
+  config: Given,
   scope: string,
 ): Promise<string[]> {
-  const { id, spec, dataDir } = machine;
+  const { id, spec, dataDir } = node;
   const { addresses, port } = settingsOf(cluster).patroni;
-  const directory = given.word('postgresql.data_dir');
-  const address = given.word('postgresql.connect_address') ?? given.word('postgresql.listen');
+  const directory = config.setting('postgresql.data_dir');
+  const address = config.setting('postgresql.connect_address') ?? config.setting('postgresql.listen');
   const compared: (readonly [string, string | undefined, string])[] = [
-    ['scope', given.word('scope'), scope],
-    ['name', given.word('name'), id],
-    [
-      'postgresql.data_dir',
-      directory && (await realPath(machine, directory)),
-      await realPath(machine, dataDir),
-    ],
+    ['scope', config.setting('scope'), scope],
+    ['name', config.setting('name'), id],
+    ['postgresql.data_dir', directory && (await realPath(node, directory)), await realPath(node, dataDir)],
     ['postgresql.connect_address', address?.replace(/^[^:]+$/, '$&:5432'), spec.address],
   ];
   if (!(id in addresses))
     compared.push([
       'the port in restapi.listen',
-      given.word('restapi.listen')?.split(':').at(-1),
+      config.setting('restapi.listen')?.split(':').at(-1),
       String(port),
     ]);
-  return compared.flatMap(([name, seen, needed]) =>
-    seen === needed ? [] : [`${name} is ${seen ?? 'not set'} (expected ${needed})`],
+  return compared.flatMap(([name, actual, expected]) =>
+    actual === expected ? [] : [`${name} is ${actual ?? 'not set'} (expected ${expected})`],
   );
 }
 
-async function strangeness(
+async function clusterMismatches(
   cluster: ClusterSpec,
-  machine: Machine,
-  given: Given,
+  node: Machine,
+  config: Given,
   { scope, primary }: Joined,
 ): Promise<string[]> {
-  const wrong = await misfits(cluster, machine, given, scope);
-  if (wrong.length > 0) return wrong;
-  const { stdout, failure } = await listMembers(machine, given);
+  const mismatches = await misfits(cluster, node, config, scope);
+  if (mismatches.length > 0) return mismatches;
+  const { stdout, failure } = await listMembers(node, config);
   if (failure !== undefined) return [failure];
-  // The heading has the system identifier that the store knows for the scope.
+  // The table heading contains the system identifier that the DCS stores for the scope.
   if (stdout.includes(`${primary.identity})`) && stdout.includes(` ${primary.node} `)) return [];
   return [
     `in the configured DCS and namespace, scope ${scope} is not the cluster that ${primary.node} belongs to (system identifier ${primary.identity})`,
@@ -185,8 +200,8 @@ const loginOptions = [
   'channel_binding',
 ];
 
-export function replicationLogin(given: Given): Conninfo {
-  const option = (name: string) => given.word(`postgresql.authentication.replication.${name}`);
+export function replicationLogin(config: Given): Conninfo {
+  const option = (name: string) => config.setting(`postgresql.authentication.replication.${name}`);
   const conninfo = new Map([['user', option('username') ?? '']]);
   for (const name of loginOptions) {
     const value = option(name);
@@ -198,34 +213,37 @@ export function replicationLogin(given: Given): Conninfo {
 async function serverObstacles(
   { sessions, host }: GrowthDependencies,
   cluster: ClusterSpec,
-  machine: Machine,
-  given: Given,
+  node: Machine,
+  config: Given,
   { primary, replicas, shared }: Joined,
 ): Promise<Obstacle[]> {
-  const bin = await findPrograms(machine, primary, binDirectories(given));
+  const bin = await findPrograms(node, primary, binDirectories(config));
   if (typeof bin !== 'string') return [bin];
-  const conninfo = replicationLogin(given);
+  const conninfo = replicationLogin(config);
   const replicator = conninfo.get('user') ?? '';
   const rules = {
-    ...(await hostRules(machine, primary, given, shared)),
+    ...(await readHbaRules(node, primary, config, shared)),
     replicator,
     hasTls: primary.settings['ssl'] === 'on',
   };
-  const source = machineOf(host(primary.spec), machine.ctx);
+  const source = machineOf(host(primary.spec), node.ctx);
   return [
-    ...(await softwareObstacles(machine, source, primary, { bin, settings: primary.settings })),
-    ...(await hostRuleObstacles(cluster, primary, machine.spec, rules)),
-    ...(await loginObstacles(sessions, machine, { bin, conninfo, env: given.env }, [primary, ...replicas])),
+    ...(await softwareObstacles(node, source, primary, { bin, settings: primary.settings })),
+    ...(await hostRuleObstacles(cluster, primary, node.spec, rules)),
+    ...(await loginObstacles(sessions, node, { bin, conninfo, env: config.env }, [primary, ...replicas])),
   ];
 }
 
-/** Patroni writes pg_hba.conf where it has rules, of the node or of all; else the file is what the copy or the machine has. */
-async function hostRules(machine: Machine, primary: Member, given: Given, shared: unknown) {
+/**
+ * Returns the node's future `pg_hba.conf` rules and their location. Patroni writes the file if its local or
+ * dynamic configuration has rules. Otherwise, the file comes from the host or the base backup.
+ */
+async function readHbaRules(node: Machine, primary: Member, config: Given, shared: unknown) {
   const key = 'postgresql.pg_hba';
-  const lines = z.array(z.string()).safeParse(given.value(key) ?? valueAt(shared, key)).data;
+  const lines = z.array(z.string()).safeParse(config.value(key) ?? valueAt(shared, key)).data;
   if (lines) return { text: lines.join('\n'), place: `${key} in the Patroni configuration` };
   const { hba_file: path = '', data_directory: data = '' } = primary.settings;
-  const own = isBelow(data, path) ? '' : await textOf(machine, path);
-  if (own !== '') return { text: own, place: `${path} on ${machine.id}` };
+  const local = isBelow(data, path) ? '' : await textOf(node, path);
+  if (local !== '') return { text: local, place: `${path} on ${node.id}` };
   return { text: await fileOn(primary, path), place: `${path} on ${primary.node}` };
 }

@@ -16,13 +16,19 @@ import type { Maintenance } from './maintenance.js';
 import { askForPromotion } from './promotion.js';
 import { ClusterStatus, isLeader } from './status.js';
 
-/** How often Patroni is asked whether its lock has moved, ms: clients wait for it. */
+/*
+ * Moves the Patroni leader lock from a fenced primary to the promotion candidate. To wake a Patroni means to
+ * trigger its HA loop immediately.
+ */
+
+/** The leader lock is polled frequently because writes are blocked. */
 const lockPollMs = 5;
-/** How often a Patroni that has something to notice is woken, ms. */
+/** The interval between wake-ups of a Patroni that has yet to notice a change. */
 export const wakeEveryMs = 100;
 /**
- * Patroni keeps the lock as long as the server has a process. After its shutdown checkpoint that still ships the log, for up
- * to a minute to a replica that is gone; after so long it is ended, ms.
+ * How long the fenced server may keep running before it is terminated. Patroni keeps the lock until the
+ * process exits, and after the shutdown checkpoint it can spend a minute sending WAL to an unreachable
+ * replica.
  */
 const lingerMs = 300;
 
@@ -48,9 +54,9 @@ export const endLingering = (
   end(deps, cluster, node, { ...limits, lingerMs, isNeeded: () => Promise.resolve(false) }, ctx);
 
 /**
- * Wake the Patroni of a fenced primary as soon as its server has no process any more. One that finds a process which takes no query
- * sleeps for 0.1 to 0.9 s, and keeps the lock meanwhile (`_is_leader_retry` in Patroni's `postgresql/__init__.py`).
- * @returns false: the process lingers, and nobody was woken
+ * Wakes the fenced primary's Patroni once the server has exited, or returns false if it is still running. If
+ * woken earlier, Patroni would find an unresponsive server and keep the lock while sleeping for 0.1 to 0.9 s.
+ * See `_is_leader_retry` in Patroni's `postgresql/__init__.py`.
  */
 export async function wakeWhenEnded(
   { host, launch, maintenance }: Dependencies,
@@ -59,15 +65,18 @@ export async function wakeWhenEnded(
   ctx: EffectContext,
 ): Promise<boolean> {
   const spec = nodeSpec(cluster, node);
-  const runs = async (): Promise<boolean> =>
+  const isRunning = async (): Promise<boolean> =>
     (await host(spec).lifecycle.status(launch(cluster, node), ctx)).kind === 'running';
   const limits = { timeoutMs: lingerMs, pollMs: lockPollMs };
-  if (!(await waitUntil(async () => !(await runs()), limits, ctx))) return false;
+  if (!(await waitUntil(async () => !(await isRunning()), limits, ctx))) return false;
   await maintenance.wake(cluster, node);
   return true;
 }
 
-/** The lock goes from the old primary to the candidate, whose Patroni then promotes it. */
+/**
+ * Waits until the old primary releases the leader lock, then asks the candidate's Patroni to acquire it and
+ * promote.
+ */
 export async function lead(
   deps: Dependencies,
   cluster: ClusterSpec,
@@ -77,21 +86,21 @@ export async function lead(
   ctx: EffectContext,
 ): Promise<void> {
   const { client, maintenance } = deps;
-  const unverified = (why: string): RollgateError =>
+  const unverified = (reason: string): RollgateError =>
     new RollgateError(
       'PROMOTION_UNVERIFIED',
-      `${candidate} did not become the primary: ${why}`,
+      `${candidate} did not become the primary: ${reason}`,
       'Check the Patroni logs. rollgate rechecks the cluster and continues automatically.',
     );
-  const meanwhile = (): void =>
-    void maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
-  // The fence has woken the old Patroni once already.
+  const onPoll = (): void =>
+    void maintenance.renew(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
+  // The fence has already woken the old primary's Patroni once.
   let wokenAt = performance.now();
   const lock: { holder?: NodeId | undefined } = { holder: old };
   const isFree = async (): Promise<boolean> => {
-    meanwhile();
+    onPoll();
     const { members, pause } = await client.get(cluster, candidate, '/cluster', ClusterStatus);
-    // Patroni has its cluster back, and may have started the old primary.
+    // Outside maintenance mode, Patroni may have restarted the old primary.
     if (pause !== true) throw endedByOthers(cluster);
     lock.holder = members.find(isLeader)?.name;
     if (lock.holder !== old) return true;
@@ -104,10 +113,10 @@ export async function lead(
     throw unverified(`Patroni on ${old} did not release the leader lock`);
   if (lock.holder !== undefined && lock.holder !== candidate)
     throw unverified(`${lock.holder} holds the Patroni leader lock`);
-  // A process that was frozen since the fence was proven may come too late: the old primary may be starting.
-  if (!maintenance.surelyHolds(cluster, old)) throw endedByOthers(cluster);
-  const ask = (): Promise<void> =>
+  // If this worker was suspended after verifying the fence, the watchdog may be restarting the old primary.
+  if (!maintenance.isRecentlyArmed(cluster, old)) throw endedByOthers(cluster);
+  const request = (): Promise<void> =>
     client.send(cluster, candidate, 'POST', '/failover', { candidate }, timeoutMs);
-  const why = await askForPromotion(ask, () => takesWrites(session), { timeoutMs, meanwhile }, ctx);
-  if (why !== undefined) throw unverified(why);
+  const reason = await askForPromotion(request, () => takesWrites(session), { timeoutMs, onPoll }, ctx);
+  if (reason !== undefined) throw unverified(reason);
 }

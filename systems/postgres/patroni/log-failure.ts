@@ -1,8 +1,11 @@
 import { type EffectContext, messageOf } from '../../../core/index.js';
 
-/** A rejection handler for a call whose failure the caller tolerates. */
+/**
+ * Returns a rejection handler that logs "could not <action>" as a warning, for a call whose failure is
+ * tolerated.
+ */
 export const logFailure =
-  (ctx: EffectContext, what: string) =>
+  (ctx: EffectContext, action: string) =>
   (error: unknown): undefined => {
-    if (!ctx.signal.aborted) ctx.warn?.(`could not ${what}: ${messageOf(error)}`);
+    if (!ctx.signal.aborted) ctx.warn?.(`could not ${action}: ${messageOf(error)}`);
   };

@@ -7,42 +7,55 @@ import { changeNothing, changeShared, readShared } from './shared-settings.js';
 import { ClusterStatus, NodeStatus } from './status.js';
 import { dataDirOf, requireTool } from './tool.js';
 
-/** Patroni's maintenance mode around a switchover: https://patroni.readthedocs.io/en/latest/pause.html */
+/**
+ * Controls Patroni's maintenance mode, which disables automatic failover during a switchover. A watchdog on
+ * each host ends the mode unless a worker keeps renewing its timer, so a worker crash cannot leave the
+ * cluster paused. https://patroni.readthedocs.io/en/latest/pause.html
+ */
 export interface Maintenance {
-  /** Returns when every Patroni knows of it; whatever happens to us, the machines end it after a while. */
+  /** Arms the watchdogs, enables maintenance mode, and waits until every member has entered it. */
   begin(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
-  /** Put off the moment at which the machines end it, as far as they answer. */
-  keep(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
+  /** Renews the watchdog timers on all reachable hosts, at most once per `renewEveryMs`. */
+  renew(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
   /**
-   * @returns false when the machine of this node ends it at this moment, and so may start its server as the primary
-   * @throws HOST_UNKNOWN when it does not answer
+   * Renews a node's watchdog if necessary. Returns false if it has fired and may be starting the server as
+   * the primary.
+   * @throws `HOST_UNKNOWN` if the host is unreachable.
    */
-  holds(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<boolean>;
-  /** `holds` without asking: false also when that machine was last heard too long ago, e.g. because we were frozen. */
-  surelyHolds(cluster: ClusterSpec, node: NodeId): boolean;
-  /** Whether it was us who began it. */
-  isOurs(cluster: ClusterSpec): Promise<boolean>;
-  /** Let Patroni go on, if it was us who stopped it. Idempotent. */
+  ensureArmed(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<boolean>;
+  /**
+   * Returns, without contacting the host, whether the watchdog was renewed too recently to fire within
+   * `marginMs`.
+   */
+  isRecentlyArmed(cluster: ClusterSpec, node: NodeId): boolean;
+  /** Returns whether rollgate, rather than an operator, enabled maintenance mode. */
+  isOwnedByRollgate(cluster: ClusterSpec): Promise<boolean>;
+  /** Ends maintenance mode if rollgate enabled it. This is idempotent. */
   end(cluster: ClusterSpec, ctx: EffectContext): Promise<void>;
-  /** The cluster by the word of whichever Patroni answers first. @throws SYSTEM_UNREACHABLE */
+  /**
+   * Returns the cluster status from the first member that responds.
+   * @throws `SYSTEM_UNREACHABLE`.
+   */
   look(cluster: ClusterSpec): Promise<ClusterStatus>;
-  /** Let the Patroni of a node look around now, not only after `loop_wait`. @returns false when it does not answer */
+  /** Triggers a member's HA loop without waiting for `loop_wait`. Returns false if the request fails. */
   wake(cluster: ClusterSpec, node: NodeId): Promise<boolean>;
 }
 
-/** How long all Patronis may take to notice, ms: one amid a retry takes up to `retry_timeout`. */
+/**
+ * How long members may take to enter maintenance mode. A member that is retrying a call needs up to
+ * `retry_timeout`.
+ */
 const noticeMs = 20_000;
-/** A Patroni that has just noticed may still be in a round that it began before, ms. */
-const settleMs = 1500;
-/** How often the errands are put off, ms. */
-const keepEveryMs = 4000;
-/** The margin before a machine ends the mode, ms: what is asked of Patroni has to be done by then. */
+/** The time allowed for HA loops that started before maintenance mode to finish. */
+const loopGraceMs = 1500;
+const renewEveryMs = 4000;
+/** The time reserved for a Patroni request to complete before a watchdog fires. */
 const marginMs = 5000;
 
 export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Maintenance {
-  const askedAt = new Map<string, number>();
-  /** When the errand of each node was put off. This clock goes on while our process is frozen. */
-  const putOffAt = new Map<string, number>();
+  const renewedAt = new Map<string, number>();
+  /** When each node's watchdog was last armed. The clock keeps running while this process is suspended. */
+  const armedAt = new Map<string, number>();
   const keyOf = (cluster: ClusterSpec, node: NodeId): string => JSON.stringify([cluster.name, node]);
 
   const wake: Maintenance['wake'] = (cluster, node) =>
@@ -50,33 +63,36 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
       () => true,
       () => false,
     );
-  const ofAny = <T>({ nodes }: ClusterSpec, ask: (node: NodeId) => Promise<T>): Promise<T> =>
-    Promise.any(nodes.map(({ id }) => ask(id))).catch((error: unknown) => {
+  const firstResponse = <T>({ nodes }: ClusterSpec, request: (node: NodeId) => Promise<T>): Promise<T> =>
+    Promise.any(nodes.map(({ id }) => request(id))).catch((error: unknown) => {
       throw error instanceof AggregateError ? error.errors[0] : error;
     });
-  // Not `GET /patroni`, which tries for seconds to reach a server that is stopped.
-  const look: Maintenance['look'] = (cluster) =>
-    ofAny(cluster, (id) => client.get(cluster, id, '/cluster', ClusterStatus));
-  const isKnownTo = async (cluster: ClusterSpec, node: NodeId): Promise<boolean> =>
+  // Avoid `GET /patroni`, which spends seconds trying to reach a stopped server.
+  const readStatus: Maintenance['look'] = (cluster) =>
+    firstResponse(cluster, (id) => client.get(cluster, id, '/cluster', ClusterStatus));
+  const isPausedOn = async (cluster: ClusterSpec, node: NodeId): Promise<boolean> =>
     (await client.get(cluster, node, '/patroni', NodeStatus)).pause === true;
-  const isOurs: Maintenance['isOurs'] = async (cluster) =>
+  const isOwnedByRollgate: Maintenance['isOwnedByRollgate'] = async (cluster) =>
     Boolean((await readShared(client, cluster)).rollgate);
-  /** Every node still serves, so every Patroni must know: a silent one may act without knowing. */
-  const isKnownToAll = async (cluster: ClusterSpec): Promise<boolean> => {
-    const told = await Promise.all(
+  /**
+   * Requires confirmation from every member, because an unreachable Patroni could still act on its running
+   * server.
+   */
+  const isPausedOnAll = async (cluster: ClusterSpec): Promise<boolean> => {
+    const results = await Promise.all(
       cluster.nodes.map(async ({ id }) => {
-        const knows = await isKnownTo(cluster, id).catch(() => false);
-        if (!knows) await wake(cluster, id);
-        return knows;
+        const isPaused = await isPausedOn(cluster, id).catch(() => false);
+        if (!isPaused) await wake(cluster, id);
+        return isPaused;
       }),
     );
-    return told.every(Boolean);
+    return results.every(Boolean);
   };
-  const scopeOf = async (cluster: ClusterSpec): Promise<string> =>
-    (await look(cluster)).scope ??
-    // Before 3.2.0 a node says it only of itself.
-    (await ofAny(cluster, (id) => client.get(cluster, id, '/patroni', NodeStatus))).patroni.scope;
-  const setErrand = async (
+  const readScope = async (cluster: ClusterSpec): Promise<string> =>
+    (await readStatus(cluster)).scope ??
+    // Before Patroni 3.2.0, only `/patroni` reports the scope.
+    (await firstResponse(cluster, (id) => client.get(cluster, id, '/patroni', NodeStatus))).patroni.scope;
+  const armWatchdog = async (
     cluster: ClusterSpec,
     node: NodeSpec,
     scope: string,
@@ -85,76 +101,77 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
     const host = hostOf(node);
     if (!host.has('watchdog')) throw unsupported(node.id);
     const now = performance.now();
-    const errand = endMaintenanceErrand(scope, node.id, dataDirOf(node));
-    const taken = await host.watchdog.arm(errand, ctx);
-    if (taken) putOffAt.set(keyOf(cluster, node.id), now);
-    return taken;
+    const watchdog = endMaintenanceErrand(scope, node.id, dataDirOf(node));
+    const isArmed = await host.watchdog.arm(watchdog, ctx);
+    if (isArmed) armedAt.set(keyOf(cluster, node.id), now);
+    return isArmed;
   };
-  /** The machines first end what an earlier attempt has left, which takes patronictl some seconds. */
-  const setErrands = async (cluster: ClusterSpec, scope: string, ctx: EffectContext): Promise<void> => {
-    const taken = async (): Promise<boolean> =>
-      (await Promise.all(cluster.nodes.map((node) => setErrand(cluster, node, scope, ctx)))).every(Boolean);
-    if (!(await waitUntil(taken, { timeoutMs: noticeMs, pollMs: 500 }, ctx))) throw ending(cluster);
+  /** Arms all watchdogs. A watchdog from an earlier attempt may need several seconds to finish first. */
+  const armWatchdogs = async (cluster: ClusterSpec, scope: string, ctx: EffectContext): Promise<void> => {
+    const tryArm = async (): Promise<boolean> =>
+      (await Promise.all(cluster.nodes.map((node) => armWatchdog(cluster, node, scope, ctx)))).every(Boolean);
+    if (!(await waitUntil(tryArm, { timeoutMs: noticeMs, pollMs: 500 }, ctx))) throw watchdogsBusy(cluster);
   };
-  const surelyHolds: Maintenance['surelyHolds'] = (cluster, node) =>
-    performance.now() - (putOffAt.get(keyOf(cluster, node)) ?? -Infinity) < patienceMs - marginMs;
+  const isRecentlyArmed: Maintenance['isRecentlyArmed'] = (cluster, node) =>
+    performance.now() - (armedAt.get(keyOf(cluster, node)) ?? -Infinity) < patienceMs - marginMs;
 
   return {
     wake,
-    look,
-    isOurs,
-    surelyHolds,
+    look: readStatus,
+    isOwnedByRollgate,
+    isRecentlyArmed,
     async begin(cluster, ctx) {
-      const scope = await scopeOf(cluster);
+      const scope = await readScope(cluster);
       await Promise.all(cluster.nodes.map((node) => requireTool(hostOf(node), scope, ctx)));
-      await setErrands(cluster, scope, ctx);
+      await armWatchdogs(cluster, scope, ctx);
       try {
         await changeShared(client, cluster, { pause: true, rollgate: { run: ctx.runId } });
       } finally {
-        // If we were frozen, the machines found nothing to end: set the errands anew, even when told to stop.
-        if (!cluster.nodes.every(({ id }) => surelyHolds(cluster, id)))
-          await setErrands(cluster, scope, { ...ctx, signal: AbortSignal.timeout(2 * noticeMs) });
+        // If this worker was suspended, the watchdogs may have fired before the pause. Rearm them even after
+        // cancellation.
+        if (!cluster.nodes.every(({ id }) => isRecentlyArmed(cluster, id)))
+          await armWatchdogs(cluster, scope, { ...ctx, signal: AbortSignal.timeout(2 * noticeMs) });
       }
-      const known = (): Promise<boolean> => isKnownToAll(cluster);
-      if (!(await waitUntil(known, { timeoutMs: noticeMs, pollMs: 100 }, ctx))) {
+      const allPaused = (): Promise<boolean> => isPausedOnAll(cluster);
+      if (!(await waitUntil(allPaused, { timeoutMs: noticeMs, pollMs: 100 }, ctx))) {
         throw new RollgateError(
           'SYSTEM_REFUSED',
           `some Patroni members of ${cluster.name} did not enter maintenance mode within ${noticeMs} ms`,
           'Check the Patroni logs. Maintenance mode ends automatically.',
         );
       }
-      await sleep(settleMs, ctx.signal);
+      await sleep(loopGraceMs, ctx.signal);
     },
-    async keep(cluster, ctx) {
-      if (performance.now() - (askedAt.get(cluster.name) ?? -Infinity) < keepEveryMs) return;
-      askedAt.set(cluster.name, performance.now());
-      const scope = await scopeOf(cluster);
-      // A machine that is gone must not delay the others.
-      await Promise.allSettled(cluster.nodes.map((node) => setErrand(cluster, node, scope, ctx)));
+    async renew(cluster, ctx) {
+      if (performance.now() - (renewedAt.get(cluster.name) ?? -Infinity) < renewEveryMs) return;
+      renewedAt.set(cluster.name, performance.now());
+      const scope = await readScope(cluster);
+      // An unreachable host must not delay the others.
+      await Promise.allSettled(cluster.nodes.map((node) => armWatchdog(cluster, node, scope, ctx)));
       ctx.signal.throwIfAborted();
     },
-    async holds(cluster, node, ctx) {
-      if (surelyHolds(cluster, node)) return true;
-      return setErrand(cluster, nodeSpec(cluster, node), await scopeOf(cluster), ctx);
+    async ensureArmed(cluster, node, ctx) {
+      if (isRecentlyArmed(cluster, node)) return true;
+      return armWatchdog(cluster, nodeSpec(cluster, node), await readScope(cluster), ctx);
     },
     async end(cluster, ctx) {
-      if (!(await isOurs(cluster))) return;
-      const scope = await scopeOf(cluster);
+      if (!(await isOwnedByRollgate(cluster))) return;
+      const scope = await readScope(cluster);
       await changeShared(client, cluster, { pause: null, rollgate: null });
       await Promise.allSettled(
         cluster.nodes.map(async (node) => {
-          // A Patroni that does not answer learns it from the store. When it wakes it may begin the mode once more, by a
-          // request of ours that it has not read yet: its machine waits for that.
+          // An unresponsive Patroni reads the change from the DCS. Its watchdog stays armed, because that
+          // Patroni may still process a pending pause request.
           if ((await wake(cluster, node.id)) && hostOf(node).has('watchdog'))
             await hostOf(node).watchdog.cancel(errandName(scope, node.id), ctx);
         }),
       );
-      askedAt.delete(cluster.name);
+      renewedAt.delete(cluster.name);
     },
   };
 }
 
-const ending = (cluster: ClusterSpec): RollgateError =>
+const watchdogsBusy = (cluster: ClusterSpec): RollgateError =>
   new RollgateError(
     'HOST_UNKNOWN',
     `rollgate's watchdog timers on the hosts of ${cluster.name} are still ending Patroni maintenance mode after an earlier switchover attempt`,

@@ -13,17 +13,24 @@ import { patroniObstacles } from './obstacles.js';
 import { readShared } from './shared-settings.js';
 import { isSynchronous, type SharedSettings } from './status.js';
 
-/** Obstacles of a node that is to be restarted, or of a primary that is to move. */
-const ofUpgrades: readonly string[] = ['PATRONI_ASYNCHRONOUS', 'PATRONI_PENDING_RESTART', 'PATRONI_WATCHDOG'];
+/** These blockers concern only restarts and switchovers, so a major upgrade ignores them. */
+const rollingUpgradeCodes: readonly string[] = [
+  'PATRONI_ASYNCHRONOUS',
+  'PATRONI_PENDING_RESTART',
+  'PATRONI_WATCHDOG',
+];
 
 interface Dependencies {
   readonly client: PatroniClient;
   readonly sessions: Sessions;
 }
 
-/** A storage migration where Patroni manages a side, which then needs to know of our slots and to be let in by a fence. */
+/**
+ * Extends the major upgrade for a source or target cluster that Patroni manages. Patroni must ignore
+ * rollgate's replication slots, and must be able to connect while its cluster is fenced.
+ */
 export function migrationUnderPatroni(
-  own: MigrationFacet,
+  base: MigrationFacet,
   { client, sessions }: Dependencies,
 ): MigrationFacet {
   const managed = (pair: Pair): readonly (readonly [Side, ClusterSpec])[] =>
@@ -31,52 +38,55 @@ export function migrationUnderPatroni(
       .map((side) => [side, pair[side]] as const)
       .filter(([, c]) => isManaged(c));
 
-  const together = async (pair: Pair, obstacles: readonly Obstacle[]): Promise<Obstacle[]> => {
-    const found = await Promise.all(
+  const addPatroniObstacles = async (pair: Pair, obstacles: readonly Obstacle[]): Promise<Obstacle[]> => {
+    const blockers = await Promise.all(
       managed(pair).map((side) => sideObstacles({ client, sessions }, ...side)),
     );
     const nodes = managed(pair).flatMap(([, { nodes: all }]) => all.map((n) => n.id));
-    return [...obstacles.map((o) => inItsWords(o, nodes)), ...found.flat()];
+    return [...obstacles.map((o) => inItsWords(o, nodes)), ...blockers.flat()];
   };
-  /** Patroni gets its list back on a side where nothing of ours is left, whatever has become of the other. */
-  const giveBack = async (pair: Pair): Promise<void> => {
+  /**
+   * Restores `ignore_slots` on each cluster that has no upgrade objects left, regardless of the other
+   * cluster's state.
+   */
+  const restoreIgnoreSlots = async (pair: Pair): Promise<void> => {
     for (const [, cluster] of managed(pair)) {
-      const at = await primaryIfThere(sessions, cluster);
-      if (at instanceof RollgateError || (await at.on(residueOf)).length > 0) continue;
-      await Promise.all(cluster.nodes.map(({ id }) => dropLeftSlots(serverOf(sessions, cluster, id))));
+      const primary = await primaryIfThere(sessions, cluster);
+      if (primary instanceof RollgateError || (await primary.on(residueOf)).length > 0) continue;
+      await Promise.all(cluster.nodes.map(({ id }) => dropLeftoverSlots(serverOf(sessions, cluster, id))));
       await ignoreSlots(client, cluster, slots, false);
     }
   };
 
   return {
-    ...own,
+    ...base,
     async inspect(pair, ctx) {
-      const view = await own.inspect(pair, ctx);
+      const view = await base.inspect(pair, ctx);
       const residue: Record<Side, readonly string[]> = { ...view.residue };
       for (const [side, cluster] of managed(pair)) {
-        const named = ignoredOf(slots, await readShared(client, cluster).catch(() => undefined));
-        residue[side] = [...residue[side], ...named.map((name) => `${name} in Patroni's ignore_slots`)];
+        const ignored = ignoredOf(slots, await readShared(client, cluster).catch(() => undefined));
+        residue[side] = [...residue[side], ...ignored.map((name) => `${name} in Patroni's ignore_slots`)];
       }
-      return { ...view, residue, obstacles: await together(pair, view.obstacles) };
+      return { ...view, residue, obstacles: await addPatroniObstacles(pair, view.obstacles) };
     },
     async obstacles(pair, direction, ctx) {
-      const found = await own.obstacles(pair, direction, ctx);
-      // A state of Patroni must not keep the way back shut.
-      return direction === 'back' ? found : together(pair, found);
+      const blockers = await base.obstacles(pair, direction, ctx);
+      // Patroni's state must never block a rollback.
+      return direction === 'back' ? blockers : addPatroniObstacles(pair, blockers);
     },
     async prepare(pair, ctx) {
       for (const [, cluster] of managed(pair)) await ignoreSlots(client, cluster, slots, true);
-      await own.prepare(pair, ctx);
+      await base.prepare(pair, ctx);
     },
     async synchronousRequest(pair, direction, ctx) {
       const cluster = pair[senderOf(direction)];
-      const [found] = isManaged(cluster) ? synchronous(cluster, await readShared(client, cluster)) : [];
-      if (found) throw new RollgateError('SYSTEM_REFUSED', found.message, found.remedy);
-      return own.synchronousRequest(pair, direction, ctx);
+      const [blocker] = isManaged(cluster) ? synchronous(cluster, await readShared(client, cluster)) : [];
+      if (blocker) throw new RollgateError('SYSTEM_REFUSED', blocker.message, blocker.remedy);
+      return base.synchronousRequest(pair, direction, ctx);
     },
-    openSurvivor: (pair, ctx) => own.openSurvivor(pair, ctx).finally(() => giveBack(pair)),
-    accept: (pair, ...input) => own.accept(pair, ...input).finally(() => giveBack(pair)),
-    discard: (pair, ctx) => own.discard(pair, ctx).finally(() => giveBack(pair)),
+    openSurvivor: (pair, ctx) => base.openSurvivor(pair, ctx).finally(() => restoreIgnoreSlots(pair)),
+    accept: (pair, ...input) => base.accept(pair, ...input).finally(() => restoreIgnoreSlots(pair)),
+    discard: (pair, ctx) => base.discard(pair, ctx).finally(() => restoreIgnoreSlots(pair)),
   };
 }
 
@@ -89,40 +99,43 @@ export async function sideObstacles(
   const { shared } = facts;
   return [
     ...patroniObstacles(facts).filter(
-      // The fence of the source asks its primary what every other member has.
-      (o) => !ofUpgrades.includes(o.code) && (o.code !== 'PATRONI_CASCADE' || side === 'source'),
+      // Cascading matters only on the source, whose fence reads every replica's position from the primary.
+      (o) => !rollingUpgradeCodes.includes(o.code) && (o.code !== 'PATRONI_CASCADE' || side === 'source'),
     ),
-    ...(await shutOut(sessions, cluster)),
+    ...(await lockoutObstacles(sessions, cluster)),
     ...(side === 'destination' && typeof shared !== 'string' ? synchronous(cluster, shared.settings) : []),
   ];
 }
 
-/** Patroni has to log in as rollgate's role: a fence lets in no other. */
-async function shutOut(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
+/** Checks that Patroni connects as rollgate's role, the only role that a fenced cluster accepts. */
+async function lockoutObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
   const { node, on } = await primaryOf(sessions, cluster);
   const { user } = settingsOf(cluster);
   const roles = await on((session) =>
     columnOf<string>(
       session,
-      // Any session may have that name; Patroni's is a superuser's.
+      // Any session can use Patroni's application name, so consider only superusers.
       `SELECT DISTINCT a.usename::text FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid AND r.rolsuper
         WHERE a.backend_type = 'client backend' AND ${ofPatroni}`,
     ),
   );
   if (roles.length === 1 && roles[0] === user) return [];
-  const seen =
+  const observed =
     roles.length === 0 ? `has no superuser session on ${node}` : `connects to ${node} as ${roles.join(', ')}`;
   return [
     {
       code: 'PATRONI_SHUT_OUT',
       node,
-      message: `Patroni ${seen}, but a cluster that is fenced during the upgrade accepts connections only from rollgate's role ${user}. If Patroni is locked out, it restarts the server or fails over`,
+      message: `Patroni ${observed}, but a cluster that is fenced during the upgrade accepts connections only from rollgate's role ${user}. If Patroni is locked out, it restarts the server or fails over`,
       remedy: `Set settings.user for ${cluster.name} to Patroni's superuser (postgresql.authentication.superuser).`,
     },
   ];
 }
 
-/** Patroni sets who confirms: https://patroni.readthedocs.io/en/latest/replication_modes.html#synchronous-mode */
+/**
+ * Reports that reverse replication cannot be synchronous while Patroni selects the synchronous standbys.
+ * https://patroni.readthedocs.io/en/latest/replication_modes.html#synchronous-mode
+ */
 export const synchronous = ({ name }: ClusterSpec, settings: SharedSettings): Obstacle[] =>
   isSynchronous(settings)
     ? [
@@ -144,10 +157,10 @@ export const inItsWords = (obstacle: Obstacle, managed: readonly string[]): Obst
     : obstacle;
 
 /**
- * Drop our slots on a node that was the primary before a failover: Patroni does not look for them again by itself before it
- * is restarted.
+ * Drops the slots that a failover left on a previous primary. Patroni would not notice them until it
+ * restarts.
  */
-async function dropLeftSlots({ on }: Server): Promise<void> {
+async function dropLeftoverSlots({ on }: Server): Promise<void> {
   const drop =
     'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ANY ($1)';
   try {

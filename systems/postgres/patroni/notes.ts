@@ -1,7 +1,7 @@
 import type { ClusterSpec } from '../../../core/index.js';
 import { settingsOf } from '../server/sessions.js';
 
-/** Side effects of a switchover under Patroni, for whoever approves the plan. */
+/** Returns plan notes that tell the approver about the side effects of a switchover under Patroni. */
 export function patroniNotes(cluster: ClusterSpec): string[] {
   const { switchover, quickAcknowledgements } = settingsOf(cluster).patroni;
   const routes =

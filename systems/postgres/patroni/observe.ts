@@ -7,12 +7,17 @@ import type { PatroniFacts } from './facts.js';
 import { patroniObstacles } from './obstacles.js';
 import { confirms, hasTag, isLeader, isStrict, isSynchronous, streams } from './status.js';
 
-/**
- * PostgreSQL's obstacles about what Patroni writes, in files and on the server's command line: it has its own word for them.
- * A standby is started with as much as its primary had:
- * https://github.com/patroni/patroni/blob/v4.1.4/patroni/postgresql/config.py (effective_configuration)
+/*
+ * Combines PostgreSQL's view of a cluster with Patroni's. The parameter `shared` holds the member list and
+ * the dynamic configuration, or the reason why they could not be read.
  */
-const managed = [
+
+/**
+ * These PostgreSQL blockers concern settings that Patroni manages, so Patroni's checks replace them. For
+ * example, Patroni starts a standby with limits at least as high as its primary's. See
+ * `effective_configuration` in https://github.com/patroni/patroni/blob/v4.1.4/patroni/postgresql/config.py
+ */
+const managedCodes = [
   'PG_ASYNCHRONOUS',
   'PG_CONNINFO_URI',
   'PG_COMMAND_LINE',
@@ -21,12 +26,12 @@ const managed = [
   'PG_STANDBY_SETTINGS',
 ];
 
-const ofSlots = ['PG_ARCHIVE_SLOT', 'PG_LOGICAL_SLOTS'];
+const slotCodes = ['PG_ARCHIVE_SLOT', 'PG_LOGICAL_SLOTS'];
 
-/** What PostgreSQL says of itself, corrected by what Patroni will do. */
+/** Adjusts a view's durability, stop safety, non-promotable replicas and blockers for Patroni's behavior. */
 export function viewUnderPatroni(cluster: ClusterSpec, view: ClusterView, facts: PatroniFacts): ClusterView {
   const { shared } = facts;
-  const late = nodesOf(view).flatMap((n) => (asideOf(n, shared)?.late ? [n.id] : []));
+  const delayed = nodesOf(view).flatMap((n) => (asideOf(n, shared)?.late ? [n.id] : []));
   return {
     ...view,
     groups: view.groups.map((group) => ({
@@ -41,10 +46,10 @@ export function viewUnderPatroni(cluster: ClusterSpec, view: ClusterView, facts:
     })),
     obstacles: [
       ...view.obstacles
-        .filter((o) => !managed.includes(o.code))
-        .flatMap((o) => (ofSlots.includes(o.code) ? slotObstacles(o, shared) : [o])),
-      // A member that follows another one goes on doing so.
-      ...patroniObstacles(facts, late).filter((o) => o.code !== 'PATRONI_CASCADE'),
+        .filter((o) => !managedCodes.includes(o.code))
+        .flatMap((o) => (slotCodes.includes(o.code) ? slotObstacles(o, shared) : [o])),
+      // A cascading replica keeps its upstream, so it does not block a switchover.
+      ...patroniObstacles(facts, delayed).filter((o) => o.code !== 'PATRONI_CASCADE'),
       ...addressObstacles(cluster, shared),
       ...handoverObstacles(cluster, shared),
     ],
@@ -52,28 +57,28 @@ export function viewUnderPatroni(cluster: ClusterSpec, view: ClusterView, facts:
 }
 
 /**
- * Patroni lets another standby confirm the commits before it stops one. Without another one it lets them wait for nobody,
- * or for ever where `synchronous_mode_strict` is on:
- * https://patroni.readthedocs.io/en/latest/replication_modes.html#synchronous-mode
+ * Determines whether a node can stop without affecting synchronous commits. Patroni first selects another
+ * synchronous standby. If there is none, commits become asynchronous, or block under
+ * `synchronous_mode_strict`. https://patroni.readthedocs.io/en/latest/replication_modes.html#synchronous-mode
  */
 function stopSafety(node: NodeView, shared: PatroniFacts['shared']): StopSafety {
   if (typeof shared === 'string') return { verdict: 'unknown', evidence: shared };
   const { cluster, settings } = shared;
   const leader = cluster.members.find(isLeader);
   if (!leader) return { verdict: 'unknown', evidence: 'Patroni has no leader' };
-  const left = cluster.members
+  const remaining = cluster.members
     .filter((m) => m !== leader && m.name !== node.id && streams(m) && !hasTag(m, 'nosync'))
     .filter((m) => [undefined, leader.name].includes(m.tags?.replicatefrom))
     .map((m) => m.name);
   if (!isSynchronous(settings)) return { verdict: 'pass', evidence: 'replication is asynchronous' };
-  // A switchover leaves one standby less: the one that leads then.
-  const enough = node.id === leader.name ? 2 : 1;
-  const without = `without ${node.id}, ${left.join(', ') || 'no replica'} could act as a synchronous standby`;
-  if (left.length < enough) {
+  // Stopping the leader requires two standbys, because one of them is promoted.
+  const required = node.id === leader.name ? 2 : 1;
+  const summary = `without ${node.id}, ${remaining.join(', ') || 'no replica'} could act as a synchronous standby`;
+  if (remaining.length < required) {
     const evidence =
-      left.length === 0
-        ? without
-        : `${without}, but promoting that replica would leave no synchronous standby`;
+      remaining.length === 0
+        ? summary
+        : `${summary}, but promoting that replica would leave no synchronous standby`;
     if (isStrict(settings))
       return { verdict: 'hold', evidence: `${evidence}, and synchronous_mode_strict is on` };
     const name = 'sole-synchronous-replica-down';
@@ -81,20 +86,20 @@ function stopSafety(node: NodeView, shared: PatroniFacts['shared']): StopSafety 
       'while no synchronous standby is available, commits are acknowledged without replication and can be lost if the primary fails';
     return { verdict: 'hold', evidence, window: { name, risk, borrow: [] } };
   }
-  // After each promotion it takes Patroni some seconds to choose who confirms commits.
+  // After a promotion, Patroni needs a few seconds to select a synchronous standby.
   if (!cluster.members.some(confirms))
     return { verdict: 'hold', evidence: 'Patroni has not selected a synchronous standby yet' };
-  return { verdict: 'pass', evidence: without };
+  return { verdict: 'pass', evidence: summary };
 }
 
 /**
- * Patroni makes the slots of its configuration on each primary, where it copies a logical one from before; it drops any other that
- * nobody reads. https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
+ * Adapts a slot blocker to Patroni, which recreates or copies its configured `slots` on each new primary and
+ * drops other inactive slots. https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
  */
 function slotObstacles(obstacle: Obstacle, shared: PatroniFacts['shared']): Obstacle[] {
-  const kept = typeof shared === 'string' ? [] : Object.keys(shared.settings.slots ?? {});
+  const permanent = typeof shared === 'string' ? [] : Object.keys(shared.settings.slots ?? {});
   const isPhysical = obstacle.code === 'PG_ARCHIVE_SLOT';
-  if (isPhysical && kept.some((name) => name === obstacle.subject)) return [];
+  if (isPhysical && permanent.some((name) => name === obstacle.subject)) return [];
   const entry = isPhysical ? '{type: physical}' : '{type: logical, database: NAME, plugin: NAME}';
   return [
     {
@@ -104,7 +109,10 @@ function slotObstacles(obstacle: Obstacle, shared: PatroniFacts['shared']): Obst
   ];
 }
 
-/** Replicas follow the address that Patroni has of the primary, and are recognised by it. */
+/**
+ * Checks that the cluster file uses Patroni's addresses, because rollgate identifies a replica's upstream by
+ * address.
+ */
 function addressObstacles(cluster: ClusterSpec, shared: PatroniFacts['shared']): Obstacle[] {
   if (typeof shared === 'string') return [];
   return cluster.nodes.flatMap((spec) => {
@@ -124,7 +132,7 @@ function addressObstacles(cluster: ClusterSpec, shared: PatroniFacts['shared']):
   });
 }
 
-/** Patroni promotes whom it is told to, also one that lacks the last writes: then they are lost. */
+/** Reports that an asynchronous switchover by Patroni can promote a replica that lacks the last writes. */
 function handoverObstacles(cluster: ClusterSpec, shared: PatroniFacts['shared']): Obstacle[] {
   if (settingsOf(cluster).patroni.switchover !== 'patroni') return [];
   if (typeof shared === 'string' || isSynchronous(shared.settings)) return [];

@@ -1,5 +1,8 @@
-# Prints the files of this node's Patroni that turn pg_rewind on, and fails where they are not known. What stands below `bootstrap`
-# has counted once, when the cluster was made.
+# Prints the local Patroni configuration files that enable `use_pg_rewind`, one per line, for storage.ts. The
+# `bootstrap` section is ignored because it applies only when a cluster is created.
+#
+# $1 is the data directory, and the included file provides `$config`. The exit code is nonzero if the
+# configuration cannot be found or read.
 . ./own-tool.sh
 find -L "$config" -maxdepth 1 -type f \( -path "$config" -o -name '*.yml' -o -name '*.yaml' \) -exec awk '
   /^[a-z]/ { section = $1 }

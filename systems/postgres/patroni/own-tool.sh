@@ -1,25 +1,31 @@
-# `$1` the data directory. Sets `ctl`: patronictl as the Patroni of this data would have it, with its configuration and environment, and
-# so with its logins, which we need not hand over. https://patroni.readthedocs.io/en/latest/patronictl.html
+# Included by the other Patroni scripts. Finds the running Patroni that manages the data directory $1, or
+# exits with 1.
+#
+# Sets `$data` and `$config` (Patroni's configuration path), and defines `ctl`, which runs patronictl with
+# that Patroni's configuration and environment. The worker therefore does not have to send credentials.
+# https://patroni.readthedocs.io/en/latest/patronictl.html
 data=$1 config=''
-# Directories are compared as a whole: that of another cluster may begin with the same words.
-is_its() {
+# Succeeds if the configuration $1 names this data directory. Whole paths are compared, because clusters can
+# share a prefix.
+names_data_dir() {
   grep -rhs data_dir "$1" | tr -d '[:blank:]\042\047' | sed 's/.*data_dir://; s/[,}#].*//; s,/*$,,' | grep -qxF -- "$data"
 }
-# One grep looks at all processes: each client of the server has one too.
+# Use a single grep, because the server has one process per client.
 # shellcheck disable=SC2013 # These paths have no blanks.
-for each in $(grep -lsa patroni /proc/[0-9]*/cmdline); do
-  [ -O "$each" ] || continue
-  # The processes of a server show what its clients call themselves, with line breaks if they like.
-  case $(readlink "${each%cmdline}exe") in */postgres | */postgres' (deleted)') continue ;; esac
-  words=$(tr '\n\0' '?\n' <"$each" 2>/dev/null)
-  program=$(echo "$words" | grep -m 1 -E '(^|/)patroni$') || continue
-  config=$(echo "$words" | tail -n 1)
-  # Its unit may give it settings, logins above all, by Environment= and EnvironmentFile=.
-  given=$(tr '\n\0' '?\n' <"${each%cmdline}environ" | grep '^PATRONI_[A-Z0-9_]*=')
-  if is_its "$config" || printf '%s\n' "$given" | grep -qxF -- "PATRONI_POSTGRESQL_DATA_DIR=$data"; then break; fi
+for cmdline in $(grep -lsa patroni /proc/[0-9]*/cmdline); do
+  [ -O "$cmdline" ] || continue
+  # Skip PostgreSQL processes, whose titles contain client-controlled text that can include line breaks.
+  case $(readlink "${cmdline%cmdline}exe") in */postgres | */postgres' (deleted)') continue ;; esac
+  arguments=$(tr '\n\0' '?\n' <"$cmdline" 2>/dev/null)
+  executable=$(echo "$arguments" | grep -m 1 -E '(^|/)patroni$') || continue
+  config=$(echo "$arguments" | tail -n 1)
+  # The systemd unit may pass settings, especially credentials, through Environment= and EnvironmentFile=.
+  environment=$(tr '\n\0' '?\n' <"${cmdline%cmdline}environ" | grep '^PATRONI_[A-Z0-9_]*=')
+  if names_data_dir "$config" || printf '%s\n' "$environment" | grep -qxF -- "PATRONI_POSTGRESQL_DATA_DIR=$data"; then break; fi
   config=
 done
 [ -n "$config" ] || { echo "no running Patroni process manages $data" >&2; exit 1; }
-eval "$(printf '%s\n' "$given" | sed "s/'/'\\\\''/g; s/=/='/; s/^P.*/export &'/")"
-[ -x "${program}ctl" ] && program=${program}ctl || program=patronictl
-ctl() { "$program" -c "$config" "$@" </dev/null; }
+# Quote each NAME=value line and export it.
+eval "$(printf '%s\n' "$environment" | sed "s/'/'\\\\''/g; s/=/='/; s/^P.*/export &'/")"
+[ -x "${executable}ctl" ] && executable=${executable}ctl || executable=patronictl
+ctl() { "$executable" -c "$config" "$@" </dev/null; }

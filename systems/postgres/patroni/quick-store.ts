@@ -3,13 +3,16 @@ import { endpointOf } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 
-/** Long enough for a switchover that gains by it, ms. */
+/** How long quickack stays enabled. A slower switchover would gain little from it. */
 const forMs = 10_000;
 
 /**
- * Patroni sends each request to etcd in two parts, and the second one waits until the first is acknowledged, which the machine of
- * etcd puts off by 40 ms. Clients wait for several such requests. So where etcd runs beside a node, its machine acknowledges at once
- * for a moment. A switchover does not depend on that: what fails is only told.
+ * Temporarily enables TCP quickack on database hosts that also run etcd, and returns events for the run's
+ * log.
+ *
+ * Patroni sends each etcd request in two segments, and the second waits for an acknowledgment that the kernel
+ * delays by 40 ms. Writes are blocked during several such requests. This is only an optimization, so failures
+ * are reported instead of thrown.
  */
 export async function quickenStore(
   { host }: Pick<SwitchoverDependencies, 'host'>,
@@ -18,25 +21,25 @@ export async function quickenStore(
 ): Promise<readonly Done[]> {
   if (!settingsOf(cluster).patroni.quickAcknowledgements) return [];
   const peers = ['127.0.0.1', ...cluster.nodes.map((node) => endpointOf(node).host)];
-  const told = cluster.nodes.map(async (node): Promise<Done[]> => {
-    const say = (text: string): Done[] => [{ node: node.id, text, isSentence: true }];
+  const events = cluster.nodes.map(async (node): Promise<Done[]> => {
+    const event = (text: string): Done[] => [{ node: node.id, text, isSentence: true }];
     try {
       if (!host(node).has('network')) return [];
-      const became = await host(node).network.enableQuickack({ program: 'etcd', peers, forMs }, ctx);
-      if (became === 'borrowed')
-        return say(
+      const outcome = await host(node).network.enableQuickack({ program: 'etcd', peers, forMs }, ctx);
+      if (outcome === 'borrowed')
+        return event(
           `Enabled quickack on the network routes of ${node.id} for ${forMs / 1000} s to speed up requests to etcd`,
         );
-      if (became !== 'not-permitted') return [];
-      return say(
+      if (outcome !== 'not-permitted') return [];
+      return event(
         `Could not enable quickack on ${node.id}, so the switchover may take longer: permission denied (run "rollgate host-access" to print the sudo rule)`,
       );
     } catch (error) {
       ctx.signal.throwIfAborted();
-      return say(
+      return event(
         `Could not enable quickack on ${node.id}, so the switchover may take longer: ${messageOf(error)}`,
       );
     }
   });
-  return (await Promise.all(told)).flat();
+  return (await Promise.all(events)).flat();
 }

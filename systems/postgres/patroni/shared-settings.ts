@@ -2,32 +2,41 @@ import type { ClusterSpec, NodeId } from '../../../core/index.js';
 import type { PatroniClient } from './client.js';
 import { ClusterStatus, SharedSettings } from './status.js';
 
-/** Change what all nodes share, by the first node that takes it. A list replaces the one before; `null` removes. */
+/* Reads and changes Patroni's dynamic configuration, which all members share through the DCS. */
+
+/**
+ * Patches the configuration through the first node that accepts the request. Lists are replaced, and `null`
+ * removes a key.
+ */
 export const changeShared = (client: PatroniClient, cluster: ClusterSpec, settings: object): Promise<void> =>
-  byAny(cluster, async (node) => {
-    // A Patroni that hangs would make the change when it wakes, whatever has become of it then.
+  tryEachNode(cluster, async (node) => {
+    // Check that Patroni responds. A hung Patroni would apply the change later, when it may no longer be
+    // wanted.
     await client.get(cluster, node, '/cluster', ClusterStatus);
     await client.send(cluster, node, 'PATCH', '/config', settings);
   });
 
-/** Patroni takes it as any change: it asks who comes, and looks around at once, not only after `loop_wait`. */
+/**
+ * Sends a change that has no effect. Patroni still authenticates it, and runs its HA loop without waiting for
+ * `loop_wait`.
+ */
 export const changeNothing = (client: PatroniClient, cluster: ClusterSpec, node: NodeId): Promise<void> =>
   client.send(cluster, node, 'PATCH', '/config', { rollgateWakes: null });
 
-/** What all nodes share, as the store has it now. */
+/** Returns the current configuration from the DCS. */
 export const readShared = (client: PatroniClient, cluster: ClusterSpec): Promise<SharedSettings> =>
-  byAny(cluster, async (node) => {
-    // Patroni answers `/config` by what it has seen last, and looks anew for this.
+  tryEachNode(cluster, async (node) => {
+    // Patroni serves `/config` from a cache, which a request for `/cluster` refreshes.
     await client.get(cluster, node, '/cluster', ClusterStatus);
     return client.get(cluster, node, '/config', SharedSettings);
   });
 
-/** The first answer. @throws what the first node has thrown */
-async function byAny<T>({ nodes }: ClusterSpec, ask: (node: NodeId) => Promise<T>): Promise<T> {
+/** Tries the nodes in order and returns the first result. If all fail, throws the first node's error. */
+async function tryEachNode<T>({ nodes }: ClusterSpec, request: (node: NodeId) => Promise<T>): Promise<T> {
   const errors: unknown[] = [];
   for (const { id } of nodes) {
     try {
-      return await ask(id);
+      return await request(id);
     } catch (error) {
       errors.push(error);
     }

@@ -21,75 +21,83 @@ import { inItsWords, sideObstacles, synchronous } from './migration.js';
 import { isOn, isStrict, isSynchronous, SharedSettings } from './status.js';
 
 /**
- * A Patroni that finds data, and no cluster of its scope in the store, makes one of that data. It makes no roles then, and takes its
- * settings from `bootstrap.dcs`. https://patroni.readthedocs.io/en/latest/existing_data.html
+ * Provides the Patroni-specific parts of a major upgrade whose target cluster is seeded from a physical
+ * standby.
+ *
+ * When Patroni finds existing data and its scope is not in the DCS, it creates a cluster from that data. It
+ * takes the settings from `bootstrap.dcs` and creates no roles.
+ * https://patroni.readthedocs.io/en/latest/existing_data.html
  */
 export function patroniAsManager(deps: {
   readonly client: PatroniClient;
   readonly sessions: Sessions;
 }): Manager {
   return {
-    async given(machine) {
-      const given = await requireGiven(machine);
+    async given(node) {
+      const config = await requireConfig(node);
       const key = 'postgresql.pg_hba';
       const rules = z
         .array(z.string())
-        .safeParse(given.value(key) ?? given.value(`bootstrap.dcs.${key}`)).data;
-      const configDir = given.word('postgresql.config_dir');
+        .safeParse(config.value(key) ?? config.value(`bootstrap.dcs.${key}`)).data;
+      const configDir = config.setting('postgresql.config_dir');
       return {
-        places: binDirectories(given),
-        conninfo: replicationLogin(given),
+        places: binDirectories(config),
+        conninfo: replicationLogin(config),
         hostRules: rules?.join('\n'),
-        hasFilesElsewhere: configDir !== undefined && configDir !== given.word('postgresql.data_dir'),
+        hasFilesElsewhere: configDir !== undefined && configDir !== config.setting('postgresql.data_dir'),
       };
     },
-    async obstacles({ source, destination }, primary, machines) {
-      const found = isManaged(source) ? await sideObstacles(deps, 'source', source) : [];
-      if (!isManaged(destination)) return found;
-      const givens = await Promise.all(
-        machines.map(async (machine) => ({ machine, given: await requireGiven(machine) })),
+    async obstacles({ source, destination }, primary, nodes) {
+      const obstacles = isManaged(source) ? await sideObstacles(deps, 'source', source) : [];
+      if (!isManaged(destination)) return obstacles;
+      const configs = await Promise.all(
+        nodes.map(async (node) => ({ node, config: await requireConfig(node) })),
       );
-      const scope = givens[0]?.given.word('scope') ?? 'the same scope on all target nodes';
-      for (const { machine, given } of givens)
-        found.push(...(await nodeObstacles(destination, primary, machine, given, scope)));
-      return [...new Map(found.map((o) => [o.message, o])).values()];
+      const scope = configs[0]?.config.setting('scope') ?? 'the same scope on all target nodes';
+      for (const { node, config } of configs)
+        obstacles.push(...(await nodeObstacles(destination, primary, node, config, scope)));
+      return [...new Map(obstacles.map((o) => [o.message, o])).values()];
     },
     inItsWords: ({ source }, obstacle) =>
       inItsWords(obstacle, isManaged(source) ? source.nodes.map((n) => n.id) : []),
-    spare: (cluster, type, names, wanted) => ignoreSlots(deps.client, cluster, { type, names }, wanted),
-    async forget(machine, identity) {
-      const given = await requireGiven(machine);
+    spare: (cluster, type, names, ignore) => ignoreSlots(deps.client, cluster, { type, names }, ignore),
+    async forget(node, identity) {
+      const config = await requireConfig(node);
       const listing = await outputOf(
-        machine,
+        node,
         'query the DCS with patronictl',
-        ctl(given, 'list', '--extended'),
+        ctl(config, 'list', '--extended'),
       );
       if (!listing.includes(`(${identity})`)) return;
-      const scope = given.word('scope') ?? '';
-      // What it asks: the scope, whether one is sure, and the leader where that has not given its lock back.
+      const scope = config.setting('scope') ?? '';
+      // `patronictl remove` prompts for the scope, a confirmation, and the leader's name if the lock is still
+      // held.
       const input = [scope, 'Yes I am aware', /^\| (\S+) .*\| Leader /m.exec(listing)?.[1] ?? '', ''].join(
         '\n',
       );
-      await outputOf(machine, `remove scope ${scope} from the DCS with patronictl`, {
-        ...ctl(given, 'remove', scope),
+      await outputOf(node, `remove scope ${scope} from the DCS with patronictl`, {
+        ...ctl(config, 'remove', scope),
         input,
       });
     },
   };
 }
 
-async function requireGiven(machine: Machine): Promise<Given> {
-  const next = await machine.host.lifecycle.nextStart?.(machine.ctx);
-  const given = next && (await givenTo(machine, next));
-  if (given) return given;
+async function requireConfig(node: Machine): Promise<Given> {
+  const next = await node.host.lifecycle.nextStart?.(node.ctx);
+  const config = next && (await givenTo(node, next));
+  if (config) return config;
   throw new RollgateError(
     'SYSTEM_REFUSED',
-    `could not find a patroni command in the service definition of ${machine.id}`,
+    `could not find a patroni command in the service definition of ${node.id}`,
     'Run patroni directly from a systemd unit, with configuration files that the PostgreSQL system user can read.',
   );
 }
 
-/** Debian's package enables the unit, and a machine may be restarted in the hours in which its data directory is empty. */
+/**
+ * Reports a Patroni unit that starts at boot, as Debian's does. The data directory stays empty for hours,
+ * during which the host could reboot.
+ */
 async function bootObstacles({ id, host, ctx }: Machine): Promise<Obstacle[]> {
   if (!(await host.lifecycle.nextStart?.(ctx))?.isAtBoot) return [];
   return [
@@ -104,29 +112,29 @@ async function bootObstacles({ id, host, ctx }: Machine): Promise<Obstacle[]> {
 }
 
 /** Patroni reads YAML 1.1, in which `on` and `no` are booleans. */
-const FirstSettings = SharedSettings.extend({ pause: z.unknown().optional().transform(isOn) });
+const BootstrapSettings = SharedSettings.extend({ pause: z.unknown().optional().transform(isOn) });
 const Parameters = z.record(z.string(), z.coerce.string()).catch({});
 
 async function nodeObstacles(
   destination: ClusterSpec,
   primary: Member,
-  machine: Machine,
-  given: Given,
+  node: Machine,
+  config: Given,
   scope: string,
 ): Promise<Obstacle[]> {
-  const { id } = machine;
-  const place = `${given.file ?? 'the Patroni environment variables'} on ${id}`;
-  const { data: shared = { pause: false }, error } = FirstSettings.safeParse(
-    given.value('bootstrap.dcs') ?? {},
+  const { id } = node;
+  const location = `${config.file ?? 'the Patroni environment variables'} on ${id}`;
+  const { data: shared = { pause: false }, error } = BootstrapSettings.safeParse(
+    config.value('bootstrap.dcs') ?? {},
   );
-  const ofAll = Parameters.parse(given.value('bootstrap.dcs.postgresql.parameters'));
+  const dcsParameters = Parameters.parse(config.value('bootstrap.dcs.postgresql.parameters'));
   const { user } = settingsOf(destination);
-  const [superuser = 'postgres', rewind] = ['superuser', 'rewind'].map((who) =>
-    given.word(`postgresql.authentication.${who}.username`),
+  const [superuser = 'postgres', rewind] = ['superuser', 'rewind'].map((role) =>
+    config.setting(`postgresql.authentication.${role}.username`),
   );
   const roles = await primary.on((client) => columnOf<string>(client, 'SELECT rolname::text FROM pg_roles'));
-  const wrong = [
-    ...(await misfits(destination, machine, given, scope)),
+  const problems = [
+    ...(await misfits(destination, node, config, scope)),
     ...(superuser === user
       ? []
       : [
@@ -135,7 +143,7 @@ async function nodeObstacles(
     ...(rewind === undefined || roles.includes(rewind)
       ? []
       : [`the rewind role ${rewind} does not exist in the source cluster`]),
-    ...(ofAll['wal_level'] === 'logical'
+    ...(dcsParameters['wal_level'] === 'logical'
       ? []
       : ['bootstrap.dcs.postgresql.parameters must set wal_level: logical']),
     ...(error?.issues ?? []).map(({ path }) => `${['bootstrap.dcs', ...path].join('.')} is invalid`),
@@ -145,25 +153,25 @@ async function nodeObstacles(
       ? ['synchronous_mode_strict would block all commits until the replicas are created']
       : []),
   ];
-  if (wrong.length === 0) {
-    const { stdout, failure } = await listMembers(machine, given);
-    if (failure !== undefined) wrong.push(failure);
+  if (problems.length === 0) {
+    const { stdout, failure } = await listMembers(node, config);
+    if (failure !== undefined) problems.push(failure);
     else if (!stdout.includes('(uninitialized)'))
-      wrong.push(
+      problems.push(
         `scope ${scope} already exists in the DCS (the target cluster needs an unused scope, and Patroni must be stopped on all target nodes)`,
       );
   }
-  const parameters = { ...ofAll, ...Parameters.parse(given.value('postgresql.parameters')) };
-  const message = `Patroni on ${id} cannot create ${destination.name} from a copy of the source cluster: ${wrong.join('; ')}`;
-  const remedy = `Correct ${place}, or correct the cluster file.`;
+  const parameters = { ...dcsParameters, ...Parameters.parse(config.value('postgresql.parameters')) };
+  const message = `Patroni on ${id} cannot create ${destination.name} from a copy of the source cluster: ${problems.join('; ')}`;
+  const remedy = `Correct ${location}, or correct the cluster file.`;
   return [
-    ...(wrong.length > 0 ? [{ code: 'PATRONI_JOINER', node: id, message, remedy }] : []),
-    ...(await bootObstacles(machine)),
+    ...(problems.length > 0 ? [{ code: 'PATRONI_JOINER', node: id, message, remedy }] : []),
+    ...(await bootObstacles(node)),
     ...synchronous(destination, shared).map((o) => ({
       ...o,
       remedy:
         'Remove synchronous_mode from bootstrap.dcs. If the source cluster uses synchronous replication, rollgate enables the mode when you finalize the upgrade. Alternatively, set observe.synchronousReverse to false and use --accept reverse-asynchronous.',
     })),
-    ...ownSettingObstacles(id, place, parameters, primary),
+    ...ownSettingObstacles(id, location, parameters, primary),
   ];
 }

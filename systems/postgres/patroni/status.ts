@@ -1,28 +1,33 @@
 import { z } from 'zod';
 
-/** `GET /patroni`: a node by itself, https://patroni.readthedocs.io/en/latest/rest_api.html#monitoring-endpoint */
+/* Schemas for the responses of the Patroni REST API, and predicates on them. */
+
+/**
+ * The response to `GET /patroni`, which describes one node.
+ * https://patroni.readthedocs.io/en/latest/rest_api.html#monitoring-endpoint
+ */
 export const NodeStatus = z.looseObject({
   state: z.string(),
   role: z.string(),
-  /** Absent: Patroni is in charge. */
+  /** True in maintenance mode, and otherwise absent. */
   pause: z.boolean().optional(),
   cluster_unlocked: z.boolean().optional(),
   failsafe_mode_is_active: z.boolean().optional(),
   watchdog_failed: z.boolean().optional(),
   server_version: z.number().optional(),
   database_system_identifier: z.string().optional(),
-  /** Who streams from it. */
+  /** The standbys that stream from this node. */
   replication: z
     .array(z.looseObject({ application_name: z.string().nullish(), state: z.string().nullish() }))
     .optional(),
-  /** `name`: since 3.2.0. */
+  /** Patroni reports `name` since version 3.2.0. */
   patroni: z.looseObject({ version: z.string(), scope: z.string(), name: z.string().optional() }),
 });
 export type NodeStatus = z.infer<typeof NodeStatus>;
 
 const Tag = z.union([z.boolean(), z.string(), z.number()]).optional();
 
-/** `GET /cluster`: the cluster as its store has it. */
+/** The response to `GET /cluster`, which is the cluster state in the DCS. */
 export const ClusterStatus = z.looseObject({
   members: z.array(
     z.looseObject({
@@ -34,7 +39,7 @@ export const ClusterStatus = z.looseObject({
       api_url: z.string().optional(),
       timeline: z.number().optional(),
       pending_restart: z.boolean().optional(),
-      /** By setting; since 3.3.0. */
+      /** The pending changes by setting name, since Patroni 3.3.0. */
       pending_restart_reason: z.record(z.string(), z.unknown()).optional(),
       tags: z
         .looseObject({
@@ -51,24 +56,24 @@ export const ClusterStatus = z.looseObject({
     .looseObject({ at: z.string().optional(), from: z.string().optional(), to: z.string().optional() })
     .optional(),
   pause: z.boolean().optional(),
-  /** Since 3.2.0. */
+  /** The cluster name, since Patroni 3.2.0. */
   scope: z.string().optional(),
 });
 export type ClusterStatus = z.infer<typeof ClusterStatus>;
 export type Member = ClusterStatus['members'][number];
 
-/** `GET /config`: what all nodes share. */
+/** The response to `GET /config`, which is the dynamic configuration. */
 export const SharedSettings = z.looseObject({
   pause: z.boolean().nullish(),
-  /** On, off, or `quorum` since 4.0. */
+  /** A boolean value or, since Patroni 4.0, `quorum`. */
   synchronous_mode: z.union([z.boolean(), z.string()]).nullish(),
   synchronous_mode_strict: z.union([z.boolean(), z.string()]).nullish(),
   standby_cluster: z.unknown().optional(),
-  /** Kept on each primary, by name. */
+  /** The permanent replication slots by name, which Patroni maintains on every primary. */
   slots: z.record(z.string(), z.unknown()).nullish(),
   ignore_slots: z.array(z.unknown()).nullish(),
   postgresql: z.looseObject({ use_pg_rewind: z.unknown().optional() }).nullish(),
-  /** Ours: who has begun the maintenance mode. Patroni leaves what it does not know alone. */
+  /** The rollgate run that enabled maintenance mode. Patroni preserves keys that it does not know. */
   rollgate: z.looseObject({ run: z.string() }).nullish(),
 });
 export type SharedSettings = z.infer<typeof SharedSettings>;
@@ -84,16 +89,19 @@ export const isPaused = (shared: {
 }): boolean => shared.cluster.pause === true || shared.settings.pause === true;
 export const isStrict = (settings: SharedSettings): boolean => isOn(settings.synchronous_mode_strict);
 
-/** A priority of 0 means the tag, if that is absent: https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags */
+/**
+ * If a tag is absent, a corresponding priority of 0 or less implies it.
+ * https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags
+ */
 const priorityOf = { nofailover: 'failover_priority', nosync: 'sync_priority' } as const;
 export function hasTag({ tags }: Member, tag: keyof typeof priorityOf): boolean {
-  const [own, priority] = [tags?.[tag], tags?.[priorityOf[tag]]];
-  return own === undefined ? priority !== undefined && Number(priority) <= 0 : isOn(own);
+  const [value, priority] = [tags?.[tag], tags?.[priorityOf[tag]]];
+  return value === undefined ? priority !== undefined && Number(priority) <= 0 : isOn(value);
 }
 
-/** Patroni before 4.0 calls the leader master in some answers. */
+/** Returns whether a member is the leader. Before Patroni 4.0, some responses call that role `master`. */
 export const isLeader = ({ role }: Pick<Member, 'role'>): boolean =>
   ['leader', 'master', 'primary'].includes(role);
-/** Whether a commit waits for this member, or for enough of its kind. */
+/** Returns whether a member acknowledges commits, individually or as part of a quorum. */
 export const confirms = ({ role }: Member): boolean => ['sync_standby', 'quorum_standby'].includes(role);
 export const streams = ({ state }: Member): boolean => state === 'streaming';

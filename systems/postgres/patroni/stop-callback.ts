@@ -20,7 +20,10 @@ type Deps = Pick<Dependencies, 'host' | 'client'>;
 
 const printCallbacks = `${program(import.meta.url, './own-tool.sh')}\n${program(import.meta.url, './print-callbacks.sh')}`;
 
-/** The `on_stop` callback in these lines of Patroni's configuration, and whether rollgate can run it. */
+/**
+ * Parses the `on_stop` callback from configuration lines, or returns `undefined` if there is none. rollgate
+ * can run it only if all three callbacks are the same absolute path without arguments.
+ */
 export function stopCallbackIn(
   lines: string,
 ): { readonly command: string; readonly isRunnable: boolean } | undefined {
@@ -37,8 +40,8 @@ export function stopCallbackIn(
 }
 
 /**
- * The callback of `node` with its arguments, or an empty list if there is none to run.
- * @param running a node whose server runs, so that its Patroni answers quickly
+ * Returns the callback of `node` with its arguments, or an empty list if there is none to run.
+ * @param running A node whose server is running, so that its Patroni responds quickly.
  */
 export async function findStopCallback(
   deps: Deps,
@@ -47,13 +50,13 @@ export async function findStopCallback(
   running: NodeId,
   ctx: EffectContext,
 ): Promise<readonly string[]> {
-  const found = stopCallbackIn(await runScript(deps, cluster, node, [printCallbacks], ctx));
-  if (!found?.isRunnable) return [];
+  const callback = stopCallbackIn(await runScript(deps, cluster, node, [printCallbacks], ctx));
+  if (!callback?.isRunnable) return [];
   const { version, scope } = (await deps.client.get(cluster, running, '/patroni', NodeStatus)).patroni;
-  return [found.command, 'on_stop', parseInt(version, 10) < 4 ? 'master' : 'primary', scope];
+  return [callback.command, 'on_stop', parseInt(version, 10) < 4 ? 'master' : 'primary', scope];
 }
 
-/** Does nothing if the fence has been reverted in the meantime. */
+/** Runs the callback, unless the fence has been reverted in the meantime. */
 export async function runStopCallback(
   deps: Deps,
   cluster: ClusterSpec,
@@ -71,16 +74,16 @@ export async function runStopCallback(
   );
 }
 
-/** `$1` is the data directory. */
+/** Runs a script on the node's host with the data directory as `$1`, and returns its output. */
 async function runScript(
   { host }: Deps,
   cluster: ClusterSpec,
   node: NodeId,
-  [script, ...more]: readonly [string, ...string[]],
+  [script, ...extraArgs]: readonly [string, ...string[]],
   ctx: EffectContext,
 ): Promise<string> {
   const spec = nodeSpec(cluster, node);
-  const args = ['-c', script, 'rollgate', dataDirOf(spec), ...more];
+  const args = ['-c', script, 'rollgate', dataDirOf(spec), ...extraArgs];
   const { code, stdout, stderr } = await host(spec).exec.run(
     { artifact: '', executable: '/bin/sh', args, timeoutMs: 20_000 },
     ctx,

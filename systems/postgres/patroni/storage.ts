@@ -22,76 +22,82 @@ import { dataDirOf } from './tool.js';
 
 type Dependencies = StorageDependencies & { readonly client: PatroniClient };
 
-const ownRewind = program(import.meta.url, './own-rewind.sh');
+const findRewindScript = program(import.meta.url, './own-rewind.sh');
 const slots = { names: [shadowName], type: 'physical' } as const;
 
-/** A change of storage, during which Patroni, where there is one, leaves our slot alone and rewinds nobody. */
+/**
+ * Extends the storage change, which rebuilds each node's data with new storage settings, for Patroni
+ * clusters. Patroni must ignore rollgate's replication slot, and must not run `pg_rewind` between nodes whose
+ * settings differ.
+ */
 export function storageUnderPatroni(deps: Dependencies): StorageFacet {
   const { client } = deps;
-  // In strict mode it writes * while it has no replica to name.
-  const own = createStorage(
+  // In strict mode, Patroni sets `synchronous_standby_names` to `*` while no replica is available.
+  const base = createStorage(
     deps,
     async (cluster) => isManaged(cluster) && isStrict(await readShared(client, cluster)),
   );
-  const ignore = async (cluster: ClusterSpec, node: string, wanted: boolean, ctx: EffectContext) => {
+  const setIgnored = async (cluster: ClusterSpec, node: string, isIgnored: boolean, ctx: EffectContext) => {
     const spec = nodeSpec(cluster, node);
     await deps.host(spec).lock.claim(ctx);
-    await ignoreSlots(client, cluster, slots, wanted);
+    await ignoreSlots(client, cluster, slots, isIgnored);
   };
   return {
-    ...own,
+    ...base,
     async inspect(cluster, nodes, ctx) {
-      const found = await own.inspect(cluster, nodes, ctx);
-      if (!isManaged(cluster)) return found;
-      const look = async (): Promise<Obstacle[]> => {
-        const views = await Promise.all(nodes.map((of) => own.look(cluster, of, ctx)));
-        // Once the change is over it may be on again.
+      const prospect = await base.inspect(cluster, nodes, ctx);
+      if (!isManaged(cluster)) return prospect;
+      const checkRewind = async (): Promise<Obstacle[]> => {
+        const views = await Promise.all(nodes.map((change) => base.look(cluster, change, ctx)));
+        // `use_pg_rewind` may be enabled again once the change is finalized.
         return views.every((v) => v.serves === 'new' && !v.hasOther)
           ? []
-          : rewinds(deps, cluster, cluster.nodes, ctx);
+          : rewindObstacles(deps, cluster, cluster.nodes, ctx);
       };
-      const rewinding = await look().catch((error: unknown) => [asObstacle(error)]);
-      return { ...found, obstacles: [...found.obstacles, ...rewinding] };
+      const rewinding = await checkRewind().catch((error: unknown) => [asObstacle(error)]);
+      return { ...prospect, obstacles: [...prospect.obstacles, ...rewinding] };
     },
-    async export(cluster, of, ctx) {
-      if (isManaged(cluster)) await ignore(cluster, of.node, true, ctx);
-      return own.export(cluster, of, ctx);
+    async export(cluster, change, ctx) {
+      if (isManaged(cluster)) await setIgnored(cluster, change.node, true, ctx);
+      return base.export(cluster, change, ctx);
     },
-    async cutOver(cluster, of, use, ctx) {
-      // Nothing of Patroni keeps the way back shut. That of the node itself is stopped now.
-      if (isManaged(cluster) && use === 'new' && (await own.look(cluster, of, ctx)).serves !== use) {
-        const others = cluster.nodes.filter((n) => n.id !== of.node);
-        const [found] = await rewinds(deps, cluster, others, ctx);
-        if (found) throw new RollgateError('SYSTEM_REFUSED', found.message, found.remedy);
+    async cutOver(cluster, change, use, ctx) {
+      // Patroni's settings must never block a rollback. This node's Patroni is stopped, so only the others
+      // are checked.
+      if (isManaged(cluster) && use === 'new' && (await base.look(cluster, change, ctx)).serves !== use) {
+        const others = cluster.nodes.filter((n) => n.id !== change.node);
+        const [blocker] = await rewindObstacles(deps, cluster, others, ctx);
+        if (blocker) throw new RollgateError('SYSTEM_REFUSED', blocker.message, blocker.remedy);
       }
-      await own.cutOver(cluster, of, use, ctx);
+      await base.cutOver(cluster, change, use, ctx);
     },
-    async drop(cluster, of, which, ctx) {
-      await own.drop(cluster, of, which, ctx);
+    async drop(cluster, change, which, ctx) {
+      await base.drop(cluster, change, which, ctx);
       if (!isManaged(cluster)) return;
       const views = await Promise.all(
-        cluster.nodes.map(({ id }) => own.look(cluster, { node: id, to: {} }, ctx)),
+        cluster.nodes.map(({ id }) => base.look(cluster, { node: id, to: {} }, ctx)),
       );
-      if (!views.some((view) => view.hasOther)) await ignore(cluster, of.node, false, ctx);
+      if (!views.some((view) => view.hasOther)) await setIgnored(cluster, change.node, false, ctx);
     },
   };
 }
 
-/** Where use_pg_rewind is on: for all, or in the files of one of `nodes`. */
-async function rewinds(
+/** Reports `use_pg_rewind` in the dynamic configuration, or in the local configuration of any of `nodes`. */
+async function rewindObstacles(
   { client, host }: Dependencies,
   cluster: ClusterSpec,
   nodes: readonly NodeSpec[],
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const obstacle = (where: string, how: string): Obstacle => ({
+  const obstacle = (location: string, fix: string): Obstacle => ({
     code: 'PATRONI_REWIND',
-    message: `use_pg_rewind is enabled in ${where}, so after a failover Patroni could copy pages between nodes with different storage settings`,
-    remedy: `Disable use_pg_rewind until the storage change is finalized. ${how}`,
+    message: `use_pg_rewind is enabled in ${location}, so after a failover Patroni could copy pages between nodes with different storage settings`,
+    remedy: `Disable use_pg_rewind until the storage change is finalized. ${fix}`,
   });
   const local = nodes.map(async (node) => {
-    // The last argument of a process is what own-tool.sh searches through: not the data.
-    const script = { script: ownRewind, args: [dataDirOf(node), '/dev/null'] };
+    // patronictl.sh searches the last argument of matching processes, so that argument must not be the data
+    // directory.
+    const script = { script: findRewindScript, args: [dataDirOf(node), '/dev/null'] };
     const { code, stdout, stderr } = await runScript(host(node), script, ctx);
     if (code !== 0) {
       throw new RollgateError(
@@ -101,14 +107,14 @@ async function rewinds(
       );
     }
     const [file = ''] = stdout.split('\n');
-    const how = `Set "use_pg_rewind: false" in ${file}, then run patronictl reload.`;
-    return file === '' ? [] : [{ ...obstacle(`${file} on ${node.id}`, how), node: node.id }];
+    const fix = `Set "use_pg_rewind: false" in ${file}, then run patronictl reload.`;
+    return file === '' ? [] : [{ ...obstacle(`${file} on ${node.id}`, fix), node: node.id }];
   });
-  const [{ postgresql }, ...found] = await Promise.all([readShared(client, cluster), ...local]);
+  const [{ postgresql }, ...obstacles] = await Promise.all([readShared(client, cluster), ...local]);
   const shared = obstacle(
     'the dynamic configuration',
     'Run: patronictl edit-config -s postgresql.use_pg_rewind=false',
   );
-  // Patroni takes any text for on, also "off".
-  return [...(postgresql?.use_pg_rewind ? [shared] : []), ...found.flat()];
+  // Patroni treats any nonempty string as true here, even "off".
+  return [...(postgresql?.use_pg_rewind ? [shared] : []), ...obstacles.flat()];
 }

@@ -11,6 +11,8 @@ import { type Dependencies, endedByOthers } from './lead.js';
 import { logFailure } from './log-failure.js';
 import { isLeader } from './status.js';
 
+/* The dependencies and maintenance mode checks shared by `switchover.ts` and `switchover-recovery.ts`. */
+
 export interface PatroniSwitchoverDeps extends Dependencies {
   /** The same dependencies, except that stopping a server leaves its Patroni running. */
   readonly idle: Dependencies;
@@ -23,18 +25,24 @@ export interface PatroniSwitchoverDeps extends Dependencies {
 export const isPaused = async (deps: Dependencies, cluster: ClusterSpec): Promise<boolean> =>
   (await deps.maintenance.look(cluster)).pause === true;
 
-/** @param fenced The node that its watchdog would restart as the primary if the switchover stalled. */
+/**
+ * Throws unless maintenance mode is active and the watchdog is not about to end it.
+ * @param fenced The node that its watchdog would restart as the primary if the switchover stalled.
+ */
 export const requireMaintenance = async (
   deps: Dependencies,
   cluster: ClusterSpec,
   fenced: NodeId,
   ctx: EffectContext,
 ): Promise<void> => {
-  if ((await deps.maintenance.holds(cluster, fenced, ctx)) && (await isPaused(deps, cluster))) return;
+  if ((await deps.maintenance.ensureArmed(cluster, fenced, ctx)) && (await isPaused(deps, cluster))) return;
   throw endedByOthers(cluster);
 };
 
-/** Outside maintenance mode, Patroni demotes a primary that lacks the leader lock, and its writes are lost. */
+/**
+ * Ends maintenance mode, provided that the holder of the leader lock accepts writes. Otherwise, Patroni would
+ * demote a primary that lacks the lock, and its writes would be lost.
+ */
 export const endMaintenance = async (
   deps: Dependencies,
   cluster: ClusterSpec,

@@ -29,7 +29,10 @@ const restartMs = 120_000;
 /** How long a crashed primary may take to restart before Patroni elects another. `prepare` has run a checkpoint. */
 const recoverMs = 15_000;
 
-/** Patroni recovers the cluster according to the state of the leader lock. */
+/**
+ * Handles an interrupted promotion by ending maintenance mode, so that Patroni recovers according to the
+ * leader lock.
+ */
 export const revive =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['revive'] =>
   async (cluster, _node, { timeoutMs }, ctx) => {
@@ -61,6 +64,7 @@ export const resume =
     await liftResuming(host, ctx);
   };
 
+/** Stops a replica. In maintenance mode only the server stops, and its Patroni keeps running. */
 export const restrain =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
@@ -70,7 +74,7 @@ export const restrain =
     }
     const spec = nodeSpec(cluster, node);
     const stop = new AbortController();
-    // Patroni first lets another standby confirm the commits, as soon as the leader notices.
+    // Before a synchronous standby stops, Patroni waits for the leader's HA loop to select another one.
     const waking = wakeLeader(deps, cluster, {
       ...ctx,
       signal: AbortSignal.any([ctx.signal, stop.signal]),
@@ -83,16 +87,17 @@ export const restrain =
     }
   };
 
+/** Ends maintenance mode, and waits until Patroni has made the node a streaming replica. */
 export const rejoin =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['rejoin'] =>
   async (cluster, node, upstream, { timeoutMs, pollMs }, ctx) => {
     await endMaintenance(deps, cluster, ctx);
     await saveUnarchived(deps, cluster, { node, upstream }, ctx);
     const spec = nodeSpec(cluster, node);
-    const runs = await deps.client
+    const status = await deps.client
       .get(cluster, node, '/cluster', ClusterStatus)
       .catch(logFailure(ctx, 'query Patroni'));
-    if (!runs) await deps.host(spec).lifecycle.start(deps.launch(cluster, node), ctx);
+    if (!status) await deps.host(spec).lifecycle.start(deps.launch(cluster, node), ctx);
     await awaitStream(deps, cluster, node, upstream, { timeoutMs, pollMs }, ctx);
     await awaitSynchronous(deps, cluster, upstream, timeoutMs, ctx);
   };
@@ -102,7 +107,7 @@ export const recover =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['recover'] =>
   async (cluster, node, { pollMs }, ctx) => {
     const { client, idle, maintenance } = deps;
-    if (!(await maintenance.isOurs(cluster))) return;
+    if (!(await maintenance.isOwnedByRollgate(cluster))) return;
     // Another node that has the lock is being promoted.
     const holder = (await maintenance.look(cluster)).members.find(isLeader)?.name;
     if (holder !== undefined && holder !== node) return;
@@ -132,7 +137,10 @@ function requireNoOtherPrimary(
   return requireNoPrimary(deps, cluster, others, remedy, ctx);
 }
 
-/** Another node that has the lock may still be promoted, e.g. when its `pre_promote` has ended. */
+/**
+ * Waits until no other node holds the leader lock. A holder could still be promoted, for example after its
+ * `pre_promote` script.
+ */
 async function awaitLock(
   { maintenance }: Dependencies,
   cluster: ClusterSpec,
@@ -144,8 +152,8 @@ async function awaitLock(
   const isFree = async (): Promise<boolean> => {
     holder = (await maintenance.look(cluster)).members.find(isLeader)?.name;
     if (holder === undefined || holder === node) return true;
-    // The holder's Patroni gives the lock up when it notices that its server is stopped.
-    void maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
+    // The holder's Patroni releases the lock when it notices that its server has stopped.
+    void maintenance.renew(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
     await maintenance.wake(cluster, holder);
     return false;
   };
@@ -157,33 +165,36 @@ async function awaitLock(
   );
 }
 
-/** @param wanted the node that has to lead; default: any */
+/** Waits until `expected`, or by default any node, holds the leader lock. */
 async function awaitLeader(
   { client, maintenance }: Dependencies,
   cluster: ClusterSpec,
   timeoutMs: number,
   ctx: EffectContext,
-  wanted?: NodeId,
+  expected?: NodeId,
 ): Promise<void> {
-  const leads = async (): Promise<boolean> => {
+  const hasLeader = async (): Promise<boolean> => {
     for (const { id } of cluster.nodes) await maintenance.wake(cluster, id);
     for (const { id } of cluster.nodes) {
-      const seen = await client
+      const status = await client
         .get(cluster, id, '/cluster', ClusterStatus)
         .catch(logFailure(ctx, 'query Patroni'));
-      if (seen) return seen.members.some((m) => isLeader(m) && (wanted === undefined || m.name === wanted));
+      if (status)
+        return status.members.some((m) => isLeader(m) && (expected === undefined || m.name === expected));
     }
     return false;
   };
-  if (await waitUntil(leads, { timeoutMs, pollMs: wakeEveryMs }, ctx)) return;
+  if (await waitUntil(hasLeader, { timeoutMs, pollMs: wakeEveryMs }, ctx)) return;
   throw new RollgateError(
     'NO_PRIMARY',
-    `${wanted === undefined ? 'no node acquired' : `${wanted} did not acquire`} the Patroni leader lock within ${timeoutMs} ms`,
+    `${expected === undefined ? 'no node acquired' : `${expected} did not acquire`} the Patroni leader lock within ${timeoutMs} ms`,
     'Check the Patroni logs.',
   );
 }
 
-/** After every promotion commits wait for nobody, until Patroni has chosen who confirms them. */
+/**
+ * Waits until Patroni selects a synchronous standby. After a promotion, commits are asynchronous until then.
+ */
 async function awaitSynchronous(
   { client, maintenance }: Dependencies,
   cluster: ClusterSpec,
@@ -192,12 +203,12 @@ async function awaitSynchronous(
   ctx: EffectContext,
 ): Promise<void> {
   if (!isSynchronous(await client.get(cluster, primary, '/config', SharedSettings))) return;
-  const isBack = async (): Promise<boolean> => {
+  const hasSyncStandby = async (): Promise<boolean> => {
     if ((await client.get(cluster, primary, '/cluster', ClusterStatus)).members.some(confirms)) return true;
     await maintenance.wake(cluster, primary);
     return false;
   };
-  if (await waitUntil(isBack, { timeoutMs, pollMs: 500 }, ctx)) return;
+  if (await waitUntil(hasSyncStandby, { timeoutMs, pollMs: 500 }, ctx)) return;
   throw new RollgateError(
     'NODE_UNHEALTHY',
     `Patroni did not select a synchronous standby within ${timeoutMs} ms`,
@@ -205,21 +216,21 @@ async function awaitSynchronous(
   );
 }
 
-/** Wake the leader again and again, until told to stop. */
+/** Triggers the leader's HA loop every second until `ctx.signal` is aborted. */
 async function wakeLeader(
   { client, maintenance }: Dependencies,
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<void> {
   const { signal } = ctx;
-  const [any] = cluster.nodes;
-  while (any && !signal.aborted) {
+  const [first] = cluster.nodes;
+  while (first && !signal.aborted) {
     await sleepUnlessAborted(1000, signal);
-    const seen = await client
-      .get(cluster, any.id, '/cluster', ClusterStatus)
+    const status = await client
+      .get(cluster, first.id, '/cluster', ClusterStatus)
       .catch(logFailure(ctx, 'query Patroni'));
-    // All nodes are woken if there is no answer: one of them leads.
-    const leader = seen?.members.find(isLeader)?.name;
+    // If the leader is unknown, trigger every node.
+    const leader = status?.members.find(isLeader)?.name;
     await Promise.all(
       (leader === undefined ? cluster.nodes.map((n) => n.id) : [leader]).map((id) =>
         maintenance.wake(cluster, id),

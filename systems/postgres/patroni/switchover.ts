@@ -30,16 +30,20 @@ import {
 } from './switchover-context.js';
 import { recover, rejoin, restrain, resume, revive } from './switchover-recovery.js';
 
-/** For so long the maintenance mode is not asked for again before the primary is stopped, ms. */
-const modeKnownMs = 500;
-/** A replica that has lost its primary asks for it again after so long, and a bit: `wal_retrieve_retry_interval`, ms. */
-const streamMs = 8000;
+/** If the last check of maintenance mode is older than this, it is repeated before the primary stops. */
+const recheckAfterMs = 500;
+/**
+ * How long a replica may take to reconnect. This is the default `wal_retrieve_retry_interval` plus a margin.
+ */
+const reconnectMs = 8000;
 
 /**
- * The switchover of a cluster that Patroni manages. In maintenance mode Patroni starts and promotes nothing by itself, so the
- * fence and the proof of the exact position are ours. The lock is moved first: the old primary's Patroni gives it up because
- * its server is down, and the candidate's takes it and promotes, with its callbacks. So whoever ends the maintenance mode at
- * whichever moment gets a cluster whose lock and primary agree.
+ * Creates the switchover for a Patroni cluster. It runs in maintenance mode, where Patroni neither starts nor
+ * promotes servers automatically, so rollgate can fence the primary and verify the candidate's LSN.
+ *
+ * The old primary's Patroni then releases the leader lock because its server is down. The candidate's Patroni
+ * acquires the lock, promotes its server and runs its callbacks. Because the lock moves first, it agrees with
+ * the primary whenever maintenance mode ends.
  */
 export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
   /** Patroni keeps running while its server is stopped. */
@@ -59,7 +63,7 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     reconcile: undefined,
     handover,
     rehearse: (...input) => rehearse(deps, ...input),
-    look: look(deps),
+    look: observe(deps),
     prepare: prepare(deps),
     makeReady: makeReady(deps),
 
@@ -87,47 +91,47 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
 
 const usesHandover = (cluster: ClusterSpec): boolean => settingsOf(cluster).patroni.switchover === 'patroni';
 
-const look =
+const observe =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['look'] =>
   async (cluster, group, options, ctx) => {
     const { maintenance, postgres } = deps;
-    const [nodes, seen] = await Promise.all([
+    const [nodes, status] = await Promise.all([
       postgres.look(cluster, group, options, ctx),
       maintenance.look(cluster).catch(messageOf),
     ]);
-    if (typeof seen === 'string') {
+    if (typeof status === 'string') {
       // Without the leader lock and the tags, no node is known to be the primary or a candidate.
       await sleep(wakeEveryMs, ctx.signal);
-      return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: seen }));
+      return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: status }));
     }
-    const isLed = nodes.some((n) => n.kind === 'primary');
-    if (seen.pause === true) {
+    const hasPrimary = nodes.some((n) => n.kind === 'primary');
+    if (status.pause === true) {
       // An unreachable node prevents any promotion. If that persists, let the watchdogs return control to Patroni.
-      const isStuck = !isLed && nodes.some((n) => n.kind === 'unknown');
+      const isStuck = !hasPrimary && nodes.some((n) => n.kind === 'unknown');
       // Do not wait for the watchdogs while writes are blocked.
-      const kept = isStuck
+      const renewal = isStuck
         ? undefined
-        : maintenance.keep(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
-      if (!options.quick) await kept;
-    } else if (!isLed) {
-      // Patroni chooses the primary now: if we chose too, there might be two.
+        : maintenance.renew(cluster, ctx).catch(logFailure(ctx, 'reset the watchdog timers'));
+      if (!options.quick) await renewal;
+    } else if (!hasPrimary) {
+      // Patroni is electing a primary, so a promotion by rollgate could create a second one.
       await sleep(wakeEveryMs, ctx.signal);
       return nodes.map(({ node }) => ({ node, kind: 'unknown', reason: 'Patroni is electing a primary' }));
     }
-    const { members } = seen;
+    const { members } = status;
     // In synchronous mode, Patroni switches over only to a synchronous standby.
-    const isBound = usesHandover(cluster) && members.some(confirms);
+    const needsSyncStandby = usesHandover(cluster) && members.some(confirms);
     const barred = members
-      .filter((m) => hasTag(m, 'nofailover') || (isBound && !confirms(m)))
+      .filter((m) => hasTag(m, 'nofailover') || (needsSyncStandby && !confirms(m)))
       .map((m) => m.name);
-    return keptByLock(nodes, members).map((n) => (barred.includes(n.node) ? withoutPosition(n) : n));
+    return applyLeaderLock(nodes, members).map((n) => (barred.includes(n.node) ? withoutPosition(n) : n));
   };
 
 const prepare =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['prepare'] =>
   async (cluster, from, _candidates, ctx) => {
     const { maintenance, sessions } = deps;
-    // A checkpoint writes what the shutdown would have to; slots are Patroni's.
+    // A checkpoint now shortens the shutdown. Patroni manages the replication slots.
     await Promise.all(
       cluster.nodes.map(({ id }) =>
         sessions.on(cluster, id, (session) => session.query('CHECKPOINT'), { statementTimeoutMs: 300_000 }),
@@ -139,7 +143,7 @@ const prepare =
 
 const makeReady =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['makeReady'] =>
-  async (cluster, primary, heir, ctx) => {
+  async (cluster, primary, candidate, ctx) => {
     const { maintenance, stopCallbacks } = deps;
     const { address } = nodeSpec(cluster, primary);
     stopCallbacks.set(address, await findStopCallback(deps, cluster, primary, primary, ctx));
@@ -148,9 +152,10 @@ const makeReady =
       void answersAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
     // Maintenance mode may have expired during the canary write, or an operator may have ended it.
     if (!(await isPaused(deps, cluster))) await maintenance.begin(cluster, ctx);
-    // The primary may have died since the canary: until the successor streams again, another may be ahead.
-    await awaitStream(deps, cluster, heir, primary, { timeoutMs: streamMs, pollMs: 20 }, ctx).catch(
-      logFailure(ctx, `verify that ${heir} is streaming`),
+    // The primary may have restarted since the canary write. Until the candidate streams again, another
+    // replica may be ahead.
+    await awaitStream(deps, cluster, candidate, primary, { timeoutMs: reconnectMs, pollMs: 20 }, ctx).catch(
+      logFailure(ctx, `verify that ${candidate} is streaming`),
     );
     ctx.signal.throwIfAborted();
   };
@@ -160,11 +165,12 @@ const fence =
   async (cluster, primary, options, ctx) => {
     const { idle, postgres } = deps;
     await requireMaintenance(deps, cluster, primary, ctx);
-    const askedAt = performance.now();
+    const checkedAt = performance.now();
     const beforeStop = async (): Promise<void> => {
       await options.beforeStop?.();
-      // Clients may have taken their time to end their transactions.
-      if (performance.now() - askedAt >= modeKnownMs) await requireMaintenance(deps, cluster, primary, ctx);
+      // Pausing the clients can take a while, because their transactions must finish.
+      if (performance.now() - checkedAt >= recheckAfterMs)
+        await requireMaintenance(deps, cluster, primary, ctx);
     };
     const fence = await postgres.fence(cluster, primary, { ...options, beforeStop }, ctx);
     // Patroni releases the leader lock eventually in any case, so trigger that before checking the candidates.
@@ -192,14 +198,17 @@ const notifyStopped = async (
   await runStopCallback(deps, cluster, node, command, ctx);
 };
 
-/** A node that may not lead is no candidate, whatever it has. */
-const withoutPosition = (standing: NodeState): NodeState =>
-  standing.kind === 'replica'
-    ? { node: standing.node, kind: 'replica', ...(standing.guard && { guard: standing.guard }) }
-    : standing;
+/** Hides a replica's position, which excludes it from promotion. */
+const withoutPosition = (state: NodeState): NodeState =>
+  state.kind === 'replica'
+    ? { node: state.node, kind: 'replica', ...(state.guard && { guard: state.guard }) }
+    : state;
 
-/** Patroni keeps whoever has its lock, and ends any other primary: no client may be sent to that one. */
-function keptByLock(nodes: readonly NodeState[], members: readonly Member[]): readonly NodeState[] {
+/**
+ * Marks the primary as unknown if another node holds the leader lock. Patroni will demote it, so it must not
+ * receive clients.
+ */
+function applyLeaderLock(nodes: readonly NodeState[], members: readonly Member[]): readonly NodeState[] {
   const leader = members.find(isLeader)?.name;
   const [primary, second] = nodes.filter((n) => n.kind === 'primary');
   if (!primary || second || leader === undefined || leader === primary.node) return nodes;

@@ -26,7 +26,7 @@ import { patroniAsManager } from './standby-start.js';
 import { storageUnderPatroni } from './storage.js';
 import { createPatroniSwitchover } from './switchover.js';
 
-/** Whoever begins the maintenance mode must be sure that it ends. */
+/** Reports hosts without watchdog support, which is needed to end maintenance mode after a worker crash. */
 const hostObstacles = (cluster: ClusterSpec, host: SystemDependencies['host']): Obstacle[] =>
   cluster.nodes
     .filter((node) => !host(node).has('watchdog'))
@@ -37,9 +37,12 @@ const hostObstacles = (cluster: ClusterSpec, host: SystemDependencies['host']): 
       remedy: 'Set host.kind to "installed", and use the Patroni systemd unit as host.service.',
     }));
 
-/** PostgreSQL as it is, and for clusters with `manager: patroni` what Patroni has a word in. */
+/**
+ * Wraps the PostgreSQL system so that clusters with `manager: patroni` use the Patroni variant of each
+ * operation.
+ */
 export function withPatroni(
-  own: DataSystem & {
+  base: DataSystem & {
     readonly switchover: FencedSwitchover;
     readonly migration: MigrationFacet;
     readonly growth: GrowthFacet;
@@ -48,7 +51,7 @@ export function withPatroni(
 ): DataSystem {
   const client = createPatroniClient(deps.secrets);
   const launch: DataSystem['launch'] = (cluster, node) => ({
-    ...own.launch(cluster, node),
+    ...base.launch(cluster, node),
     ...(isManaged(cluster) && { supervisor: 'active' }),
   });
   const managed = createPatroniSwitchover({
@@ -58,33 +61,33 @@ export function withPatroni(
     client,
     maintenance: createMaintenance(client, deps.host),
   });
-  const by = (cluster: ClusterSpec) => (isManaged(cluster) ? managed : own.switchover);
+  const switchover = (cluster: ClusterSpec) => (isManaged(cluster) ? managed : base.switchover);
   const growth = growthUnderPatroni({ ...deps, sessions, launch, client });
-  const grows = (cluster: ClusterSpec) => (isManaged(cluster) ? growth : own.growth);
-  const migration = migrationUnderPatroni(own.migration, { client, sessions });
+  const growthFor = (cluster: ClusterSpec) => (isManaged(cluster) ? growth : base.growth);
+  const migration = migrationUnderPatroni(base.migration, { client, sessions });
   const anyGrowth: GrowthFacet = {
-    inspect: (cluster, ...input) => grows(cluster).inspect(cluster, ...input),
-    retire: (cluster, ...input) => grows(cluster).retire(cluster, ...input),
-    fill: (cluster, ...input) => grows(cluster).fill(cluster, ...input),
-    start: (cluster, ...input) => grows(cluster).start(cluster, ...input),
-    admit: (cluster, ...input) => grows(cluster).admit(cluster, ...input),
+    inspect: (cluster, ...input) => growthFor(cluster).inspect(cluster, ...input),
+    retire: (cluster, ...input) => growthFor(cluster).retire(cluster, ...input),
+    fill: (cluster, ...input) => growthFor(cluster).fill(cluster, ...input),
+    start: (cluster, ...input) => growthFor(cluster).start(cluster, ...input),
+    admit: (cluster, ...input) => growthFor(cluster).admit(cluster, ...input),
   };
   return {
-    ...own,
+    ...base,
     launch,
     async observe(cluster, ctx) {
-      if (!isManaged(cluster)) return own.observe(cluster, ctx);
-      const [view, facts] = await Promise.all([own.observe(cluster, ctx), readPatroni(client, cluster)]);
-      const seen = viewUnderPatroni(cluster, view, facts);
-      return { ...seen, obstacles: [...seen.obstacles, ...hostObstacles(cluster, deps.host)] };
+      if (!isManaged(cluster)) return base.observe(cluster, ctx);
+      const [view, facts] = await Promise.all([base.observe(cluster, ctx), readPatroni(client, cluster)]);
+      const combined = viewUnderPatroni(cluster, view, facts);
+      return { ...combined, obstacles: [...combined.obstacles, ...hostObstacles(cluster, deps.host)] };
     },
     async dependents(cluster, ...input) {
-      const { notes = [], obstacles = [] } = (await own.dependents?.(cluster, ...input)) ?? {};
+      const { notes = [], obstacles = [] } = (await base.dependents?.(cluster, ...input)) ?? {};
       return { notes: [...notes, ...(isManaged(cluster) ? patroniNotes(cluster) : [])], obstacles };
     },
-    // Patroni starts the nodes that it manages as what they have to be.
+    // Patroni decides in which role its nodes start.
     startAsReplica: (cluster, ...input) =>
-      isManaged(cluster) ? Promise.resolve() : own.startAsReplica(cluster, ...input),
+      isManaged(cluster) ? Promise.resolve() : base.startAsReplica(cluster, ...input),
     migration,
     standbyStart: createStandbyStart({
       ...deps,
@@ -98,33 +101,35 @@ export function withPatroni(
     growth: withSlotLimit(anyGrowth, { sessions, host: deps.host }),
     switchover: {
       kind: 'fence',
-      look: (cluster, ...input) => by(cluster).look(cluster, ...input),
-      prepare: (cluster, ...input) => by(cluster).prepare(cluster, ...input),
+      look: (cluster, ...input) => switchover(cluster).look(cluster, ...input),
+      prepare: (cluster, ...input) => switchover(cluster).prepare(cluster, ...input),
       async rehearse(cluster, candidates, ...input) {
-        const found = await Promise.all([
-          by(cluster).rehearse?.(cluster, candidates, ...input) ?? [],
+        const obstacles = await Promise.all([
+          switchover(cluster).rehearse?.(cluster, candidates, ...input) ?? [],
           settingObstacles(sessions, cluster, candidates),
           backlogObstacles(sessions, cluster),
           unloggedObstacles(sessions, cluster),
           repmgrObstacles(sessions, cluster, candidates),
         ]);
-        return distinctObstacles(found.flat());
+        return distinctObstacles(obstacles.flat());
       },
-      handover: (cluster) => by(cluster).handover?.(cluster),
-      makeReady: async (cluster, ...input) => by(cluster).makeReady?.(cluster, ...input),
-      quicken: async (cluster, ctx) => (await by(cluster).quicken?.(cluster, ctx)) ?? [],
+      handover: (cluster) => switchover(cluster).handover?.(cluster),
+      makeReady: async (cluster, ...input) => switchover(cluster).makeReady?.(cluster, ...input),
+      quicken: async (cluster, ctx) => (await switchover(cluster).quicken?.(cluster, ctx)) ?? [],
       callsBeforeStop: true,
-      fence: (cluster, ...input) => by(cluster).fence(cluster, ...input),
-      promote: (cluster, ...input) => by(cluster).promote(cluster, ...input),
-      abandon: (cluster, ...input) => by(cluster).abandon(cluster, ...input),
-      revive: (cluster, ...input) => by(cluster).revive(cluster, ...input),
-      resume: (cluster, ...input) => by(cluster).resume(cluster, ...input),
-      recover: async (cluster, ...input) => by(cluster).recover?.(cluster, ...input),
-      restrain: (cluster, ...input) => by(cluster).restrain(cluster, ...input),
-      rejoin: (cluster, ...input) => by(cluster).rejoin(cluster, ...input),
-      overrides: async (cluster, ...input) => (await by(cluster).overrides?.(cluster, ...input)) ?? [],
-      reconcile: async (cluster, ...input) => (await by(cluster).reconcile?.(cluster, ...input)) ?? [],
-      tidy: (cluster, ...input) => by(cluster).tidy(cluster, ...input),
+      fence: (cluster, ...input) => switchover(cluster).fence(cluster, ...input),
+      promote: (cluster, ...input) => switchover(cluster).promote(cluster, ...input),
+      abandon: (cluster, ...input) => switchover(cluster).abandon(cluster, ...input),
+      revive: (cluster, ...input) => switchover(cluster).revive(cluster, ...input),
+      resume: (cluster, ...input) => switchover(cluster).resume(cluster, ...input),
+      recover: async (cluster, ...input) => switchover(cluster).recover?.(cluster, ...input),
+      restrain: (cluster, ...input) => switchover(cluster).restrain(cluster, ...input),
+      rejoin: (cluster, ...input) => switchover(cluster).rejoin(cluster, ...input),
+      overrides: async (cluster, ...input) =>
+        (await switchover(cluster).overrides?.(cluster, ...input)) ?? [],
+      reconcile: async (cluster, ...input) =>
+        (await switchover(cluster).reconcile?.(cluster, ...input)) ?? [],
+      tidy: (cluster, ...input) => switchover(cluster).tidy(cluster, ...input),
     },
   };
 }

@@ -3,15 +3,15 @@ import { RollgateError } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
 import { program } from '../../../shell/load-script.js';
 
-/** Ends well where the errand could do its work. */
+/** A script that succeeds if the watchdog would be able to use `patronictl`. */
 export const tryTool = program(import.meta.url, './try-tool.sh');
 
 export const dataDirOf = (node: NodeSpec): string => DataDirectory.parse(node.host) ?? '';
 
 /**
- * The machine needs patronictl: without it nobody would end the maintenance mode there.
- * @returns the lines that name callbacks in the configuration of its Patroni
- * @throws SYSTEM_REFUSED, HOST_UNKNOWN
+ * Verifies that `patronictl` works on the host, where the watchdog needs it to end maintenance mode.
+ * @returns The lines of the Patroni configuration that define callbacks.
+ * @throws `SYSTEM_REFUSED` or `HOST_UNKNOWN`.
  */
 export async function requireTool(host: NodeHost, scope: string, ctx: EffectContext): Promise<string> {
   const { code, stdout, stderr } = await host.exec.run(

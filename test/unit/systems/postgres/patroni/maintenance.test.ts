@@ -45,20 +45,20 @@ test.each([false, true])(
   'R-ROLL-7: whoever comes while a machine starts the old primary hears so each time; another one gone: %s',
   async (gone) => {
     const maintenance = maintenanceWhere({ ends: true, gone });
-    await maintenance.keep(cluster, ctx);
-    expect(await maintenance.holds(cluster, 'p1', ctx)).toBe(false);
-    expect(await maintenance.holds(cluster, 'p1', ctx)).toBe(false);
-    expect(maintenance.surelyHolds(cluster, 'p1')).toBe(false);
+    await maintenance.renew(cluster, ctx);
+    expect(await maintenance.ensureArmed(cluster, 'p1', ctx)).toBe(false);
+    expect(await maintenance.ensureArmed(cluster, 'p1', ctx)).toBe(false);
+    expect(maintenance.isRecentlyArmed(cluster, 'p1')).toBe(false);
   },
 );
 
 test('R-ROLL-7: a process that was frozen is not sure of the machines any more', async () => {
   const maintenance = maintenanceWhere({ ends: false });
-  await maintenance.keep(cluster, ctx);
-  expect(maintenance.surelyHolds(cluster, 'p1')).toBe(true);
+  await maintenance.renew(cluster, ctx);
+  expect(maintenance.isRecentlyArmed(cluster, 'p1')).toBe(true);
   const now = performance.now();
   vi.spyOn(performance, 'now').mockReturnValue(now + 16_000);
-  expect(maintenance.surelyHolds(cluster, 'p1')).toBe(false);
+  expect(maintenance.isRecentlyArmed(cluster, 'p1')).toBe(false);
 });
 
 test('R-ROLL-7: it asks nobody to take over then', async () => {
