@@ -1,5 +1,14 @@
 import type { Trial } from './trial.js';
 
+/*
+ * Types and result constructors for the conformance checks. `rollgate adapter test` runs these checks against
+ * a live cluster to verify that its adapter behaves as rollgate expects.
+ */
+
+/**
+ * The outcome of a check. `holds` means passed, `not-offered` means that the adapter lacks the capability,
+ * and `not-tried` means skipped. `seen` describes what the check observed.
+ */
 export type Finding =
   /** `not-put-back`: the cluster differs from its original state, but no action is required. */
   | { readonly kind: 'holds' | 'not-offered' | 'not-tried' | 'not-put-back'; readonly seen: string }
@@ -11,9 +20,9 @@ export interface Check {
   readonly name: string;
   /** The property that the check verifies. */
   readonly claim: string;
-  /** What it does to nodes; absent: nothing that clients would notice. */
+  /** Describes how the check disrupts the cluster. Omitted if clients are not affected. */
   readonly breaks?: string;
-  readonly run: (trial: Trial) => Promise<Finding>;
+  readonly run: (harness: Trial) => Promise<Finding>;
 }
 
 export const holds = (seen: string): Finding => ({ kind: 'holds', seen });

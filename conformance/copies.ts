@@ -4,22 +4,27 @@ import { join } from 'node:path';
 import { comparesCopies } from '../core/plan/capabilities.js';
 import { type Check, fails, holds, notOffered } from './check.js';
 
+/*
+ * Conformance checks for the adapter's optional `compare` and `backup` operations. Each check calls the
+ * operation before and after a write, to detect a result that does not depend on the data.
+ */
+
 export const copies: Check = {
   name: 'copies',
   claim: 'all nodes have identical data at the same log entry while writes continue',
-  async run(trial) {
-    const { system, cluster, ctx } = trial;
-    if (!system.backup || !comparesCopies(await trial.offers()))
+  async run(harness) {
+    const { system, cluster, ctx } = harness;
+    if (!system.backup || !comparesCopies(await harness.offers()))
       return notOffered('the adapter does not implement "compare"');
     const writer = { isOver: false };
     const writing = (async () => {
-      while (!writer.isOver) await trial.write();
+      while (!writer.isOver) await harness.write();
     })();
-    // Waited for below; a failure before that must not end this process.
+    // Prevent an unhandled rejection. The promise is awaited in the `finally` block.
     writing.catch(() => undefined);
     try {
       const first = await system.backup.compare(cluster, ctx);
-      await trial.write();
+      await harness.write();
       const second = first.verdict === 'pass' ? await system.backup.compare(cluster, ctx) : first;
       if (second.verdict !== 'pass') {
         return fails(
@@ -44,17 +49,17 @@ export const copies: Check = {
 export const backup: Check = {
   name: 'backup',
   claim: 'a backup includes earlier writes (restoring is not tested)',
-  async run(trial) {
-    const { system, cluster, ctx } = trial;
-    const offered = (await trial.offers()).backup;
+  async run(harness) {
+    const { system, cluster, ctx } = harness;
+    const offered = (await harness.offers()).backup;
     if (!system.backup || offered === false) return notOffered('backups are not available for this cluster');
-    // Those that are restored are tried by every run that makes one.
+    // `true` means that the system can also restore its backups.
     if (offered === true)
       return { kind: 'not-tried', seen: 'each run already verifies its backups with a test restore' };
     const directory = await mkdtemp(join(tmpdir(), 'rollgate-backup-'));
-    trial.undoLater(`remove ${directory}`, () => rm(directory, { recursive: true, force: true }));
+    harness.addUndo(`remove ${directory}`, () => rm(directory, { recursive: true, force: true }));
     const first = await system.backup.save(cluster, join(directory, 'first'), ctx);
-    await trial.write();
+    await harness.write();
     const second = await system.backup.save(cluster, join(directory, 'second'), ctx);
     if (first.sha256 === second.sha256) {
       return fails(

@@ -3,14 +3,19 @@ import type { GroupId, ProbeClient } from '../core/index.js';
 import { sleep, waitUntil } from '../util/poll.js';
 import { type Trial, Unfit, writesUnacknowledged } from './trial.js';
 
-const writers = 4;
-/** After a write that was not acknowledged, ms. */
-const againMs = 10;
+/*
+ * Generates write load for the switchover conformance check, and counts the acknowledged writes that were
+ * lost.
+ */
 
-/** Those of the other checks have low numbers, and each writer of this one has a number of its own. */
+const writers = 4;
+/** The delay after a write that was not acknowledged. */
+const retryMs = 10;
+
+/** Writer IDs are never reused, and start high to avoid the IDs that other checks use. */
 let lastWriter = 10_000;
 
-interface Written<T> {
+interface LoadResult<T> {
   readonly result: T;
   readonly acknowledged: number;
   readonly lost: number;
@@ -18,31 +23,32 @@ interface Written<T> {
 }
 
 /**
- * Write to a group without a pause: from before `body` until each writer has been acknowledged once more after it. Then all is read back.
- * @throws Unfit
+ * Runs `body` while several writers write continuously to a group, then reads the writes back. Each writer
+ * has at least one write acknowledged before `body` starts and one after it finishes.
+ * @throws {@link PreconditionError} if writes are not acknowledged.
  */
 export async function whileWriting<T>(
-  trial: Trial,
+  harness: Trial,
   group: GroupId,
   body: () => Promise<T>,
-): Promise<Written<T>> {
-  const { system, cluster, ctx, patience } = trial;
+): Promise<LoadResult<T>> {
+  const { system, cluster, ctx, timeouts } = harness;
   const { probe } = system;
   if (!probe) throw new Unfit(`${system.name} does not support the write probe`, '');
-  const open = new Set<string>();
+  const unverified = new Set<string>();
   const counts = new Map<number, number>();
-  const over = new AbortController();
+  const stop = new AbortController();
   let reason = 'no response was received';
   const write = async (client: ProbeClient, writer: number): Promise<void> => {
     try {
-      for (let seq = 1; !over.signal.aborted; seq++) {
-        const outcome = await client.write({ runId: ctx.runId, writer, seq }, patience.look);
+      for (let seq = 1; !stop.signal.aborted; seq++) {
+        const outcome = await client.write({ runId: ctx.runId, writer, seq }, timeouts.requestMs);
         if (outcome.kind === 'acknowledged') {
-          open.add(`${writer}/${seq}`);
+          unverified.add(`${writer}/${seq}`);
           counts.set(writer, (counts.get(writer) ?? 0) + 1);
         } else reason = outcome.reason;
-        // Also a client that answers at once lets timers run.
-        await (outcome.kind === 'acknowledged' ? setImmediate() : sleep(againMs));
+        // Yield to the event loop, so that a client that responds immediately cannot starve timers.
+        await (outcome.kind === 'acknowledged' ? setImmediate() : sleep(retryMs));
       }
     } finally {
       await client.close();
@@ -52,14 +58,14 @@ export async function whileWriting<T>(
   const untilEachHasWritten = async (): Promise<void> => {
     const before = new Map(counts);
     const haveAllWritten = (): boolean => ids.every((id) => counts.get(id) !== before.get(id));
-    if (!(await waitUntil(haveAllWritten, { timeoutMs: patience.recovery, pollMs: againMs }, ctx)))
+    if (!(await waitUntil(haveAllWritten, { timeoutMs: timeouts.recoveryMs, pollMs: retryMs }, ctx)))
       throw writesUnacknowledged(reason);
   };
-  const began = performance.now();
+  const startedAt = performance.now();
   const writing = Promise.all(
     ids.map((id) => write(probe.connect(cluster, { name: 'adapter-test', group }), id)),
   );
-  // Waited for below; a failure before that must not end this process.
+  // Prevent an unhandled rejection. The promise is awaited in the `finally` block.
   writing.catch(() => undefined);
   let result: T;
   try {
@@ -67,10 +73,11 @@ export async function whileWriting<T>(
     result = await body();
     await untilEachHasWritten();
   } finally {
-    over.abort();
+    stop.abort();
     await writing;
   }
-  const [acknowledged, tookMs] = [open.size, performance.now() - began];
-  for await (const { writer, seq } of probe.readBack(cluster, ctx.runId)) open.delete(`${writer}/${seq}`);
-  return { result, acknowledged, lost: open.size, tookMs };
+  const [acknowledged, tookMs] = [unverified.size, performance.now() - startedAt];
+  for await (const { writer, seq } of probe.readBack(cluster, ctx.runId))
+    unverified.delete(`${writer}/${seq}`);
+  return { result, acknowledged, lost: unverified.size, tookMs };
 }

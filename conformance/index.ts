@@ -36,30 +36,30 @@ export async function testAdapter({
   const { host, system: systemOf } = createAdapters({
     secrets,
     plugins: await loadPlugins(plugins),
-    onSlow: (what) => void slow.push(what),
+    onSlow: (call) => void slow.push(call),
   });
-  const tried: Tried[] = [];
+  const results: Tried[] = [];
   await runChecks({
     ...options,
     cluster,
     host,
     system: systemOf(cluster.system),
-    patience: { look: 10_000, recovery: 60_000, poll: 100 },
-    onTried(found) {
-      const [last, ...more] = slow.splice(0).reverse();
+    timeouts: { requestMs: 10_000, recoveryMs: 60_000, pollMs: 100 },
+    onTried(result) {
+      const [last, ...earlier] = slow.splice(0).reverse();
       const others =
-        more.length === 0
+        earlier.length === 0
           ? ''
-          : `; ${counted(more.length, 'other call')} also took more than half of the timeout`;
-      // The last words of a program may hold what it was given.
-      const one = {
-        ...found,
-        seen: secrets.redact(found.seen),
+          : `; ${counted(earlier.length, 'other call')} also took more than half of the timeout`;
+      // An adapter's error output may contain the secrets that were passed to it.
+      const redacted = {
+        ...result,
+        seen: secrets.redact(result.seen),
         ...(last !== undefined && { slow: `${last}${others}` }),
       };
-      tried.push(one);
-      onTried(one);
+      results.push(redacted);
+      onTried(redacted);
     },
   });
-  return tried;
+  return results;
 }

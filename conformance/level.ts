@@ -2,14 +2,19 @@ import { type EffectContext, nodesOf, type NodeView, valueOf } from '../core/ind
 import { compareVersions } from '../core/plan/version-path.js';
 import { type Check, fails, holds, notOffered, notTried } from './check.js';
 
+/**
+ * The conformance check for feature levels. A feature level is the cluster-wide version of the protocol and
+ * data format, which is changed separately from the installed software. The check switches to another level
+ * that all nodes support, and then back.
+ */
 export const level: Check = {
   name: 'level',
   claim: 'all nodes change their feature level at the same log entry, in both directions',
   breaks: 'changes the feature level and restores it',
-  async run(trial) {
-    const { system, cluster, ctx } = trial;
+  async run(harness) {
+    const { system, cluster, ctx } = harness;
     const { versionSwitch } = system;
-    const offers = await trial.offers();
+    const offers = await harness.offers();
     if (!offers.versionSwitch || !versionSwitch) return notOffered('the system has no feature levels');
     if (versionSwitch.kind !== 'by-command')
       return notOffered(`${system.name} changes its feature level automatically`);
@@ -18,31 +23,33 @@ export const level: Check = {
       return notTried(
         'the adapter does not implement "lower", so a feature level change could not be undone',
       );
-    const { group } = await trial.whole();
-    const now = group.featureLevel && valueOf(group.featureLevel.active);
-    const known = group.nodes.map((n) => (n.understands && valueOf(n.understands)) ?? []);
-    const [other] = (known[0] ?? []).filter((l) => l !== now && known.every((of) => of.includes(l)));
-    if (now === undefined || other === undefined)
+    const { group } = await harness.waitHealthy();
+    const original = group.featureLevel && valueOf(group.featureLevel.active);
+    const supported = group.nodes.map((n) => (n.understands && valueOf(n.understands)) ?? []);
+    const [other] = (supported[0] ?? []).filter(
+      (l) => l !== original && supported.every((levels) => levels.includes(l)),
+    );
+    if (original === undefined || other === undefined)
       return notTried(
-        `this check requires all nodes to support a second feature level in addition to ${now ?? 'the current level'}`,
+        `this check requires all nodes to support a second feature level in addition to ${original ?? 'the current level'}`,
       );
-    trial.announce(`Changing the feature level from ${now} to ${other} and back`);
-    const change = (to: string, by: EffectContext): Promise<void> =>
-      (compareVersions(to, to === now ? other : now) > 0 ? raise : lower)(cluster, to, by);
-    trial.undoLater(`restore feature level ${now}`, (by) => change(now, by));
+    harness.announce(`Changing the feature level from ${original} to ${other} and back`);
+    const change = (to: string, callCtx: EffectContext): Promise<void> =>
+      (compareVersions(to, to === original ? other : original) > 0 ? raise : lower)(cluster, to, callCtx);
+    harness.addUndo(`restore feature level ${original}`, (callCtx) => change(original, callCtx));
     const entries: string[] = [];
-    for (const to of [other, now]) {
+    for (const to of [other, original]) {
       await change(to, ctx);
       let nodes: readonly NodeView[] = [];
-      const isThere = await trial.until((view) => {
+      const reached = await harness.until((view) => {
         nodes = nodesOf(view);
         return nodes.every((n) => n.featureLevel && valueOf(n.featureLevel) === to);
       });
-      const said = (of: (n: NodeView) => string | undefined): string =>
-        nodes.map((n) => `${n.id} ${of(n) ?? 'unknown'}`).join(', ');
-      if (!isThere) {
+      const listNodes = (field: (n: NodeView) => string | undefined): string =>
+        nodes.map((n) => `${n.id} ${field(n) ?? 'unknown'}`).join(', ');
+      if (!reached) {
         return fails(
-          `expected feature level ${to}, but the nodes report: ${said((n) => n.featureLevel && valueOf(n.featureLevel))}`,
+          `expected feature level ${to}, but the nodes report: ${listNodes((n) => n.featureLevel && valueOf(n.featureLevel))}`,
           `Make "observe" report each node's active feature level in "level".`,
         );
       }
@@ -50,7 +57,7 @@ export const level: Check = {
       const [entry] = since;
       if (since.size > 1) {
         return fails(
-          `the nodes switched to feature level ${to} at different log entries: ${said((n) => n.levelSince && valueOf(n.levelSince)?.text)}`,
+          `the nodes switched to feature level ${to} at different log entries: ${listNodes((n) => n.levelSince && valueOf(n.levelSince)?.text)}`,
           'Change the feature level with a single log entry that all nodes apply.',
         );
       }

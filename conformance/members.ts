@@ -3,63 +3,71 @@ import { whyLagExceeds } from '../core/gates/facts.js';
 import { type Check, fails, holds, notOffered } from './check.js';
 import type { Trial } from './trial.js';
 
-/** How often the list is read after a node that was removed has been started: one that adds itself does so at once. */
-const looks = 10;
+/**
+ * How many times the member list is read after the removed node starts. A node that rejoins automatically
+ * does so immediately.
+ */
+const rejoinPolls = 10;
 
+/**
+ * The conformance check for membership changes. It also verifies that a removed node stays removed when it
+ * restarts.
+ */
 export const members: Check = {
   name: 'members',
   claim: 'a member can be removed, added back as a learner, and promoted',
   breaks: 'removes a replica from the cluster and adds it back',
-  async run(trial) {
-    const { system, cluster, ctx, patience } = trial;
+  async run(harness) {
+    const { system, cluster, ctx, timeouts } = harness;
     const { membership } = system;
-    if (!membership || !(await trial.offers()).membership)
+    if (!membership || !(await harness.offers()).membership)
       return notOffered('the adapter does not support membership changes');
-    const { spare } = await trial.whole();
-    const id = spare();
-    const roleOf = async (): Promise<string | undefined> =>
+    const { spareReplica } = await harness.waitHealthy();
+    const id = spareReplica();
+    const readRole = async (): Promise<string | undefined> =>
       (await membership.members(cluster, ctx)).find((m) => m.node === id)?.role;
-    trial.announce(`Removing ${id} from the cluster and adding it back`);
-    trial.undoLater(`add ${id} back to the cluster`, (by) => join(trial, id, by));
-    const limits = { timeoutMs: patience.recovery, pollMs: patience.poll };
-    // As after a crash that has kept the answer from a run.
+    harness.announce(`Removing ${id} from the cluster and adding it back`);
+    harness.addUndo(`add ${id} back to the cluster`, (undoCtx) => join(harness, id, undoCtx));
+    const limits = { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs };
+    // Removing and adding are called twice to test idempotency, because a run repeats them after a worker
+    // crash.
     const remove = () => membership.removeMember(cluster, id, limits, ctx);
     await remove();
     await remove();
-    // Some do not even start.
-    await trial.bringBack(id).catch((error: unknown) => {
+    // In some systems, a removed member cannot start, which is acceptable.
+    await harness.restoreNode(id).catch((error: unknown) => {
       if (!(error instanceof RollgateError)) throw error;
     });
-    for (let look = 0; look < looks; look++) {
-      if ((await roleOf()) === undefined) continue;
+    for (let i = 0; i < rejoinPolls; i++) {
+      if ((await readRole()) === undefined) continue;
       return fails(
         `${id} was removed but rejoined the cluster automatically when it was started`,
         'Prevent a removed node from rejoining the cluster until "add" is called for it.',
       );
     }
     await remove();
-    for (let time = 0; time < 2; time++) await membership.addLearner(cluster, id, ctx);
-    const added = await roleOf();
+    for (let i = 0; i < 2; i++) await membership.addLearner(cluster, id, ctx);
+    const added = await readRole();
     if (added !== 'learner') {
       return fails(
         `expected ${id} to be a learner after "add", but it is ${added === undefined ? 'not a member' : `a ${added}`}`,
         'Make "add" create a learner (non-voting member), because a new node has no data yet.',
       );
     }
-    await join(trial, id, ctx);
-    await trial.whole();
+    await join(harness, id, ctx);
+    await harness.waitHealthy();
     return holds(`${id} was removed, added back as a learner, and promoted to voter`);
   },
 };
 
-/** From wherever it stands. */
-async function join(trial: Trial, id: NodeId, by: EffectContext): Promise<void> {
-  const { system, cluster } = trial;
-  await system.membership?.addLearner(cluster, id, by);
-  await system.membership?.startMember(cluster, id, by);
-  await trial.until((view) => {
+/** Adds the node as a learner, waits for it to catch up, and promotes it. Every step is idempotent. */
+async function join(harness: Trial, id: NodeId, ctx: EffectContext): Promise<void> {
+  const { system, cluster } = harness;
+  await system.membership?.addLearner(cluster, id, ctx);
+  await system.membership?.startMember(cluster, id, ctx);
+  await harness.until((view) => {
     const node = findNode(view, id);
     return node !== undefined && valueOf(node.role) !== undefined && !whyLagExceeds(node, 0, '');
   });
-  await system.membership?.promoteLearner(cluster, id, by);
+  await system.membership?.promoteLearner(cluster, id, ctx);
 }

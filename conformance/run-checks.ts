@@ -16,7 +16,10 @@ import { switchover } from './switchover.js';
 import { createTrial, type Tested, type Trial, Unfit } from './trial.js';
 import { ledger, writes } from './writes.js';
 
-/** Those that break nothing come first: a node is broken only where all of them hold. */
+/**
+ * The checks in execution order. The disruptive checks come last, and run only if none of the
+ * nondisruptive checks failed.
+ */
 const checks: readonly Check[] = [
   answersFit,
   steady,
@@ -49,32 +52,38 @@ export interface RunChecks extends Tested {
   /** Cancels the test. The test attempts to restore the cluster before it returns. */
   readonly signal: AbortSignal;
   /** Called with the result of each check. */
-  readonly onTried: (tried: Tried) => void;
+  readonly onTried: (result: Tried) => void;
 }
 
-/** In the place of a Temporal server, with the process behind it: beside the data of a node this keeps runs, and other tests, away. */
-const ours = 'rollgate adapter test';
-const holderOf = (): string => `${ours} ${process.pid}@${hostname()}`;
+/**
+ * The test takes the same data directory locks as a run, which excludes runs and other tests. In the lock's
+ * `temporal` field, it stores this prefix and `PID@HOST` instead of a Temporal address.
+ */
+const holderPrefix = 'rollgate adapter test';
+const holderId = (): string => `${holderPrefix} ${process.pid}@${hostname()}`;
 
 /**
- * Try what a run would believe of a cluster, check by check.
- * @throws DATA_HELD when a run works on it; what `signal` was aborted with
+ * Runs the conformance checks of `rollgate adapter test`. Locks all nodes, and runs each check followed by
+ * its undo actions. Finally deletes the test data, releases the locks, and compares the cluster with its
+ * original state.
+ * @throws `DATA_HELD` if a run or another test has locked the cluster.
+ * @throws The abort reason if `signal` is aborted.
  */
 export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
   const { cluster, system, host, signal, breakNodes } = options;
   const runId = `adapter-test-${randomUUID().slice(0, 8)}`;
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId };
-  const trial = createTrial(options, ctx);
-  const tried: Tried[] = [];
-  const tell = ({ name, claim }: Pick<Check, 'name' | 'claim'>, finding: Finding): void => {
-    const one = { name, claim, ...finding };
-    tried.push(one);
-    options.onTried(one);
+  const harness = createTrial(options, ctx);
+  const results: Tried[] = [];
+  const report = ({ name, claim }: Pick<Check, 'name' | 'claim'>, finding: Finding): void => {
+    const result = { name, claim, ...finding };
+    results.push(result);
+    options.onTried(result);
   };
-  const putBack = async (): Promise<void> => {
-    const failed = await trial.undoAll();
+  const cleanUp = async (): Promise<void> => {
+    const failed = await harness.undoAll();
     if (failed.length > 0)
-      tell(
+      report(
         asBefore,
         fails(
           `the cluster was not restored to its state before the test: ${failed.join('; ')}`,
@@ -83,73 +92,75 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
       );
   };
   let before: ClusterView | undefined;
-  const isBroken = await leftBroken(options, ctx);
+  const needsRecovery = await releaseStaleLocks(options, ctx);
   try {
-    const holder = { cluster: cluster.name, temporal: holderOf(), runId, since: new Date().toISOString() };
+    const holder = { cluster: cluster.name, temporal: holderId(), runId, since: new Date().toISOString() };
     for (const node of cluster.nodes) await host(node).lock.acquire(holder, ctx);
-    if (isBroken) for (const { id } of cluster.nodes) await trial.bringBack(id);
+    if (needsRecovery) for (const { id } of cluster.nodes) await harness.restoreNode(id);
     if (breakNodes) {
       const ids = cluster.nodes.map((n) => n.id).join(', ');
-      const breaking = checks.flatMap((c) => (c.breaks === undefined ? [] : [`  ${c.breaks}`]));
+      const disruptions = checks.flatMap((c) => (c.breaks === undefined ? [] : [`  ${c.breaks}`]));
       options.announce(
-        `This test disrupts and restores the nodes of cluster ${cluster.name} (${ids}) one at a time. Clients will be affected. Depending on what the adapter supports, the test:\n${breaking.join('\n')}`,
+        `This test disrupts and restores the nodes of cluster ${cluster.name} (${ids}) one at a time. Clients will be affected. Depending on what the adapter supports, the test:\n${disruptions.join('\n')}`,
       );
     }
     for (const check of checks) {
       signal.throwIfAborted();
-      const failed = tried.filter((t) => t.kind === 'fails' || t.kind === 'blocked');
-      const first = failed.find(
-        (t) => t.name === answersFit.name || (check.breaks !== undefined && isCalm(t)),
+      const failed = results.filter((t) => t.kind === 'fails' || t.kind === 'blocked');
+      const prerequisite = failed.find(
+        (t) => t.name === answersFit.name || (check.breaks !== undefined && isNondisruptive(t)),
       );
       if (check.breaks !== undefined && !breakNodes)
-        tell(check, notTried(`requires --break-nodes because this check ${check.breaks}`));
-      else if (first) tell(check, blocked(`the "${first.name}" check must pass first`, ''));
+        report(check, notTried(`requires --break-nodes because this check ${check.breaks}`));
+      else if (prerequisite) report(check, blocked(`the "${prerequisite.name}" check must pass first`, ''));
       else {
-        // Until here there were only looks.
-        if (check === writes) before = (await trial.look()).view;
-        tell(check, await findingOf(check, trial));
+        // Record the original state before the first check that modifies the cluster.
+        if (check === writes) before = (await harness.observe()).view;
+        report(check, await runCheck(check, harness));
       }
-      await putBack();
+      await cleanUp();
     }
   } finally {
-    // Also when nobody waits any more.
-    await putBack();
+    // Clean up even if the test was canceled.
+    await cleanUp();
     for (const node of cluster.nodes)
-      trial.undoLater(`release the data directory lock on ${node.id}`, (by) =>
-        host(node).lock.release(runId, by),
+      harness.addUndo(`release the data directory lock on ${node.id}`, (undoCtx) =>
+        host(node).lock.release(runId, undoCtx),
       );
-    if (before ?? isBroken) trial.undoLater('delete the test data', (by) => system.scratch.drop(cluster, by));
-    await putBack();
-    const left =
-      before && (await leftBehind(options, before, { ...ctx, signal: new AbortController().signal }));
-    if (left) tell(asBefore, left);
+    if (before ?? needsRecovery)
+      harness.addUndo('delete the test data', (undoCtx) => system.scratch.drop(cluster, undoCtx));
+    await cleanUp();
+    const difference =
+      before && (await verifyRestored(options, before, { ...ctx, signal: new AbortController().signal }));
+    if (difference) report(asBefore, difference);
   }
-  return tried;
+  return results;
 }
 
-/** What comes back by itself has the time of a look for it. */
-async function leftBehind(
-  { system, cluster, patience }: RunChecks,
+/** Compares the cluster with its original state, allowing the nodes a short time to recover. */
+async function verifyRestored(
+  { system, cluster, timeouts }: RunChecks,
   before: ClusterView,
   ctx: EffectContext,
 ): Promise<Finding | undefined> {
-  const kept = await system.scratch.kept?.(cluster, ctx);
-  const compare = async () => notPutBack(before, await system.observe(cluster, ctx), kept);
-  return poll(compare, (found) => found?.kind !== 'fails', {
-    timeoutMs: patience.look,
-    pollMs: patience.poll,
+  const leftovers = await system.scratch.kept?.(cluster, ctx);
+  const compare = async () => notPutBack(before, await system.observe(cluster, ctx), leftovers);
+  return poll(compare, (finding) => finding?.kind !== 'fails', {
+    timeoutMs: timeouts.requestMs,
+    pollMs: timeouts.pollMs,
   });
 }
 
 const blocked = (seen: string, remedy: string): Finding => ({ kind: 'blocked', seen, remedy });
 
-const isCalm = ({ name }: Tried): boolean => checks.find((c) => c.name === name)?.breaks === undefined;
+const isNondisruptive = ({ name }: Tried): boolean =>
+  checks.find((c) => c.name === name)?.breaks === undefined;
 
-async function findingOf(check: Check, trial: Trial): Promise<Finding> {
+async function runCheck(check: Check, harness: Trial): Promise<Finding> {
   try {
-    return await check.run(trial);
+    return await check.run(harness);
   } catch (error) {
-    trial.ctx.signal.throwIfAborted();
+    harness.ctx.signal.throwIfAborted();
     if (error instanceof Unfit) return blocked(error.message, error.remedy);
     if (error instanceof CheckFailure || error instanceof RollgateError)
       return fails(error.message, error.remedy);
@@ -158,27 +169,29 @@ async function findingOf(check: Check, trial: Trial): Promise<Finding> {
 }
 
 /**
- * Take over from a test like this one that was killed before it could put everything back.
- * @returns whether there was one. @throws DATA_HELD when a run or a living test works on the cluster, or when nodes may not be touched
+ * Releases the locks of an earlier test that was killed before it could clean up.
+ * @returns Whether any such locks existed.
+ * @throws `DATA_HELD` if the lock holder may still be active, or if recovery is needed and `breakNodes` is
+ * false.
  */
-async function leftBroken(
+async function releaseStaleLocks(
   { cluster, host, announce, breakNodes }: RunChecks,
   ctx: EffectContext,
 ): Promise<boolean> {
-  const found = await Promise.all(
+  const entries = await Promise.all(
     cluster.nodes.map(async (node) => ({ node, holder: await host(node).lock.holder(ctx) })),
   );
-  const left = found.flatMap(({ node, holder }) => (holder ? [{ node, holder }] : []));
-  const living = left.find(({ holder }) => !isDead(holder.temporal))?.holder;
-  if (living) {
-    const who = living.temporal.startsWith(ours) ? living.temporal : `run ${living.runId}`;
+  const locks = entries.flatMap(({ node, holder }) => (holder ? [{ node, holder }] : []));
+  const active = locks.find(({ holder }) => !isDead(holder.temporal))?.holder;
+  if (active) {
+    const owner = active.temporal.startsWith(holderPrefix) ? active.temporal : `run ${active.runId}`;
     throw new RollgateError(
       'DATA_HELD',
-      `cluster ${living.cluster} has been locked by ${who} since ${living.since}`,
+      `cluster ${active.cluster} has been locked by ${owner} since ${active.since}`,
       'Wait for the other run or test to finish, then run this test again.',
     );
   }
-  if (left.length === 0) return false;
+  if (locks.length === 0) return false;
   if (!breakNodes) {
     throw new RollgateError(
       'DATA_HELD',
@@ -189,14 +202,17 @@ async function leftBroken(
   announce(
     'A previous adapter test was killed before it restored the cluster. Resuming or restarting the nodes before this test begins.',
   );
-  for (const { node, holder } of left) await host(node).lock.release(holder.runId, ctx);
+  for (const { node, holder } of locks) await host(node).lock.release(holder.runId, ctx);
   return true;
 }
 
-/** A test of this host whose process is gone. What is on another host may live. */
+/**
+ * Returns whether the holder is a test on this host that has exited. A process on another host cannot be
+ * checked.
+ */
 function isDead(holder: string): boolean {
-  const [, pid, where] = new RegExp(`^${ours} (\\d+)@(.+)$`).exec(holder) ?? [];
-  if (pid === undefined || where !== hostname()) return false;
+  const [, pid, holderHost] = new RegExp(`^${holderPrefix} (\\d+)@(.+)$`).exec(holder) ?? [];
+  if (pid === undefined || holderHost !== hostname()) return false;
   try {
     process.kill(Number(pid), 0);
     return false;

@@ -1,13 +1,19 @@
 import { type EffectContext, type NodeHost, RollgateError } from '../core/index.js';
 
-/** It stands still first, so that it starts no further process meanwhile. */
+/**
+ * Sends signal `$1` to process `$2` and its descendants. The process is stopped first, so that it cannot fork
+ * in the meantime.
+ */
 const script = `
   family() { echo "$1"; for child in $(cat "/proc/$1/task/"*/children 2>/dev/null); do family "$child"; done; }
   kill -s STOP "$2" || exit
-  # One that has ended meanwhile needs no signal.
+  # Ignore processes that have exited in the meantime.
   kill -s "$1" $(family "$2") 2>/dev/null || true`;
 
-/** To a process and everything that it has started, on the host of its node. @throws HOST_UNKNOWN */
+/**
+ * Signals a process tree on a node's host. The conformance checks use this to freeze, resume and kill nodes.
+ * @throws `HOST_UNKNOWN` if the signal cannot be sent.
+ */
 export async function signalNode(
   host: NodeHost,
   pid: number,

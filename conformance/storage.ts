@@ -4,59 +4,69 @@ import { waitUntil } from '../util/poll.js';
 import { type Check, fails, type Finding, holds, notOffered } from './check.js';
 import { type Trial, Unfit } from './trial.js';
 
+/**
+ * The conformance check for storage changes. It exercises the system's storage facet (the optional interface
+ * for replacing a node's storage engine) on one replica.
+ */
 export const storage: Check = {
   name: 'storage',
   claim: 'a node can switch to another storage engine and back, and both engines receive every write',
   breaks: 'switches a replica to another storage engine and back, with restarts',
-  async run(trial) {
-    const { system, cluster, ctx } = trial;
+  async run(harness) {
+    const { system, cluster, ctx } = harness;
     const facet = system.storage;
     const none = notOffered('no other storage engine is available');
-    // What offers none needs no replica to spare.
+    // Check for support first, so that a cluster without another engine is not required to have a spare
+    // replica.
     const offers = await Promise.all(cluster.nodes.map(async ({ id }) => facet?.another?.(cluster, id, ctx)));
     if (!facet || offers.every((offer) => offer === undefined)) return none;
-    const node = (await trial.whole()).spare();
+    const node = (await harness.waitHealthy()).spareReplica();
     const to = await facet.another?.(cluster, node, ctx);
     if (!to) return none;
-    const of = { node, to };
-    const { obstacles, stopsNode } = await facet.inspect(cluster, [of], ctx);
+    const target = { node, to };
+    const { obstacles, stopsNode } = await facet.inspect(cluster, [target], ctx);
     if (obstacles[0]) return fails(obstacles[0].message, obstacles[0].remedy);
-    // It may be somebody's way back.
-    if ((await facet.look(cluster, of, ctx)).hasOther)
+    // An operator may still need the inactive storage for a rollback, and this check would delete it.
+    if ((await facet.look(cluster, target, ctx)).hasOther)
       throw new Unfit(
         `${node} has an unfinished storage change`,
         'Finalize or roll back the storage change first.',
       );
-    trial.announce(`Switching ${node} to another storage engine and back`);
-    return thereAndBack({ trial, facet, of, stopsNode });
+    harness.announce(`Switching ${node} to another storage engine and back`);
+    return switchAndRevert({ harness, facet, target, stopsNode });
   },
 };
 
 interface Change {
-  readonly trial: Trial;
+  readonly harness: Trial;
   readonly facet: StorageFacet;
-  readonly of: ChangingNode;
+  readonly target: ChangingNode;
   readonly stopsNode: boolean;
 }
 
-async function thereAndBack(change: Change): Promise<Finding> {
-  const { trial, facet, of } = change;
-  const { cluster, ctx } = trial;
-  const { node } = of;
+/**
+ * Exports the node's data, imports it into the new engine (`make`), starts dual writes (`feed`), cuts over,
+ * restarts the node, and rolls back. Both engines are compared along the way. The node's identity and peer
+ * protocols (`wire`) must not change.
+ */
+async function switchAndRevert(change: Change): Promise<Finding> {
+  const { harness, facet, target } = change;
+  const { cluster, ctx } = harness;
+  const { node } = target;
   const wire = await facet.wire(cluster, node, ctx);
-  trial.undoLater(`restore the original storage of ${node}`, (by) => goBack(change, by));
-  // As after a crash that has kept the answer from a run.
-  await facet.export(cluster, of, ctx);
-  const at = await facet.export(cluster, of, ctx);
+  harness.addUndo(`restore the original storage of ${node}`, (undoCtx) => rollBack(change, undoCtx));
+  // Export twice to test idempotency, because a run repeats the call after a worker crash.
+  await facet.export(cluster, target, ctx);
+  const exportedAt = await facet.export(cluster, target, ctx);
   await write(change);
-  await facet.make(cluster, of, at, ctx);
-  const made = await facet.compare(cluster, of, at, ctx);
-  if (made.verdict !== 'pass')
+  await facet.make(cluster, target, exportedAt, ctx);
+  const imported = await facet.compare(cluster, target, exportedAt, ctx);
+  if (imported.verdict !== 'pass')
     return fails(
-      `the storage comparison failed after the import: ${made.observed}`,
+      `the storage comparison failed after the import: ${imported.observed}`,
       'Make "digest" cover the data as of the requested log entry and ignore later writes.',
     );
-  const later = await facet.compare(cluster, of, await write(change), ctx);
+  const later = await facet.compare(cluster, target, await write(change), ctx);
   if (later.verdict === 'pass') {
     return fails(
       `the digest of the new storage includes a write made after the export, although dual writes ("feed") had not been started: ${later.observed}`,
@@ -64,113 +74,123 @@ async function thereAndBack(change: Change): Promise<Finding> {
     );
   }
 
-  await facet.feed(cluster, of, ctx);
-  const unfed = await whyNotFed(
+  await facet.feed(cluster, target, ctx);
+  const feedFailure = await checkDualWrites(
     change,
-    made,
+    imported,
     'the storage comparison failed after "feed" started dual writes',
   );
-  if (unfed) return unfed;
+  if (feedFailure) return feedFailure;
 
   await cutOver(change, 'new', ctx);
-  await trial.whole();
-  await facet.feed(cluster, of, ctx);
+  await harness.waitHealthy();
+  await facet.feed(cluster, target, ctx);
   await stop(change, ctx);
   await start(change, ctx);
-  await trial.whole();
-  const forgotten = await whyNotFed(
+  await harness.waitHealthy();
+  const restartFailure = await checkDualWrites(
     change,
-    made,
+    imported,
     'the storage comparison failed after a restart on the new storage',
   );
-  if (forgotten) return forgotten;
-  const now = await facet.wire(cluster, node, ctx);
-  if (now !== wire)
+  if (restartFailure) return restartFailure;
+  const wireAfter = await facet.wire(cluster, node, ctx);
+  if (wireAfter !== wire)
     return fails(
-      `the "wire" response for ${node} changed from "${wire}" to "${now}"`,
+      `the "wire" response for ${node} changed from "${wire}" to "${wireAfter}"`,
       'Make the "wire" response (node identity and peer protocols) independent of the storage engine and stable across restarts.',
     );
 
-  const { name } = await facet.look(cluster, of, ctx);
-  await goBack(change, ctx);
-  await trial.whole();
+  const { name } = await facet.look(cluster, target, ctx);
+  await rollBack(change, ctx);
+  await harness.waitHealthy();
   return holds(
     `${node} switched to ${name} and back; both engines had identical data in all three comparisons`,
   );
 }
 
-async function whyNotFed(
+/** Returns a failure unless a new write reaches both engines and changes their digest. */
+async function checkDualWrites(
   change: Change,
-  made: StorageComparison,
-  when: string,
+  imported: StorageComparison,
+  prefix: string,
 ): Promise<Finding | undefined> {
-  const { trial, facet, of } = change;
+  const { harness, facet, target } = change;
   await write(change);
-  const { verdict, observed, digest } = await facet.compare(trial.cluster, of, undefined, trial.ctx);
+  const { verdict, observed, digest } = await facet.compare(harness.cluster, target, undefined, harness.ctx);
   if (verdict !== 'pass')
     return fails(
-      `${when}: ${observed}`,
+      `${prefix}: ${observed}`,
       'Make the service apply every write to the inactive storage as well, even after a restart.',
     );
-  if (digest === undefined || digest !== made.digest) return undefined;
+  if (digest === undefined || digest !== imported.digest) return undefined;
   return fails(
     `the digest ${digest} did not change after a write`,
     'Compute the digest from all keys and values in the storage engine.',
   );
 }
 
-/** One write. @returns a position of the node at which it has it. @throws Unfit */
-async function write({ trial, of }: Change): Promise<Position> {
-  await trial.write();
-  const { group } = await trial.whole();
+/**
+ * Makes one write, waits until it reaches the node, and returns the node's position.
+ * @throws {@link PreconditionError} if the write is not replicated in time.
+ */
+async function write({ harness, target }: Change): Promise<Position> {
+  await harness.write();
+  const { group } = await harness.waitHealthy();
   const end = Math.max(...group.nodes.map((n) => valueOf(n.position)?.offset ?? 0));
   let reached: Position | undefined;
-  await trial.until((view) => {
-    const node = findNode(view, of.node);
+  await harness.until((view) => {
+    const node = findNode(view, target.node);
     const position = node && valueOf(node.position);
     if (position && position.offset >= end) reached = position;
     return reached !== undefined;
   });
   if (reached) return reached;
   throw new Unfit(
-    `a test write was not replicated to ${of.node}`,
+    `a test write was not replicated to ${target.node}`,
     "Check the node's replication status, then run the test again.",
   );
 }
 
-function stop({ trial: { cluster, system, host, patience }, of }: Change, by: EffectContext): Promise<void> {
-  const spec = nodeSpec(cluster, of.node);
-  const limits = { timeoutMs: patience.recovery, pollMs: patience.poll };
-  return host(spec).lifecycle.stop(system.launch(cluster, of.node), limits, by);
+function stop(
+  { harness: { cluster, system, host, timeouts }, target }: Change,
+  ctx: EffectContext,
+): Promise<void> {
+  const spec = nodeSpec(cluster, target.node);
+  const limits = { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs };
+  return host(spec).lifecycle.stop(system.launch(cluster, target.node), limits, ctx);
 }
 
-/** Returns when the node answers. @throws Unfit */
-async function start({ trial, of }: Change, by: EffectContext): Promise<void> {
-  const { cluster, system, patience } = trial;
-  await trial.bringBack(of.node, by);
-  const answers = async (): Promise<boolean> =>
-    findNode(await system.observe(cluster, by), of.node)?.role.kind === 'known';
-  if (!(await waitUntil(answers, { timeoutMs: patience.recovery, pollMs: patience.poll }, by)))
-    throw new Unfit(`${of.node} was started but does not respond`, "Check the node's server log.");
+/**
+ * Starts the node and waits until it responds.
+ * @throws {@link PreconditionError} on timeout.
+ */
+async function start({ harness, target }: Change, ctx: EffectContext): Promise<void> {
+  const { cluster, system, timeouts } = harness;
+  await harness.restoreNode(target.node, ctx);
+  const responds = async (): Promise<boolean> =>
+    findNode(await system.observe(cluster, ctx), target.node)?.role.kind === 'known';
+  if (!(await waitUntil(responds, { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs }, ctx)))
+    throw new Unfit(`${target.node} was started but does not respond`, "Check the node's server log.");
 }
 
-async function cutOver(change: Change, use: WhichStorage, by: EffectContext): Promise<void> {
-  const { trial, facet, of, stopsNode } = change;
+async function cutOver(change: Change, use: WhichStorage, ctx: EffectContext): Promise<void> {
+  const { harness, facet, target, stopsNode } = change;
   try {
-    if (stopsNode) await stop(change, by);
-    await facet.cutOver(trial.cluster, of, use, by);
+    if (stopsNode) await stop(change, ctx);
+    await facet.cutOver(harness.cluster, target, use, ctx);
   } finally {
-    await start(change, by);
+    await start(change, ctx);
   }
 }
 
-/** From wherever it stands. */
-async function goBack(change: Change, by: EffectContext): Promise<void> {
-  const { trial, facet, of } = change;
-  const { cluster } = trial;
-  if (!change.stopsNode) await start(change, by);
-  const { serves } = await facet.look(cluster, of, by);
-  if (serves === 'new') await facet.feed(cluster, of, by);
-  if (serves !== 'old') await cutOver(change, 'old', by);
-  await facet.drop(cluster, of, 'new', by);
+/** Restores the original storage and deletes the new one, regardless of how far the check got. */
+async function rollBack(change: Change, ctx: EffectContext): Promise<void> {
+  const { harness, facet, target } = change;
+  const { cluster } = harness;
+  if (!change.stopsNode) await start(change, ctx);
+  const { serves } = await facet.look(cluster, target, ctx);
+  if (serves === 'new') await facet.feed(cluster, target, ctx);
+  if (serves !== 'old') await cutOver(change, 'old', ctx);
+  await facet.drop(cluster, target, 'new', ctx);
 }

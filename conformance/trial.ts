@@ -22,51 +22,59 @@ import {
 import { poll, waitUntil } from '../util/poll.js';
 import { signalNode } from './signal-node.js';
 
-/** ms */
-interface Patience {
-  /** A look may take so long, whatever the nodes do. */
-  readonly look: number;
-  /** For a node to come back, and for a write to arrive. */
-  readonly recovery: number;
-  readonly poll: number;
+/*
+ * The harness that `rollgate adapter test` passes to each conformance check. It observes the cluster, makes
+ * test writes, injects faults, and keeps a stack of undo actions.
+ */
+
+interface Timeouts {
+  /** The limit for one observation, read or write, even if nodes are down. */
+  readonly requestMs: number;
+  /** The limit for a node to recover or for a write to be replicated. */
+  readonly recoveryMs: number;
+  readonly pollMs: number;
 }
 
 export interface Tested {
   readonly cluster: ClusterSpec;
   readonly system: DataSystem;
   readonly host: HostLookup;
-  readonly patience: Patience;
+  readonly timeouts: Timeouts;
   /** Names of the acknowledged risks, as passed to `--accept`. */
   readonly accept?: readonly string[] | undefined;
   /** Called with a description of each disruptive action before the action starts. */
   readonly announce: (line: string) => void;
 }
 
-/** What a check works with. Everything that it breaks is put back by `undoAll`. */
+/**
+ * The operations available to a check. Methods throw {@link PreconditionError} if the cluster is not in the
+ * state that they need.
+ */
 export interface Trial extends Tested {
   readonly ctx: EffectContext;
   offers(): Promise<OfferedCapabilities>;
-  look(): Promise<{ readonly view: ClusterView; readonly ms: number }>;
-  /** Waits until every node serves and is in sync. @param group default: the first @throws Unfit */
-  whole(group?: GroupId): Promise<Whole>;
-  /** A look at every 100 ms or so until it holds; false when the time for a recovery is over. */
-  until(holds: (view: ClusterView) => boolean | Promise<boolean>): Promise<boolean>;
-  /** All processes of a node stand still. */
+  observe(): Promise<{ readonly view: ClusterView; readonly ms: number }>;
+  /** Waits until every node is serving and in sync, and returns the given group (by default, the first). */
+  waitHealthy(group?: GroupId): Promise<Whole>;
+  /** Polls the cluster until the condition is met. Returns false after `timeouts.recoveryMs`. */
+  until(isMet: (view: ClusterView) => boolean | Promise<boolean>): Promise<boolean>;
+  /** Sends SIGSTOP to all processes of a node, and registers an undo action. */
   freeze(node: NodeId): Promise<void>;
-  /** SIGKILL to all processes of a node. */
+  /** Sends SIGKILL to all processes of a node, and registers an undo action. */
   kill(node: NodeId): Promise<void>;
   /**
-   * Let it go on, or start it; and tell it whom to follow, where it must be told. Idempotent.
-   * @returns whether it took writes until then, beside the primary
+   * Resumes or starts a node, and reattaches it to the primary if the system requires that. This is
+   * idempotent.
+   * @returns Whether the node was acting as a second primary before it was reattached.
    */
-  bringBack(node: NodeId, by?: EffectContext): Promise<boolean>;
-  /** @throws Unfit when a node that was killed runs again */
+  restoreNode(node: NodeId, callCtx?: EffectContext): Promise<boolean>;
+  /** Throws if a killed node is running again, for example because systemd restarted it. */
   requireDown(node: NodeId): Promise<void>;
-  /** Noted before something is changed; idempotent. */
-  undoLater(what: string, run: (ctx: EffectContext) => Promise<void>): void;
-  /** One write that was acknowledged. @param group default: the first @throws Unfit */
+  /** Registers an idempotent undo action. Call this before making the change. */
+  addUndo(description: string, run: (ctx: EffectContext) => Promise<void>): void;
+  /** Writes to the given group (by default, the first), retrying until a write is acknowledged. */
   write(group?: GroupId): Promise<ProbeKey>;
-  /** Whether a client reads it. */
+  /** Returns whether a client can read the write. */
   has(key: ProbeKey): Promise<boolean>;
 }
 
@@ -74,11 +82,13 @@ export interface Whole {
   readonly group: GroupView;
   readonly primary: NodeId;
   readonly epoch: number;
-  /** A replica without which clients can go on. @throws Unfit */
-  spare(): NodeId;
+  /** Returns a replica that can be stopped without affecting clients, or throws if there is none. */
+  spareReplica(): NodeId;
 }
 
-/** The cluster is not as a check needs it, which says nothing about the adapter. */
+/**
+ * Indicates that the cluster does not meet a check's preconditions. The adapter is not necessarily at fault.
+ */
 export class Unfit extends Error {
   override readonly name = 'Unfit';
   constructor(
@@ -96,52 +106,58 @@ export const writesUnacknowledged = (reason: string): Unfit =>
   );
 
 interface Undo {
-  readonly what: string;
+  readonly description: string;
   readonly run: (ctx: EffectContext) => Promise<void>;
 }
 
-export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoAll(): Promise<string[]> } {
-  const { cluster, system, host, patience } = tested;
+export function createTrial(options: Tested, ctx: EffectContext): Trial & { undoAll(): Promise<string[]> } {
+  const { cluster, system, host, timeouts } = options;
   const undos: Undo[] = [];
-  const recovery = { timeoutMs: patience.recovery, pollMs: patience.poll };
+  const recovery = { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs };
   let written = 0;
 
-  const look: Trial['look'] = async () => {
-    const began = performance.now();
+  const observe: Trial['observe'] = async () => {
+    const startedAt = performance.now();
     const view = await system.observe(cluster, ctx);
-    return { view, ms: Math.round(performance.now() - began) };
+    return { view, ms: Math.round(performance.now() - startedAt) };
   };
-  const until: Trial['until'] = (isMet) => waitUntil(async () => isMet((await look()).view), recovery, ctx);
-  const at = (node: NodeId) => {
+  const until: Trial['until'] = (isMet) =>
+    waitUntil(async () => isMet((await observe()).view), recovery, ctx);
+  const locate = (node: NodeId) => {
     const spec = nodeSpec(cluster, node);
-    return { spec, on: host(spec), launch: system.launch(cluster, node) };
+    return { spec, nodeHost: host(spec), launch: system.launch(cluster, node) };
   };
-  const status = (node: NodeId, by: EffectContext): Promise<HostStatus> => {
-    const { on, launch } = at(node);
-    return on.lifecycle.status(launch, by);
+  const status = (node: NodeId, callCtx: EffectContext): Promise<HostStatus> => {
+    const { nodeHost, launch } = locate(node);
+    return nodeHost.lifecycle.status(launch, callCtx);
   };
   const signal = async (node: NodeId, name: 'KILL' | 'STOP'): Promise<void> => {
-    const found = await status(node, ctx);
-    if (found.kind !== 'running') throw new Unfit(`could not find the process of ${node} on its host`);
-    undoLater(`resume or restart ${node}`, async (by) => {
-      await bringBack(node, by);
+    const state = await status(node, ctx);
+    if (state.kind !== 'running') throw new Unfit(`could not find the process of ${node} on its host`);
+    addUndo(`resume or restart ${node}`, async (callCtx) => {
+      await restoreNode(node, callCtx);
     });
-    await signalNode(at(node).on, found.pid, name, ctx);
+    await signalNode(locate(node).nodeHost, state.pid, name, ctx);
   };
-  const bringBack: Trial['bringBack'] = async (node, by = ctx) => {
-    const { spec, on, launch } = at(node);
-    const found = await on.lifecycle.status(launch, by);
-    if (found.kind === 'running') await signalNode(on, found.pid, 'CONT', by);
-    else await on.lifecycle.start(launch, by);
-    if (!system.attach || (await offersOf(system, cluster, by)).attaches !== true) return false;
-    const observe = async () => findNode(await system.observe(cluster, by), node);
-    const seen = await poll(observe, (view) => view?.reachable.kind === 'known', recovery, by);
-    const told = await system.attach(cluster, spec.group, [node], by);
+  const restoreNode: Trial['restoreNode'] = async (node, callCtx = ctx) => {
+    const { spec, nodeHost, launch } = locate(node);
+    const state = await nodeHost.lifecycle.status(launch, callCtx);
+    if (state.kind === 'running') await signalNode(nodeHost, state.pid, 'CONT', callCtx);
+    else await nodeHost.lifecycle.start(launch, callCtx);
+    if (!system.attach || (await offersOf(system, cluster, callCtx)).attaches !== true) return false;
+    const observeNode = async () => findNode(await system.observe(cluster, callCtx), node);
+    const beforeAttach = await poll(
+      observeNode,
+      (view) => view?.reachable.kind === 'known',
+      recovery,
+      callCtx,
+    );
+    const attached = await system.attach(cluster, spec.group, [node], callCtx);
     return (
-      told.some((t) => t.node === node) &&
-      seen !== undefined &&
-      valueOf(seen.role) === 'primary' &&
-      !whyUnhealthy(seen)
+      attached.some((t) => t.node === node) &&
+      beforeAttach !== undefined &&
+      valueOf(beforeAttach.role) === 'primary' &&
+      !whyUnhealthy(beforeAttach)
     );
   };
   const requireDown: Trial['requireDown'] = async (node) => {
@@ -151,35 +167,36 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
       'Disable automatic restarts of the service during this test (for systemd, set Restart=no).',
     );
   };
-  const undoLater: Trial['undoLater'] = (what, run) => void undos.push({ what, run });
+  const addUndo: Trial['addUndo'] = (description, run) => void undos.push({ description, run });
 
   return {
-    ...tested,
+    ...options,
     ctx,
-    look,
+    observe,
     until,
-    undoLater,
+    addUndo,
     offers: () => offersOf(system, cluster, ctx),
 
-    async whole(id = groupsIn(cluster)[0]) {
-      let seen = '';
-      let found: Whole | undefined;
+    async waitHealthy(id = groupsIn(cluster)[0]) {
+      let problem = '';
+      let healthy: Whole | undefined;
       await until((view) => {
         const group = view.groups.find((g) => g.id === id);
         const [primary, ...others] = group?.primaries ?? [];
         const epoch = group && valueOf(group.epoch);
-        seen = nodesOf(view)
+        problem = nodesOf(view)
           .flatMap((n) => whyUnhealthy(n) ?? whyNotInSync(n) ?? [])
           .map((o) => o.observed)
           .join('; ');
         if (!group || primary === undefined || others.length > 0)
-          seen ||= 'the group does not have exactly one primary';
-        else if (epoch === undefined) seen ||= 'the epoch (leadership term) is unknown';
-        else if (seen === '') found = { group, primary, epoch, spare: () => spareOf(group) };
-        return found !== undefined;
+          problem ||= 'the group does not have exactly one primary';
+        else if (epoch === undefined) problem ||= 'the epoch (leadership term) is unknown';
+        else if (problem === '')
+          healthy = { group, primary, epoch, spareReplica: () => pickSpareReplica(group) };
+        return healthy !== undefined;
       });
-      if (found) return found;
-      throw new Unfit(seen);
+      if (healthy) return healthy;
+      throw new Unfit(problem);
     },
 
     freeze: (node) => signal(node, 'STOP'),
@@ -189,7 +206,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
       await waitUntil(isStopped, { ...recovery, pollMs: 20 }, ctx);
       await requireDown(node);
     },
-    bringBack,
+    restoreNode,
     requireDown,
 
     async write(group) {
@@ -198,7 +215,7 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
       try {
         const attempt = async () => {
           const key = { runId: ctx.runId, writer: 0, seq: ++written };
-          return { key, ...(await client.write(key, patience.look)) };
+          return { key, ...(await client.write(key, timeouts.requestMs)) };
         };
         const outcome = await poll(attempt, ({ kind }) => kind === 'acknowledged', recovery, ctx);
         if (outcome.kind !== 'acknowledged') throw writesUnacknowledged(outcome.reason);
@@ -214,26 +231,31 @@ export function createTrial(tested: Tested, ctx: EffectContext): Trial & { undoA
       return false;
     },
 
-    /** The newest first, also when nobody waits for the checks any more. @returns what could not be put back */
+    /**
+     * Runs the undo actions in reverse order, even after cancellation, and returns a message for each
+     * failure.
+     */
     async undoAll() {
-      const by = { ...ctx, signal: new AbortController().signal };
+      const callCtx = { ...ctx, signal: new AbortController().signal };
       const failed: string[] = [];
       for (let undo = undos.pop(); undo; undo = undos.pop()) {
-        const { what, run } = undo;
-        await run(by).catch((error: unknown) => failed.push(`could not ${what}: ${messageOf(error)}`));
+        const { description, run } = undo;
+        await run(callCtx).catch((error: unknown) =>
+          failed.push(`could not ${description}: ${messageOf(error)}`),
+        );
       }
       return failed;
     },
   };
 }
 
-function spareOf({ nodes }: GroupView): NodeId {
+function pickSpareReplica({ nodes }: GroupView): NodeId {
   const replicas = nodes.filter((n) => !whyNotReplica(n));
   const spare = replicas.findLast((n) => n.stop.verdict === 'pass');
   if (spare) return spare.id;
-  const why = replicas.map((n) => n.stop.evidence)[0] ?? 'the group has no replica';
+  const reason = replicas.map((n) => n.stop.evidence)[0] ?? 'the group has no replica';
   throw new Unfit(
-    `no replica can be stopped safely: ${why}`,
+    `no replica can be stopped safely: ${reason}`,
     'Run the test on a cluster that tolerates the loss of one node, such as a three-node cluster.',
   );
 }

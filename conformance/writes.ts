@@ -3,38 +3,47 @@ import { groupsIn, type GroupView, messageOf, RollgateError, type WriteOutcome }
 import { type Check, fails, type Finding, holds } from './check.js';
 import { type Trial, Unfit } from './trial.js';
 
-const doneMeansDone =
+/*
+ * Conformance checks for the two kinds of test writes that a run relies on. `writes` covers canary writes,
+ * which prove that replication works. `ledger` covers the write probe, which detects lost writes by reading
+ * back everything that was acknowledged.
+ */
+
+const durabilityRemedy =
   'Acknowledge a write only after it is committed, and return "refused" only if the write can never take effect.';
 
-const ownShard = `Make "write" store every key in the requested node's shard.`;
+const shardRemedy = `Make "write" store every key in the requested node's shard.`;
 
 export const writes: Check = {
   name: 'writes',
   claim: 'a write accepted by any node can be read on every node in its group',
-  async run(trial) {
-    const { groups } = (await trial.look()).view;
-    await trial.system.scratch.create(trial.cluster, trial.ctx);
-    const seen: string[] = [];
+  async run(harness) {
+    const { groups } = (await harness.observe()).view;
+    await harness.system.scratch.create(harness.cluster, harness.ctx);
+    const summaries: string[] = [];
     for (const group of groups) {
-      const found = await writesIn(trial, group);
-      if (found.kind !== 'holds') return found;
-      seen.push(found.seen);
+      const finding = await checkGroupWrites(harness, group);
+      if (finding.kind !== 'holds') return finding;
+      summaries.push(finding.seen);
     }
-    return holds(seen.join('; '));
+    return holds(summaries.join('; '));
   },
 };
 
-async function writesIn({ cluster, system, patience, ctx }: Trial, group: GroupView): Promise<Finding> {
+async function checkGroupWrites(
+  { cluster, system, timeouts, ctx }: Trial,
+  group: GroupView,
+): Promise<Finding> {
   const [primary] = group.primaries;
   if (primary === undefined) throw new Unfit('the group has no primary');
-  const on = group.nodes.map((n) => n.id);
-  const through: string[] = [];
-  for (const from of [primary, ...on.filter((id) => id !== primary)]) {
-    const canary = { token: `${ctx.runId}-${from}`, from, on };
+  const nodes = group.nodes.map((n) => n.id);
+  const acceptedBy: string[] = [];
+  for (const from of [primary, ...nodes.filter((id) => id !== primary)]) {
+    const canary = { token: `${ctx.runId}-${from}`, from, on: nodes };
     try {
-      const limits = { timeoutMs: patience.look, pollMs: patience.poll };
+      const limits = { timeoutMs: timeouts.requestMs, pollMs: timeouts.pollMs };
       const { seenOn, why } = await system.scratch.prove(cluster, { ...canary, ...limits }, ctx);
-      const missing = on.filter((id) => !seenOn.includes(id));
+      const missing = nodes.filter((id) => !seenOn.includes(id));
       const unread = `a write sent to ${from} could not be read on ${missing.join(', ')}`;
       if (missing.length > 0 && why !== undefined)
         return fails(
@@ -42,21 +51,24 @@ async function writesIn({ cluster, system, patience, ctx }: Trial, group: GroupV
           'Make "read" return local data on every node, including replicas, when "stale" is true.',
         );
       if (missing.length > 0)
-        return fails(unread, groupsIn(cluster).length > 1 ? `${ownShard} ${doneMeansDone}` : doneMeansDone);
-      through.push(from);
+        return fails(
+          unread,
+          groupsIn(cluster).length > 1 ? `${shardRemedy} ${durabilityRemedy}` : durabilityRemedy,
+        );
+      acceptedBy.push(from);
     } catch (error) {
       ctx.signal.throwIfAborted();
-      // Replicas need not take writes.
+      // A replica may reject writes.
       if (from === primary) throw error;
     }
   }
-  return holds(`wrote to ${through.join(', ')}; read on ${on.join(', ')}`);
+  return holds(`wrote to ${acceptedBy.join(', ')}; read on ${nodes.join(', ')}`);
 }
 
 export const ledger: Check = {
   name: 'ledger',
   claim: 'acknowledged writes are stored, and refused writes are not',
-  async run({ cluster, system, patience, ctx }) {
+  async run({ cluster, system, timeouts, ctx }) {
     const { probe } = system;
     if (!probe) return { kind: 'not-offered', seen: `${system.name} does not support the write probe` };
     const outcomes: WriteOutcome['kind'][] = [];
@@ -64,35 +76,38 @@ export const ledger: Check = {
     for (const [writer, { group }] of cluster.nodes.entries()) {
       const client = probe.connect(cluster, { name: 'adapter-test', group });
       try {
-        const outcome = await client.write({ runId: ctx.runId, writer: writer + 1, seq: 1 }, patience.look);
+        const outcome = await client.write(
+          { runId: ctx.runId, writer: writer + 1, seq: 1 },
+          timeouts.requestMs,
+        );
         if (outcome.kind !== 'acknowledged') reason = outcome.reason;
         outcomes.push(outcome.kind);
-        // As the probe reads: in the same session, where there is one.
-        if (outcome.kind === 'acknowledged') await client.read(patience.look, 0);
+        // Read in the same session, as the probe does, to exercise the adapter's session mode.
+        if (outcome.kind === 'acknowledged') await client.read(timeouts.requestMs, 0);
       } finally {
         await client.close();
       }
     }
-    const there = new Set<number>();
+    const stored = new Set<number>();
     try {
-      for await (const key of probe.readBack(cluster, ctx.runId)) there.add(key.writer - 1);
+      for await (const key of probe.readBack(cluster, ctx.runId)) stored.add(key.writer - 1);
     } catch (error) {
       ctx.signal.throwIfAborted();
       if (!(error instanceof RollgateError)) throw error;
       return fails(`could not read back the test writes: ${messageOf(error)}`, error.remedy);
     }
     const count = (kind: WriteOutcome['kind']): number => outcomes.filter((o) => o === kind).length;
-    const lost = outcomes.filter((o, i) => o === 'acknowledged' && !there.has(i)).length;
-    const risen = outcomes.filter((o, i) => o === 'refused' && there.has(i)).length;
+    const lost = outcomes.filter((o, i) => o === 'acknowledged' && !stored.has(i)).length;
+    const resurrected = outcomes.filter((o, i) => o === 'refused' && stored.has(i)).length;
     if (lost > 0)
       return fails(
         `${lost} of ${count('acknowledged')} acknowledged writes ${plural(lost, 'is', 'are')} missing`,
-        doneMeansDone,
+        durabilityRemedy,
       );
-    if (risen > 0)
+    if (resurrected > 0)
       return fails(
-        `${risen} refused ${plural(risen, 'write was', 'writes were')} stored anyway`,
-        doneMeansDone,
+        `${resurrected} refused ${plural(resurrected, 'write was', 'writes were')} stored anyway`,
+        durabilityRemedy,
       );
     if (count('acknowledged') === 0)
       return fails(

@@ -4,19 +4,21 @@ import { kindNamed } from '../core/kinds/registry.js';
 import { stepName } from '../core/plan/step-name.js';
 import type { Summary } from './summary-schema.js';
 
-/** `2026-11-21 03:52:11` in UTC. */
+/* Formatting helpers and labels that the text and HTML reports share. Times are ISO 8601 strings in UTC. */
+
+/** Formats a time as `2026-11-21 03:52:11`. */
 export const formatTime = (iso: string): string => iso.slice(0, 19).replace('T', ' ');
 
-/** `2026-11-21 03:52:11 – 03:53:02`, with the second day only where it is another. */
+/** Formats an interval as `2026-11-21 03:52:11 – 03:53:02`. The end date appears only if it differs. */
 export function formatSpan(from: string, to: string): string {
   const sameDay = from.slice(0, 10) === to.slice(0, 10);
   return `${formatTime(from)} – ${sameDay ? to.slice(11, 19) : formatTime(to)}`;
 }
 
-/** `03:52:11.482` in UTC. */
+/** Formats a time of day as `03:52:11.482`. */
 export const formatClock = (iso: string): string => iso.slice(11, 23);
 
-/** A setting's value as it can be read: an empty one is seen. */
+/** Formats a setting's value so that an empty string is visible. */
 export const formatValue = (value: string): string => (value === '' ? '(empty)' : value);
 
 export const msBetween = (from: string, to: string): number => Math.max(0, Date.parse(to) - Date.parse(from));
@@ -34,11 +36,14 @@ export const formatGap = (ms: number | null, step: string | null, group?: string
 export const failureLocation = ({ step, node }: NonNullable<Summary['failure']>): string =>
   [step && stepName(step), node].filter((part) => part !== undefined).join(', ');
 
-/** `during switchover/default`, `between steps`, `in shard b, during replace/b2`. */
+/** Describes when something occurred, such as `between steps` or `in shard b, during switchover/b`. */
 export const formatDuring = (step: string | null, group?: string): string =>
   `${group === undefined ? '' : `in shard ${group}, `}${step === null || step === betweenSteps ? betweenSteps : `during ${stepName(step)}`}`;
 
-/** `primary → replica`. A node that was no member, and that nobody has touched, is none still. */
+/**
+ * Formats a role change as `primary → replica`. A non-member that the run never touched keeps the role
+ * `none`.
+ */
 export function formatRole(node: Summary['nodes'][number]): string {
   const { roleBefore, roleAfter } = node;
   const untouched = roleBefore === 'none' && roleAfter === 'unknown' && node.startedAt === undefined;
@@ -47,13 +52,16 @@ export function formatRole(node: Summary['nodes'][number]): string {
 
 export const byManager = 'performed by the cluster manager, without fencing by rollgate';
 
-/** Whether the old primary was stopped before another one was chosen; a plan that does not tell is older than other ways. */
+/**
+ * Returns whether the old primary was stopped before the promotion. Plans that record no method date from
+ * when fencing was the only one.
+ */
 export const wasFenced = ({ how }: Summary['switchovers'][number]): boolean =>
   how === undefined || how === 'fence';
 
 /**
- * `17.5 → 17.10`: every version the nodes came from and the one to reach; `3.6.16, convert etcd-1 to a cluster`;
- * `17.10 → 18.4 on orders-18`; `feature level 1 → 2`; `drain of pg-2`.
+ * Describes the goal of a run for the report heading, such as `17.5 → 17.10`, `17.10 → 18.4 on orders-18`,
+ * `3.6.16, convert etcd-1 to a cluster` or `feature level 1 → 2`.
  */
 export function formatAim(summary: Summary): string {
   const { seed, run, direction, migration } = summary;
@@ -68,17 +76,17 @@ export function formatAim(summary: Summary): string {
       direction === 'forward' ? `convert ${seed} to a cluster` : `revert ${seed} to a standalone node`;
     return `${run.target}, ${goal}`;
   }
-  const own = kindNamed(run.kind)?.targetWords?.(run.target, summary.switches[0]);
-  if (own !== undefined) return own;
+  const custom = kindNamed(run.kind)?.targetWords?.(run.target, summary.switches[0]);
+  if (custom !== undefined) return custom;
   const from = [...new Set(summary.nodes.map((n) => n.from))].filter((v) => v !== summary.run.target);
   return from.length === 0 ? summary.run.target : `${from.join(', ')} → ${summary.run.target}`;
 }
 
-/** What the nodes of a side run. */
+/** Lists the versions in the source or target cluster of a major upgrade. */
 const versionsOn = (side: Side, { nodes }: Summary): string =>
   [...new Set(nodes.filter((n) => n.roleBefore === side).map((n) => n.from))].join(', ');
 
-/** `yes, 31,204 operations on 3 registers`, `VIOLATED, …` with what no order explains, `not checked: …`. */
+/** Formats the result of the linearizability check, such as `yes, 31,204 operations on 3 registers`. */
 export function formatLinearizability(
   checked: NonNullable<NonNullable<Summary['writes']>['linearizability']>,
 ): string {
@@ -94,7 +102,7 @@ export function formatLinearizability(
   }
 }
 
-/** Why there are no figures on writes, in one sentence. */
+/** Explains why a run has no write probe results. */
 export function whyNotMeasured(measurement: Summary['measurement']): string {
   switch (measurement) {
     case 'measured':
@@ -108,7 +116,7 @@ export function whyNotMeasured(measurement: Summary['measurement']): string {
   }
 }
 
-/** How a feature level came to change, in a few words. */
+/** Labels for the methods by which a version switch changes the cluster's feature level. */
 export const switchWords: Readonly<Record<Summary['switches'][number]['how'], string>> = {
   'by-last-node': 'raised automatically by upgrading the last node',
   'by-command': 'changed by command',
@@ -116,10 +124,10 @@ export const switchWords: Readonly<Record<Summary['switches'][number]['how'], st
   cancel: 'downgrade canceled',
 };
 
-/** `3.5 → 3.6`, with its group where there are several. */
-export function formatLevels(s: Summary['switches'][number], summary: Summary): string {
-  const several = new Set(summary.nodes.map((n) => n.group)).size > 1;
-  return `${s.from} → ${s.to}${several ? ` in shard ${s.group}` : ''}`;
+/** Formats a feature level change as `3.5 → 3.6`, and names the shard in a sharded cluster. */
+export function formatLevels(change: Summary['switches'][number], summary: Summary): string {
+  const isSharded = new Set(summary.nodes.map((n) => n.group)).size > 1;
+  return `${change.from} → ${change.to}${isSharded ? ` in shard ${change.group}` : ''}`;
 }
 
 /** JSON output uses `destination` for what text output calls the target. */

@@ -5,7 +5,13 @@ import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from '
 import { cutOf } from './summarize-writes.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 
-/** Where a migration stands, and each phase with what it took. */
+/*
+ * Text for the reports of a major upgrade, partly shared with the HTML report. In the summary (`migration`),
+ * `cuts` are validations (row comparisons of both clusters), `switches` are cutovers and rollbacks,
+ * `authority` is the cluster that accepts writes, and `destination` is the target cluster.
+ */
+
+/** Describes the current state of a major upgrade and the duration of each phase. */
 export function migrationLines({ migration, run, asOf }: Summary): string[] {
   if (!migration) return [];
   const { phase, authority, copy, standby } = migration;
@@ -32,16 +38,16 @@ function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummar
 export function evidenceOf({ migration, writes }: Summary): (readonly [string, string])[] {
   if (!migration) return [];
   const { source, cuts, switches, sourceVerifiedBy, asynchronousSince, foreignWrites = [] } = migration;
-  const moves = switches.filter((s) => s.result === 'done');
-  const atMoves = moves.map(({ direction }, i): readonly [string, string] => {
+  const completed = switches.filter((s) => s.result === 'done');
+  const cutoverEvidence = completed.map(({ direction }, i): readonly [string, string] => {
     const number = Math.floor(i / 2) + 1;
-    const [name, move] =
+    const [name, label] =
       direction === 'forward'
         ? [`cutover-${number}`, `cutover ${number}`]
         : [`cut-back-${number}`, `rollback ${number}`];
     return cuts.findLast((c) => c.name === name)?.mismatches === 0
-      ? ['all clients', `every replicated row matched on both clusters after ${move}`]
-      : ['not verified', `whether the source and target data matched after ${move}`];
+      ? ['all clients', `every replicated row matched on both clusters after ${label}`]
+      : ['not verified', `whether the source and target data matched after ${label}`];
   });
   const afterCutover = {
     audit: [
@@ -57,7 +63,7 @@ export function evidenceOf({ migration, writes }: Summary): (readonly [string, s
         ['fence bypassed', `${migration[side]} accepted writes to ${tables.join(', ')}`] as const,
     ),
     ...(asynchronousSince === undefined ? [] : [['degraded', asynchronousText(asynchronousSince)] as const]),
-    ...atMoves,
+    ...cutoverEvidence,
     ...(migration.authority === 'destination' ? [afterCutover[sourceVerifiedBy ?? 'none']] : []),
     ...(writes
       ? [['probe only', 'the counts of acknowledged and lost writes, and the measured downtime'] as const]
@@ -65,16 +71,16 @@ export function evidenceOf({ migration, writes }: Summary): (readonly [string, s
   ];
 }
 
-/** Every comparison, and what differs at it. */
-export const cutLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(cutText);
+/** Describes each validation and the differences that it found. */
+export const cutLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(validationText);
 
-const cutText = (cut: MigrationSummary['cuts'][number]): string[] => [
-  `${cut.name}  ${formatEquality(cut)}: compared ${counted(cut.rows, 'row')} in ${counted(cut.tables, 'table')} at ${cut.position}, writes paused for ${formatMs(cut.writePauseMs)}`,
-  ...cut.differing.map(
+const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
+  `${result.name}  ${formatEquality(result)}: compared ${counted(result.rows, 'row')} in ${counted(result.tables, 'table')} at ${result.position}, writes paused for ${formatMs(result.writePauseMs)}`,
+  ...result.differing.map(
     ({ table, rows }) =>
       `  ${table}: ${counted(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
   ),
-  ...cut.differences.flatMap((d) => [
+  ...result.differences.flatMap((d) => [
     `    ${d.table} ${formatKey(d.key)}: ${differenceWords[d.kind]}`,
     ...d.columns.map((c) =>
       c.source === undefined && c.destination === undefined
@@ -84,7 +90,7 @@ const cutText = (cut: MigrationSummary['cuts'][number]): string[] => [
   ]),
 ];
 
-/** Every move of the writes, and how long writers waited for it. */
+/** Describes each cutover and rollback, and how long it paused writes. */
 export function moveLines({ migration }: Summary): string[] {
   if (!migration) return [];
   return migration.switches.map((s) =>
@@ -96,23 +102,26 @@ export function moveLines({ migration }: Summary): string[] {
   );
 }
 
-/** One comparison, as the text report tells it: what differs, to the row and column. */
-export const describeValidation = (found: Validation): string => cutText(cutOf(found)).join('\n');
+/** Describes one validation, including the differing rows and columns, in the format of the text report. */
+export const describeValidation = (validation: Validation): string =>
+  validationText(cutOf(validation)).join('\n');
 
-/** `orders → orders-18`: from which cluster to which the writes move. */
+/** Formats the direction of a cutover or rollback, as in `orders → orders-18`. */
 export const formatMove = (
   { direction }: MigrationSummary['switches'][number],
   pair: MigrationSummary,
 ): string => `${pair[senderOf(direction)]} → ${pair[receiverOf(direction)]}`;
 
-/** `done`, `given up`, `in progress`. */
 export const moveWords: Readonly<Record<MigrationSummary['switches'][number]['result'], string>> = {
   'in-progress': 'in progress',
   done: 'done',
   undone: 'canceled',
 };
 
-/** What went with a destination that was declared lost, and that the spec accepts such a loss by name. */
+/**
+ * Describes the writes lost with a target cluster that was declared lost, and the acknowledged risk that
+ * allowed it. Returns `undefined` if there was no such loss.
+ */
 export function formatLossWindow({ lossWindow, source, destination }: MigrationSummary): string | undefined {
   if (!lossWindow) return undefined;
   const { window, from, to, lost } = lossWindow;
@@ -125,17 +134,19 @@ export function formatLossWindow({ lossWindow, source, destination }: MigrationS
   return `Target cluster ${destination} was active from ${formatTime(from)} to ${formatTime(to)} UTC and was then declared lost (acknowledged risk: ${window}). ${measured}`;
 }
 
-/** How many rows differ, or that the copies are equal. */
 export const formatEquality = ({ mismatches }: MigrationSummary['cuts'][number]): string =>
   mismatches === 0 ? 'no differences' : counted(mismatches, 'row differs', 'rows differ');
 
-/** `id=7, part=2`; without a key, the whole row. */
+/** Formats a row's key as `id=7, part=2`. For a table without a key, `key` contains all columns. */
 export const formatKey = (key: Readonly<Record<string, string | null>>): string =>
   Object.entries(key)
     .map(([name, value]) => `${name}=${formatCell(value)}`)
     .join(', ');
 
-/** A value as it can be told from another: NULL is no text. `undefined`: values were not asked for. */
+/**
+ * Formats a column value, distinguishing NULL from an empty string. `undefined` means that values were not
+ * requested.
+ */
 export const formatCell = (value: string | null | undefined): string =>
   value === undefined ? 'not shown' : value === null ? 'NULL' : formatValue(value);
 
@@ -149,16 +160,16 @@ export const differenceWords: Readonly<
 
 interface PhaseSpan {
   readonly phase: MigrationSummary['phase'];
-  /** ISO 8601. */
+  /** The start time, in ISO 8601 format. */
   readonly from: string;
-  /** Absent: it is the last one, which does not end. */
+  /** Omitted for a terminal phase, which has no end. */
   readonly to?: string;
 }
 
-/** Each phase with its end: the next one's beginning, or that of the run. */
+/** Returns the period of each phase, which lasts until the next phase starts or until `end`. */
 export const phaseSpans = ({ phases }: MigrationSummary, end: string): PhaseSpan[] =>
   phases.map(({ phase, at }, i) => {
     const next = phases[i + 1]?.at;
-    const lasts = phase === 'accepted' || phase === 'discarded';
-    return { phase, from: at, to: next ?? (lasts ? undefined : end) };
+    const isTerminal = phase === 'accepted' || phase === 'discarded';
+    return { phase, from: at, to: next ?? (isTerminal ? undefined : end) };
   });

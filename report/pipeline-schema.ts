@@ -3,6 +3,11 @@ import type { StageRunState } from '../core/index.js';
 import { runKinds } from '../core/kinds/registry.js';
 import { Count, type Frozen, Ms, Summary, Time } from './summary-schema.js';
 
+/*
+ * The schema of `summary.json` for a pipeline, which is a sequence of runs called stages. A chapter is the
+ * summary of one executed stage or of its rollback.
+ */
+
 const Outcome = Summary.shape.run.shape.outcome;
 
 const stageKinds = Object.entries(runKinds).flatMap(([kind, { stage }]) =>
@@ -66,8 +71,8 @@ const Writes = z.strictObject({
 });
 
 /**
- * `summary.json` of a pipeline: the whole of it so far. Version 1; fields are only ever added to it. `run.kind` tells
- * it from the summary of a single run.
+ * The contents of a pipeline's `summary.json`, covering all stages so far. Fields may be added to version 1,
+ * but are never changed or removed. `run.kind` distinguishes it from the summary of a single run.
  */
 export const PipelineSummary = z.strictObject({
   schemaVersion: z.literal(1),

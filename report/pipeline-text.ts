@@ -6,6 +6,11 @@ import type { Summary } from './summary-schema.js';
 import { bold, chip, lostCount, type Row, textTable } from './table.js';
 import { alarm, joinBlocks, labelled, periodLine, renderText } from './text.js';
 
+/*
+ * The text report of a pipeline (a sequence of runs called stages), and the parts that it shares with the
+ * HTML report. A chapter is the report of one executed stage or of its rollback.
+ */
+
 const stageColumns = [
   '',
   'Stage',
@@ -18,31 +23,31 @@ const stageColumns = [
   'Longest gap',
 ];
 
-/** `summary.txt` of a pipeline: a head over all, then each chapter as a run of its own is told. */
+/** Renders a pipeline's `summary.txt`: an overview, then the full run report of each chapter. */
 export function renderPipelineText(pipeline: PipelineSummary): string {
   const rows = stageRows(pipeline);
-  const begun = rows.filter((r) => r.chapter !== undefined).length;
+  const started = rows.filter((r) => r.chapter !== undefined).length;
   const head = [
     alarms(rows),
     heading(pipeline),
     textTable(stageTable(rows), stageColumns),
-    labelled('Failure', rows.flatMap(failureOf)),
-    labelled('Waiting', rows.flatMap(waitingOf)),
+    labelled('Failure', rows.flatMap(failureLines)),
+    labelled('Waiting', rows.flatMap(waitingLines)),
     labelled('Writes', totals(pipeline)),
     [formatOnFailure(pipeline)],
     pipeline.resumeHint === '' ? [] : labelled('Next', [pipeline.resumeHint]),
   ];
   const chapters = rows.flatMap((row) =>
-    row.chapter ? [chapterText(row, row.chapter, pipeline, begun)] : [],
+    row.chapter ? [chapterText(row, row.chapter, pipeline, started)] : [],
   );
   return joinBlocks([...head, ...chapters]);
 }
 
-/** What must not be overlooked in any chapter, before anything else. */
+/** Repeats each chapter's data loss banner, with the stage name inserted after the top border. */
 const alarms = (rows: readonly StageRow[]): string[] =>
   rows.flatMap(({ name, chapter }) => {
-    const [line, ...told] = chapter ? alarm(chapter.summary) : [];
-    return line === undefined ? [] : [line, `!! in stage ${name}`, ...told];
+    const [border, ...rest] = chapter ? alarm(chapter.summary) : [];
+    return border === undefined ? [] : [border, `!! in stage ${name}`, ...rest];
   });
 
 function heading(pipeline: PipelineSummary): string[] {
@@ -79,12 +84,12 @@ export const stageTable = (stages: readonly StageRow[]): Row[] =>
     };
   });
 
-const failureOf = ({ name, chapter }: StageRow): string[] => {
+const failureLines = ({ name, chapter }: StageRow): string[] => {
   const failure = chapter?.summary.failure ?? chapter?.summary.cause;
   return failure ? [`${name}: ${failure.code}: ${failure.message}`] : [];
 };
 
-const waitingOf = ({ name, chapter }: StageRow): string[] => {
+const waitingLines = ({ name, chapter }: StageRow): string[] => {
   const { waiting, waitingForWindow } = chapter?.summary ?? {};
   if (waitingForWindow) return [`${name}: ${waitingForWindow.text}`];
   return waiting
@@ -111,40 +116,42 @@ function chapterText(
   { stages }: PipelineSummary,
   chapters: number,
 ): string[] {
-  const line = '='.repeat(72);
+  const border = '='.repeat(72);
   const title = `Part ${chapter} of ${chapters}: stage ${number} of ${stages.length}, ${kindTitle(kind)} ${name}`;
-  return [line, title, line, '', renderText(summary).trimEnd()];
+  return [border, title, border, '', renderText(summary).trimEnd()];
 }
 
-/** A line of the table of stages: one that was run, a rollback, or one that is still to come. */
+/** A row of the stage table: an executed stage, a rollback, or a stage that has not started. */
 export interface StageRow {
-  /** Of the stage, from 1. */
+  /** The stage number, starting at 1. */
   readonly number: number;
-  /** `orders-17.10`, `orders-17.10 (rollback)`. */
+  /** The display name, such as `orders-17.10` or `orders-17.10 (rollback)`. */
   readonly name: string;
   readonly kind: Summary['run']['kind'];
-  /** `17.10`, `orders-18`, `back to 17.5`. */
+  /** The target, such as `17.10`, `orders-18` or `back to 17.5`. */
   readonly to: string;
   /** Whether this row is the rollback of a stage that had completed. */
   readonly isRollback?: boolean;
   readonly outcome: PipelineSummary['run']['outcome'] | 'pending' | 'not started';
-  /** Of the chapter, from 1; absent: it has not begun. */
+  /** The chapter, numbered from 1. Omitted if the stage has not started. */
   readonly chapter?: { readonly number: number; readonly summary: Summary };
 }
 
-/** What was run, in that order, and after it the stages that were not. */
+/** Returns the stages and rollbacks in execution order, followed by the stages that have not started. */
 export function stageRows(pipeline: PipelineSummary): StageRow[] {
   const { stages, chapters, run, direction } = pipeline;
-  const begun = chapters.map((summary, i) => chapterRow(pipeline, summary, i + 1));
-  const goesOn =
+  const started = chapters.map((summary, i) => chapterRow(pipeline, summary, i + 1));
+  const willContinue =
     run.outcome === 'running' && direction === 'forward' && chapters.at(-1)?.direction === 'forward';
-  const others = stages.flatMap(({ name, kind, to, chapters: own }, i): StageRow[] =>
-    own.length > 0 ? [] : [{ number: i + 1, name, kind, to, outcome: goesOn ? 'pending' : 'not started' }],
+  const others = stages.flatMap(({ name, kind, to, chapters: runIds }, i): StageRow[] =>
+    runIds.length > 0
+      ? []
+      : [{ number: i + 1, name, kind, to, outcome: willContinue ? 'pending' : 'not started' }],
   );
-  return [...begun, ...others];
+  return [...started, ...others];
 }
 
-/** @param number of the chapter, from 1 */
+/** Returns the row for a chapter. `number` is the chapter number, starting at 1. */
 function chapterRow({ stages }: PipelineSummary, summary: Summary, number: number): StageRow {
   const { id, outcome, name, target } = summary.run;
   const index = stages.findIndex((s) => s.chapters.includes(id));
@@ -154,24 +161,24 @@ function chapterRow({ stages }: PipelineSummary, summary: Summary, number: numbe
     number: index + 1,
     name: `${stage?.name ?? name}${rollback ? ' (rollback)' : ''}`,
     kind: summary.run.kind,
-    to: rollback ? `back to ${former(summary)}` : (stage?.to ?? target),
+    to: rollback ? `back to ${rollbackTarget(summary)}` : (stage?.to ?? target),
     isRollback: rollback,
     outcome,
     chapter: { number, summary },
   };
 }
 
-/** The versions that a rollback has gone back to; where no node was to change its own, the feature level. */
-const former = ({ nodes, switches }: Summary): string =>
+/** Returns the versions that a rollback restores, or the feature level if the stage changed no versions. */
+const rollbackTarget = ({ nodes, switches }: Summary): string =>
   nodes.every((n) => n.from === n.to)
     ? (switches.at(-1)?.to ?? 'the previous feature level')
     : [...new Set(nodes.map((n) => n.from))].join(', ');
 
-/** The name of the row that a chapter has. */
+/** Returns the display name of the chapter with the given run ID. */
 export const nameOfChapter = (pipeline: PipelineSummary, id: string): string =>
   stageRows(pipeline).find((r) => r.chapter?.summary.run.id === id)?.name ?? id;
 
-/** What becomes of the stages before, when one does not complete. */
+/** Explains what happens to earlier stages if a stage does not complete. */
 export function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary): string {
   const rule =
     onFailure === 'stay'
@@ -182,11 +189,11 @@ export function formatOnFailure({ onFailure, pointOfNoReturn }: PipelineSummary)
     : `${rule}. Stage ${pointOfNoReturn} and all earlier stages can no longer be rolled back`;
 }
 
-/** `2 of 3 stages completed`. */
+/** Formats the progress as `2 of 3 stages completed`. */
 export const formatStages = ({ stages }: PipelineSummary): string =>
   `${stages.filter((s) => s.outcome === 'completed').length} of ${counted(stages.length, 'stage')} completed`;
 
-/** Why there are no figures over all, or what they leave out. */
+/** Explains why the pipeline has no write totals, or which periods the totals omit. */
 export function unmeasuredLines(pipeline: PipelineSummary): string[] {
   const { unmeasured, writes } = pipeline;
   const name = (chapter: string): string => nameOfChapter(pipeline, chapter);
@@ -208,7 +215,7 @@ export function unmeasuredLines(pipeline: PipelineSummary): string[] {
   ];
 }
 
-/** `431 ms (orders-17.10, during switchover/default)`. */
+/** Formats the longest write gap as `431 ms (orders-17.10, during switchover/default)`. */
 export function formatLongestGap(
   pipeline: PipelineSummary,
   { longestGapMs, longestGapDuring }: NonNullable<PipelineSummary['writes']>,

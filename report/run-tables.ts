@@ -47,14 +47,14 @@ export const shardTable = ({ writes }: Summary): Row[] =>
     };
   });
 
-/** `17.5 → 17.10`, the way the run really went; one version where it never was to change. */
+/** Formats a node's version change, such as `17.5 → 17.10`, or `back to 17.5` in a rollback. */
 function formatVersions(node: Summary['nodes'][number], direction: Summary['direction']): string {
   if (node.from === node.to) return node.to;
   if (direction === 'forward') return `${node.from} → ${node.to}`;
   return node.swappedAt === undefined ? `remained on ${node.from}` : `back to ${node.from}`;
 }
 
-/** What is to be said of a node beside its status. */
+/** Formats the notes that follow a node's status. */
 const formatRemarks = ({ reason, storage, restartedAt, kept }: Summary['nodes'][number]): string =>
   [
     reason,

@@ -1,31 +1,39 @@
 import type { Summary } from './summary-schema.js';
 
+/*
+ * Report helpers for clusters that may have several shards (replication groups). A write gap is an interval
+ * in which none of the probe's test writes was acknowledged.
+ */
+
 export type WriteGap = NonNullable<Summary['writes']>['gaps'][number];
 
-/** The replication groups where there are several; otherwise none, and a report does not speak of them. */
+/** Returns the shard IDs, or an empty list if the report should not mention shards. */
 export function shardsOf({ nodes, migration }: Summary): string[] {
   const groups = [...new Set(nodes.map((n) => n.group))];
   return groups.length > 1 && !migration ? groups : [];
 }
 
-/** Those of one shard stand together. */
+/** Returns the nodes sorted by shard. */
 export function nodesByShard(summary: Summary): Summary['nodes'] {
   const shards = shardsOf(summary);
   return summary.nodes.toSorted((a, b) => shards.indexOf(a.group) - shards.indexOf(b.group));
 }
 
-/** The longest write gaps of one group; none where the clients of several were one crowd. */
+/** Returns a group's longest write gaps. The list is empty if shards were not probed separately. */
 export function gapsOf(summary: Summary, group: string): readonly WriteGap[] {
   const { writes } = summary;
   if (shardsOf(summary).length === 0) return writes?.gaps ?? [];
   return writes?.groups?.find((g) => g.id === group)?.gaps ?? [];
 }
 
-/** `pg-1 → pg-2`; `shard b: b1 → b2`. */
-export const formatSwitchover = (h: Summary['switchovers'][number], summary: Summary): string =>
-  `${shardsOf(summary).length > 0 ? `shard ${h.group}: ` : ''}${h.from} → ${h.to ?? '?'}`;
+/** Formats a switchover as `pg-1 → pg-2` or `shard b: b1 → b2`. */
+export const formatSwitchover = (s: Summary['switchovers'][number], summary: Summary): string =>
+  `${shardsOf(summary).length > 0 ? `shard ${s.group}: ` : ''}${s.from} → ${s.to ?? '?'}`;
 
-/** `431 ms`, `at most 12 ms`; `undefined`: not measured. */
+/**
+ * Formats a switchover's write gap as `431 ms` or `at most 12 ms`. Returns `undefined` if it was not
+ * measured.
+ */
 export function formatGapOf({
   writeGapMs,
   writeGapAtMostMs,

@@ -13,19 +13,22 @@ import { longest } from './summarize-writes.js';
 import { summarize } from './summarize.js';
 import type { Summary } from './summary-schema.js';
 
-/** A stage of a pipeline, with what was run before it. */
+/** The state of a run that is one stage of a pipeline. It includes the states of the earlier stages. */
 export type StageState = RunState & { readonly pipeline: PipelineState };
 
 export const isStage = (state: RunState): state is StageState => state.pipeline !== undefined;
 
-/** What a pipeline leaves for programs, from the state of its current stage or of its last one. */
+/**
+ * Builds a pipeline's `summary.json` from the state of its current or last stage. Each executed stage or
+ * rollback becomes one chapter.
+ */
 export function summarizePipeline(state: StageState): PipelineSummary {
   const { pipeline } = state;
   const states = chaptersOf(state);
   const chapters = states.map(summarize);
   const first = states[0] ?? state;
   const last = chapters.at(-1) ?? summarize(state);
-  const over = isOver(state);
+  const hasEnded = isOver(state);
   const unmeasured = chapters.flatMap((c) =>
     c.measurement === 'measured' || tookNoStep(c) ? [] : [{ chapter: c.run.id, measurement: c.measurement }],
   );
@@ -40,42 +43,46 @@ export function summarizePipeline(state: StageState): PipelineSummary {
       system: first.run.system,
       target: pipeline.stages.at(-1)?.to ?? '',
       startedAt: first.run.startedAt,
-      endedAt: over ? endedAtOf(state) : undefined,
+      endedAt: hasEnded ? endedAtOf(state) : undefined,
       outcome: pipeline.outcome ?? 'running',
     },
     direction: pipeline.direction,
     asOf: last.asOf,
     onFailure: pipeline.onFailure,
     stages: pipeline.stages.map(({ name, kind, to, runId, outcome }, i) => {
-      const own = states.filter((s) => placeOf(s, pipeline).stage === i);
-      const latest = own.at(-1);
+      const stageRuns = states.filter((s) => placeOf(s, pipeline).stage === i);
+      const latest = stageRuns.at(-1);
       return {
         name,
         kind,
         to,
         runId,
         outcome: latest ? outcomeOf(latest) : outcome,
-        chapters: own.map(idOf),
+        chapters: stageRuns.map(idOf),
       };
     }),
     pointOfNoReturn: pipeline.pointOfNoReturn,
     unmeasured,
-    writes: unmeasured.every((u) => u.measurement === 'pending') ? writesOver(chapters) : undefined,
-    resumeHint: over ? '' : state.resumeHint,
+    writes: unmeasured.every((u) => u.measurement === 'pending') ? totalWrites(chapters) : undefined,
+    resumeHint: hasEnded ? '' : state.resumeHint,
     chapters,
   };
 }
 
 const idOf = ({ run }: RunState): string => run.id;
 
-/** It was refused, or everything was there already: nothing was changed that clients could have felt. */
+/**
+ * A run without steps was refused or had nothing to do. It cannot have affected clients, so it needs no
+ * measurement.
+ */
 const tookNoStep = ({ steps, run }: Summary): boolean => steps.length === 0 && run.outcome !== 'running';
 
-function writesOver(chapters: readonly Summary[]): PipelineSummary['writes'] {
+/** Adds up the write probe results of the chapters. Returns `undefined` if none has results. */
+function totalWrites(chapters: readonly Summary[]): PipelineSummary['writes'] {
   const measured = chapters.flatMap(({ run, writes }) => (writes ? [{ chapter: run.id, writes }] : []));
   if (measured.length === 0) return undefined;
-  const sum = (of: 'acknowledged' | 'lost' | 'unknown' | 'resurrected'): number =>
-    measured.reduce((n, { writes }) => n + writes[of], 0);
+  const sum = (field: 'acknowledged' | 'lost' | 'unknown' | 'resurrected'): number =>
+    measured.reduce((n, { writes }) => n + writes[field], 0);
   const gaps = measured.flatMap(({ chapter, writes }) => {
     const { longestGapMs: ms, longestGapDuring: step, longestGapGroup: group } = writes;
     if (ms === null || step === null) return [];
@@ -90,10 +97,10 @@ function writesOver(chapters: readonly Summary[]): PipelineSummary['writes'] {
     longestGapMs: gap?.ms ?? null,
     longestGapDuring: gap?.during ?? null,
     between: measured.slice(1).map(({ chapter, writes }, i) => {
-      // `i` is that of the one before, because the first has been left out.
-      const before = measured[i] ?? { chapter, writes };
-      const [from, to] = [before.writes.endedAt, writes.startedAt];
-      return { ms: msBetween(from, to), from, to, after: before.chapter, before: chapter };
+      // Because of `slice(1)`, `measured[i]` is the previous chapter.
+      const previous = measured[i] ?? { chapter, writes };
+      const [from, to] = [previous.writes.endedAt, writes.startedAt];
+      return { ms: msBetween(from, to), from, to, after: previous.chapter, before: chapter };
     }),
   };
 }

@@ -15,7 +15,13 @@ import { checkedIndexes } from '../core/kinds/major-upgrade/state.js';
 import { betweenSteps, msBetween } from './format.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 
-/** Whether there are figures on writes, and if not, why. */
+/*
+ * Builds the parts of `summary.json` that depend on the write probe, a test client that writes throughout a
+ * run. The probe's ledger holds its totals, per-second buckets and longest gaps (intervals without an
+ * acknowledged write). This module attributes those gaps to steps, switchovers and cutovers.
+ */
+
+/** Returns whether the run has probe results, or the reason that it has none. */
 export function measurementOf(state: RunState): Summary['measurement'] {
   const { writes, spec, status } = state;
   if (writes) return 'measured';
@@ -23,12 +29,15 @@ export function measurementOf(state: RunState): Summary['measurement'] {
   return status.kind === 'ended' ? 'missing' : 'pending';
 }
 
-/** A formation has a probe from `prepare` on, to which it comes only when members are to change. */
+/**
+ * Returns whether the run is a cluster formation that never starts a probe. The probe starts in the `prepare`
+ * step, which runs only if the membership changes.
+ */
 function neverProbed(state: RunState): boolean {
   if (!('formation' in state)) return false;
   const { steps, timeline, plan, direction, status } = state;
-  const begun = steps.some((s) => s.id === 'prepare') || timeline.some((e) => e.kind === 'probe');
-  if (begun || status.kind === 'ended') return !begun;
+  const started = steps.some((s) => s.id === 'prepare') || timeline.some((e) => e.kind === 'probe');
+  if (started || status.kind === 'ended') return !started;
   return direction === 'back' || plan?.steps.every((s) => s.action.kind !== 'prepare') === true;
 }
 
@@ -39,16 +48,17 @@ export function writesOf(
 ): NonNullable<Summary['writes']> {
   const { acknowledged, lost, unknown, resurrected, lostKeys, lostBetween, reads, writers } = writes;
   const { linearizability, startedAt, endedAt, groups, unobserved = [] } = writes;
-  const when = (gap: Gap | undefined): string | null => (gap ? during(gap, steps, asOf) : null);
-  const named = (gaps: readonly Gap[]) => gaps.map((gap) => ({ ...gap, during: during(gap, steps, asOf) }));
-  const pauses = ({ writeGaps, readGaps, longestWait }: GroupLedger | WriteLedger) => ({
+  const stepOf = (gap: Gap | undefined): string | null => (gap ? findStep(gap, steps, asOf) : null);
+  const withSteps = (gaps: readonly Gap[]) =>
+    gaps.map((gap) => ({ ...gap, during: findStep(gap, steps, asOf) }));
+  const gapStats = ({ writeGaps, readGaps, longestWait }: GroupLedger | WriteLedger) => ({
     longestGapMs: longest(writeGaps)?.ms ?? null,
-    longestGapDuring: when(longest(writeGaps)),
+    longestGapDuring: stepOf(longest(writeGaps)),
     longestReadGapMs: longest(readGaps)?.ms ?? null,
-    longestReadGapDuring: when(longest(readGaps)),
+    longestReadGapDuring: stepOf(longest(readGaps)),
     longestWaitMs: longestWait?.ms ?? null,
-    longestWaitDuring: when(longestWait),
-    gaps: named(writeGaps),
+    longestWaitDuring: stepOf(longestWait),
+    gaps: withSteps(writeGaps),
   });
   return {
     acknowledged,
@@ -62,8 +72,8 @@ export function writesOf(
     linearizability,
     startedAt,
     endedAt,
-    ...pauses(writes),
-    unobserved: named(unobserved),
+    ...gapStats(writes),
+    unobserved: withSteps(unobserved),
     ...(groups && {
       longestGapGroup: longest(writes.writeGaps)?.group,
       longestReadGapGroup: longest(writes.readGaps)?.group,
@@ -74,21 +84,25 @@ export function writesOf(
         acknowledged: g.acknowledged,
         lost: g.lost,
         unknown: g.unknown,
-        ...pauses({ ...g, writeGaps: keptGaps(g, writes) }),
+        ...gapStats({ ...g, writeGaps: groupGaps(g, writes) }),
       })),
     }),
   };
 }
 
-/** The longest write gaps of a group. Of one among very many, those of the whole run may have more than its own list. */
-function keptGaps({ id, writeGaps }: GroupLedger, writes: WriteLedger): readonly Gap[] {
-  const ofRun = writes.writeGaps.filter((g) => g.group === id);
-  return ofRun.length > writeGaps.length ? ofRun : writeGaps.map((gap) => ({ ...gap, group: id }));
+/**
+ * Returns a group's longest write gaps. With many groups, each keeps only a short list, so the list for the
+ * whole run may contain more of them.
+ */
+function groupGaps({ id, writeGaps }: GroupLedger, writes: WriteLedger): readonly Gap[] {
+  const runGaps = writes.writeGaps.filter((g) => g.group === id);
+  return runGaps.length > writeGaps.length ? runGaps : writeGaps.map((gap) => ({ ...gap, group: id }));
 }
 
 /**
- * What a switchover has cost the writers of its own group. With several groups the seconds of the probe's record say
- * nothing about that, and neither do the gaps of clients that did not keep to one.
+ * Returns the write gap that a switchover caused in its group. In a sharded cluster, only the shard's own
+ * gaps count, because the buckets combine all shards. If no recorded gap overlaps the switchover, the
+ * shortest recorded gap is an upper bound.
  */
 export function gapOfSwitchover(
   switchover: SwitchoverRecord,
@@ -99,16 +113,18 @@ export function gapOfSwitchover(
   if (!writes) return { writeGapMs };
   if (nodes.every((n) => n.group === group))
     return { writeGapMs: gapDuring(switchover, writes, asOf) ?? writeGapMs };
-  const own = writes.groups?.find((g) => g.id === group);
+  const ledger = writes.groups?.find((g) => g.id === group);
   const span = { from: startedAt, to: endedAt };
-  const watched = overlapMs({ from: writes.startedAt, to: writes.endedAt }, span) > 0;
-  if (!own || !watched || isUnobserved(span, writes)) return { writeGapMs };
-  const gaps = keptGaps(own, writes);
+  const wasProbed = overlapMs({ from: writes.startedAt, to: writes.endedAt }, span) > 0;
+  if (!ledger || !wasProbed || isUnobserved(span, writes)) return { writeGapMs };
+  const gaps = groupGaps(ledger, writes);
   const gap = longest(gaps.filter((g) => overlapMs(g, span) > 0));
   return gap ? { writeGapMs: gap.ms } : { writeGapAtMostMs: gaps.at(-1)?.ms };
 }
 
-/** What nobody watched has no figure, however short the pauses were that somebody saw. */
+/**
+ * Returns whether the probe was stopped during part of the span, in which case the longest gap is unknown.
+ */
 const isUnobserved = (span: Span, { unobserved = [] }: WriteLedger): boolean =>
   unobserved.some((g) => overlapMs(g, span) > 0);
 
@@ -116,9 +132,9 @@ export const longest = <T extends Pick<Gap, 'ms'>>(gaps: readonly T[]): T | unde
   gaps.reduce<T | undefined>((best, gap) => (best && best.ms >= gap.ms ? best : gap), undefined);
 
 /**
- * The longest write gap that overlaps a switchover, or a move of the writes to the other side. The ledger keeps its
- * longest gaps only: when none of them overlaps, the seconds of the probe's record say how long the pauses were that
- * ended in that time.
+ * Returns the longest write gap that overlaps a switchover or cutover, or `undefined` if it was not measured.
+ * The ledger keeps only the longest gaps of the run. If none of them overlaps, the per-second buckets supply
+ * the value.
  */
 function gapDuring(
   pause: Pick<SwitchoverRecord, 'startedAt' | 'endedAt'>,
@@ -136,7 +152,10 @@ function gapDuring(
   return ended.length === 0 ? undefined : Math.max(...ended.map((b) => b.longestGapMs));
 }
 
-/** Where a storage migration stands, what was compared, and what each move of the writes has cost. */
+/**
+ * Summarizes a major upgrade, including its validations (`cuts`) and its cutovers and rollbacks (`switches`).
+ * Returns `undefined` for other runs.
+ */
 export function migrationOf(state: RunState, asOf: string): MigrationSummary | undefined {
   if (!('migration' in state)) return undefined;
   const { migration, spec } = state;
@@ -146,10 +165,10 @@ export function migrationOf(state: RunState, asOf: string): MigrationSummary | u
     source: spec.migration.source,
     destination: spec.migration.destination,
     phases: migration.phases,
-    copy: copyOf(migration),
+    copy: summarizeCopy(migration),
     standby: migration.standby && { node: migration.standby.node, indexes: checkedIndexes(migration) },
     cuts: migration.validations.map(cutOf),
-    switches: migration.switches.map((s) => moveOf(s, state, asOf)),
+    switches: migration.switches.map((s) => summarizeCutover(s, state, asOf)),
     lossWindow: lossWindowOf(state),
     foreignWrites:
       migration.foreignWrites &&
@@ -162,7 +181,7 @@ export function migrationOf(state: RunState, asOf: string): MigrationSummary | u
   };
 }
 
-function copyOf({ copy }: MigrationState): MigrationSummary['copy'] {
+function summarizeCopy({ copy }: MigrationState): MigrationSummary['copy'] {
   return (
     copy && {
       rows: copy.rows,
@@ -189,8 +208,12 @@ export function cutOf(v: Validation): MigrationSummary['cuts'][number] {
   };
 }
 
-function moveOf(s: SideSwitch, { writes }: RunState, asOf: string): MigrationSummary['switches'][number] {
-  // Of one that is not over, or was given up, nobody has written down when its writers could go on.
+function summarizeCutover(
+  s: SideSwitch,
+  { writes }: RunState,
+  asOf: string,
+): MigrationSummary['switches'][number] {
+  // An unfinished or canceled cutover has no record of when writes resumed.
   const span = s.openedAt === undefined ? undefined : { startedAt: s.startedAt, endedAt: s.openedAt };
   return {
     ...s,
@@ -200,13 +223,13 @@ function moveOf(s: SideSwitch, { writes }: RunState, asOf: string): MigrationSum
 }
 
 interface Span {
-  /** ISO 8601. */
+  /** The start time, in ISO 8601 format. */
   readonly from: string;
   readonly to: string;
 }
 
-/** The step that overlaps a span most; a step in progress reaches to `asOf`. */
-function during(span: Span, steps: readonly StepProgress[], asOf: string): string {
+/** Returns the ID of the step that overlaps the span the most. A step in progress extends to `asOf`. */
+function findStep(span: Span, steps: readonly StepProgress[], asOf: string): string {
   let best: { id: string; overlap: number } | undefined;
   for (const step of steps) {
     const overlap = overlapMs(span, { from: step.startedAt, to: step.endedAt ?? asOf });
@@ -216,7 +239,7 @@ function during(span: Span, steps: readonly StepProgress[], asOf: string): strin
   return best?.id ?? betweenSteps;
 }
 
-/** How long two spans share, ms; below 0 they are apart. */
+/** Returns the overlap of two spans, which is negative if they are disjoint. */
 function overlapMs(a: Span, b: Span): number {
   return Math.min(Date.parse(a.to), Date.parse(b.to)) - Math.max(Date.parse(a.from), Date.parse(b.from));
 }

@@ -6,8 +6,9 @@ import { gapOfSwitchover, measurementOf, migrationOf, writesOf } from './summari
 import type { Summary } from './summary-schema.js';
 
 /**
- * What a run leaves for programs, from its state alone: for a finished run and for one in progress. Records that a state
- * and its summary share are handed on as they are; the schema says what each of them has.
+ * Builds `summary.json` from the state of a finished or running run. The text and HTML reports are rendered
+ * from the result. Records with the same shape in the state and the summary are passed through;
+ * `summary-schema.ts` documents their fields.
  */
 export function summarize(state: RunState): Summary {
   const { run, plan } = state;
@@ -45,17 +46,17 @@ export function summarize(state: RunState): Summary {
     },
     steps: state.steps,
     nodes: state.nodes.map((n) => ({ ...n, roleAfter: roleAfter(n, state) })),
-    switchovers: state.switchovers.map((h) => ({
-      ...h,
+    switchovers: state.switchovers.map((s) => ({
+      ...s,
       how: plan?.means?.switchover,
-      fencePosition: h.fencePosition?.text,
-      candidatePosition: h.candidatePosition?.text,
-      ...gapOfSwitchover(h, state, asOf),
+      fencePosition: s.fencePosition?.text,
+      candidatePosition: s.candidatePosition?.text,
+      ...gapOfSwitchover(s, state, asOf),
     })),
     switch: switches.at(-1),
     switches,
     backups: state.backups,
-    ...formationOf(state),
+    ...summarizeFormation(state),
     migration: migrationOf(state, asOf),
     gates: state.gates,
     measurement: measurementOf(state),
@@ -80,7 +81,10 @@ export function summarize(state: RunState): Summary {
 type FormationFields =
   'seed' | 'stages' | 'mode' | 'checkpoint' | 'checkpoints' | 'keptStandalone' | 'snapshot';
 
-function formationOf(state: RunState): Partial<Pick<Summary, FormationFields>> {
+/**
+ * Returns the fields specific to cluster formation, which converts a standalone node (the seed) to a cluster.
+ */
+function summarizeFormation(state: RunState): Partial<Pick<Summary, FormationFields>> {
   if (!('formation' in state)) return {};
   const { spec, formation } = state;
   const { snapshot } = formation;
@@ -100,22 +104,28 @@ function formationOf(state: RunState): Partial<Pick<Summary, FormationFields>> {
   };
 }
 
-/** The state begins with a mode that nobody has read yet: it counts once the seed has been looked at. */
+/**
+ * Returns the seed's conversion state. The initial value is a placeholder, so the result is `undefined` until
+ * the seed has been inspected.
+ */
 function modeOf(state: FormationRunState): Summary['mode'] {
   const { formation } = state;
-  const seen = formation.checkpoint !== '' || formation.wasRunning !== undefined;
-  return seen || outcomeOf(state) === 'rolled-back' ? formation.mode : undefined;
+  const wasInspected = formation.checkpoint !== '' || formation.wasRunning !== undefined;
+  return wasInspected || outcomeOf(state) === 'rolled-back' ? formation.mode : undefined;
 }
 
-/** A seed that has not served yet answers nobody: its mode file says what it is. */
+/**
+ * Returns a node's final role. A seed that is not yet a cluster member reports no role, so its conversion
+ * state is used instead.
+ */
 function roleAfter(node: NodeProgress, state: RunState): string {
-  // The side that a node is on does not change, whoever takes the writes.
+  // In a major upgrade, the role is `source` or `destination`, which a cutover does not change.
   if ('migration' in state) return node.roleBefore;
   const mode = 'formation' in state && node.id === state.spec.formation.seed ? modeOf(state) : undefined;
   return mode !== undefined && mode !== 'cluster' ? mode : (node.roleAfter ?? 'unknown');
 }
 
-/** The last moment the state tells of: where a run in progress stands. */
+/** Returns the latest timestamp in the state. */
 function latestTime(state: RunState): string {
   const times = [
     state.run.startedAt,

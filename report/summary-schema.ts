@@ -2,16 +2,23 @@ import { z } from 'zod';
 import { migrationPhases, reverseAsynchronous } from '../core/index.js';
 import { nodeStatuses } from '../core/run/state.js';
 
-/** ISO 8601 in UTC. */
+/*
+ * The schema of `summary.json`, the machine-readable report of a run. Fields may be added to version 1, but
+ * are never changed or removed. A value that could not be determined is omitted or `null`, never 0.
+ */
+
+/** A time in ISO 8601 format, in UTC. */
 export const Time = z.iso.datetime();
 
 export const Count = z.int().min(0);
 
-/** Milliseconds. */
+/** A duration in milliseconds. */
 export const Ms = z.number().min(0);
 
-/** A version switch: what was shown before it, and what every node said after it (R-SWITCH). */
-const Switch = z.strictObject({
+/**
+ * A change of the cluster's feature level, with its preconditions and result. See R-SWITCH in test/RULES.md.
+ */
+const VersionSwitch = z.strictObject({
   group: z.string(),
   from: z
     .string()
@@ -55,7 +62,7 @@ const Backup = z.strictObject({
     ),
 });
 
-/** What the summary of a cluster formation has at its top level, and no other (R-FORM). */
+/** The top-level fields that only a cluster formation has. See R-FORM. */
 const formationFields = {
   seed: z
     .string()
@@ -100,7 +107,7 @@ const formationFields = {
     .describe('The snapshot of the standalone node from which the first cluster member was restored.'),
 };
 
-/** A row that is not the same on both sides. */
+/** A row that differs between the source and target clusters. */
 const Difference = z.strictObject({
   table: z.string(),
   kind: z
@@ -122,8 +129,8 @@ const Difference = z.strictObject({
   ),
 });
 
-/** Both copies, compared at exactly one position. */
-const Cut = z.strictObject({
+/** A comparison of the source and target clusters at one replication position. */
+const Validation = z.strictObject({
   name: z.string(),
   position: z
     .string()
@@ -149,8 +156,8 @@ const Cut = z.strictObject({
   differences: z.array(Difference).describe('The rows that differ, up to the configured limit per table.'),
 });
 
-/** One change of the side that takes the writes. */
-const Move = z.strictObject({
+/** A cutover to the target cluster, or a rollback to the source. */
+const Cutover = z.strictObject({
   direction: z.enum(['forward', 'back']),
   result: z
     .enum(['in-progress', 'done', 'undone'])
@@ -176,7 +183,7 @@ const Move = z.strictObject({
   ),
 });
 
-/** What a destination that was declared lost has taken with it. */
+/** The period in which a target cluster that was later declared lost accepted writes. */
 const LossWindow = z.strictObject({
   window: z.literal(reverseAsynchronous).describe('The name of the acknowledged risk.'),
   from: Time.describe('The time at which the target cluster started accepting writes.'),
@@ -184,7 +191,7 @@ const LossWindow = z.strictObject({
   lost: Count.optional().describe('The number of lost probe writes. Omitted if not measured.'),
 });
 
-/** What the summary of a storage migration has, and no other (R-MIG). */
+/** The details of a major upgrade. See R-MIG. */
 const Migration = z.strictObject({
   phase: z.enum(migrationPhases),
   authority: z.enum(['source', 'destination']).describe('The cluster that accepts client writes.'),
@@ -223,8 +230,8 @@ const Migration = z.strictObject({
     .describe(
       'Details of creating the target cluster from a physical standby (`copy.from: standby`). This field replaces `copy` in the summary.',
     ),
-  cuts: z.array(Cut).describe('All validations, in order.'),
-  switches: z.array(Move),
+  cuts: z.array(Validation).describe('All validations, in order.'),
+  switches: z.array(Cutover),
   foreignWrites: z
     .array(z.strictObject({ side: z.enum(['source', 'destination']), tables: z.array(z.string()) }))
     .optional()
@@ -246,10 +253,7 @@ const Migration = z.strictObject({
   ),
 });
 
-/**
- * `summary.json`: what a run leaves for programs. Version 1; fields are only ever added to it. Times are
- * ISO 8601 in UTC, durations are milliseconds. A field that could not be learned is absent or `null`, never 0.
- */
+/** The result of a gate (a health condition). `hold` means that the condition is not met. */
 const Verdict = z.enum(['pass', 'hold', 'unknown']);
 const Reversibility = z.enum(['free', 're-roll', 'cut-back', 'take-out', 'restore', 'none']);
 
@@ -386,14 +390,14 @@ const Gate = z.strictObject({
   at: Time,
 });
 
-const OfGroup = z
+const ShardId = z
   .string()
   .optional()
   .describe('The shard in which the value was measured. Present only if `groups` is present.');
 
-const Gap = z.strictObject({ ms: Ms, from: Time, to: Time, during: z.string(), group: OfGroup });
+const Gap = z.strictObject({ ms: Ms, from: Time, to: Time, during: z.string(), group: ShardId });
 
-/** What the clients of one replication group saw (R-OWN-3). */
+/** The probe results of one replication group. See R-OWN 3. */
 const GroupWrites = z.strictObject({
   id: z.string(),
   writers: Count,
@@ -445,15 +449,15 @@ const Writes = z.strictObject({
     'The longest interval between two acknowledged writes, across all probe writers. In a sharded cluster, intervals are measured per shard.',
   ),
   longestGapDuring: z.string().nullable(),
-  longestGapGroup: OfGroup,
+  longestGapGroup: ShardId,
   longestReadGapMs: Ms.nullable(),
   longestReadGapDuring: z.string().nullable(),
-  longestReadGapGroup: OfGroup,
+  longestReadGapGroup: ShardId,
   longestWaitMs: Ms.nullable().describe(
     'The longest time that a single probe writer waited for an acknowledgment, including retries.',
   ),
   longestWaitDuring: z.string().nullable(),
-  longestWaitGroup: OfGroup,
+  longestWaitGroup: ShardId,
   gaps: z.array(Gap).describe('The longest intervals without an acknowledged write, in descending order.'),
   unobserved: z
     .array(Gap)
@@ -484,7 +488,7 @@ const Failure = z.strictObject({
   at: Time,
 });
 
-const Borrowed = z.strictObject({
+const Override = z.strictObject({
   id: z.string(),
   kind: z.string(),
   node: z.string().optional(),
@@ -501,7 +505,7 @@ const Borrowed = z.strictObject({
 export const Summary = z.strictObject({
   schemaVersion: z.literal(1),
   run: Run,
-  /** `back`: the run is rolling back, or has. */
+  /** The value is `back` if the run is rolling back or was rolled back. */
   direction: z.enum(['forward', 'back']),
   phase: z.string(),
   asOf: Time.describe('The time of the latest information in this summary.'),
@@ -509,8 +513,8 @@ export const Summary = z.strictObject({
   steps: z.array(Step).describe('The executed steps, in order. A retried step appears once per attempt.'),
   nodes: z.array(Node),
   switchovers: z.array(Switchover),
-  switch: Switch.optional().describe('The last version switch of the run.'),
-  switches: z.array(Switch).describe('All version switches, in order.'),
+  switch: VersionSwitch.optional().describe('The last version switch of the run.'),
+  switches: z.array(VersionSwitch).describe('All version switches, in order.'),
   backups: z.array(Backup),
   ...formationFields,
   migration: Migration.optional().describe('Details of the major upgrade. Omitted for other kinds of run.'),
@@ -570,7 +574,7 @@ export const Summary = z.strictObject({
       note: z.string().optional(),
     }),
   ),
-  borrowed: z.array(Borrowed).describe('Temporary setting overrides that are still in effect.'),
+  borrowed: z.array(Override).describe('Temporary setting overrides that are still in effect.'),
   leftUndone: z
     .array(z.strictObject({ what: z.string(), command: z.string(), error: z.string() }))
     .describe('Undo actions that failed, each with a command for manual cleanup.'),
@@ -611,5 +615,5 @@ export const Summary = z.strictObject({
 export type Summary = Frozen<z.infer<typeof Summary>>;
 export type MigrationSummary = NonNullable<Summary['migration']>;
 
-/** A value of which nothing is changed, however deep. */
+/** Makes a type read-only at every level. */
 export type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T;

@@ -1,5 +1,10 @@
 import { aligned, formatCount } from '../core/format.js';
 
+/*
+ * A table model that is independent of the output format, so that the text and HTML reports can share table
+ * definitions.
+ */
+
 /** Text that the HTML report highlights. The text report prints it without styling. */
 export interface StyledText {
   readonly text: string;

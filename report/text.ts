@@ -34,20 +34,24 @@ import { windowLines } from './window-waits.js';
 const labelWidth = 11;
 const shardColumns = ['Shard', 'Acknowledged', 'Lost', 'Unknown', 'Longest write gap', 'Longest read gap'];
 
-/** A label, and its lines beside it. */
+/** Indents a block of lines and puts the label in the margin of the first. An empty block stays empty. */
 export function labelled(label: string, lines: readonly string[]): string[] {
   return lines.map((line, i) => `${(i === 0 ? label : '').padEnd(labelWidth)}${line}`);
 }
 
-/** `summary.txt`: the account of a run for people, without colour, at most about 100 columns. */
+/**
+ * Renders `summary.txt`, the plain-text report of a run, for a width of about 100 columns. Sections without
+ * content are omitted. Figures about writes come from the probe, a test client that writes throughout the
+ * run.
+ */
 export function renderText(summary: Summary): string {
   const blocks = [
     alarm(summary),
     heading(summary),
-    labelled('WRITES', stalled(summary)),
-    failure('Failure', summary.failure),
-    failure('Cause', summary.cause),
-    labelled('Waiting', waiting(summary)),
+    labelled('WRITES', stallLines(summary)),
+    failureLines('Failure', summary.failure),
+    failureLines('Cause', summary.cause),
+    labelled('Waiting', waitingLines(summary)),
     labelled('Schedule', windowLines(summary)),
     textTable(nodeTable(summary), ['Shard', 'Node', 'Cluster', 'Role', 'Version', 'Status', 'Duration', '']),
     labelled('Compared', comparisonsIn(summary.gates)),
@@ -61,11 +65,11 @@ export function renderText(summary: Summary): string {
     ),
     labelled(
       'Switchover',
-      summary.switchovers.flatMap((h) => switchover(h, summary)),
+      summary.switchovers.flatMap((s) => switchoverLines(s, summary)),
     ),
     labelled('Level', switchLines(summary)),
     labelled('Backups', backupLines(summary)),
-    labelled('Writes', writes(summary)),
+    labelled('Writes', writeLines(summary)),
     textTable(shardTable(summary), shardColumns),
     labelled(
       'Gates',
@@ -126,12 +130,12 @@ export function periodLine({ startedAt, endedAt }: Period, asOf: string): string
     : `${formatSpan(startedAt, endedAt)} UTC (${elapsed})`;
 }
 
-/** What must not be overlooked: lost writes, and a history that has no order; empty when all is well. */
+/** Returns a banner if writes were lost or linearizability was violated, and no lines otherwise. */
 export function alarm({ writes: measured, migration }: Summary): string[] {
   if (!measured) return [];
-  const told = [...lostWrites(measured, migration), ...violation(measured)];
-  const line = '!'.repeat(72);
-  return told.length === 0 ? [] : [line, ...told, line];
+  const problems = [...lostWrites(measured, migration), ...violation(measured)];
+  const border = '!'.repeat(72);
+  return problems.length === 0 ? [] : [border, ...problems, border];
 }
 
 function violation({ linearizability: checked }: NonNullable<Summary['writes']>): string[] {
@@ -170,17 +174,17 @@ function heading(summary: Summary): string[] {
   ];
 }
 
-/** What stopped the run; or for what it turned back by itself. */
-function failure(label: 'Failure' | 'Cause', failed: Summary['failure']): string[] {
+/** Describes the failure that stopped the run, or the cause of an automatic rollback. */
+function failureLines(label: 'Failure' | 'Cause', failed: Summary['failure']): string[] {
   if (!failed) return [];
-  const where = failureLocation(failed);
+  const location = failureLocation(failed);
   return labelled(label, [
-    `${failed.code}${where === '' ? '' : ` in ${where}`}: ${failed.message}`,
+    `${failed.code}${location === '' ? '' : ` in ${location}`}: ${failed.message}`,
     `Fix: ${failed.remedy}`,
   ]);
 }
 
-const stalled = ({ stall }: Summary): string[] =>
+const stallLines = ({ stall }: Summary): string[] =>
   stall
     ? [
         `BLOCKED since ${formatTime(stall.since)} UTC: ${stall.what}`,
@@ -188,34 +192,34 @@ const stalled = ({ stall }: Summary): string[] =>
       ]
     : [];
 
-const waiting = ({ waiting: w }: Summary): string[] =>
+const waitingLines = ({ waiting: w }: Summary): string[] =>
   w ? [`for approval of ${stepName(w.step)} (${w.title}) until ${formatTime(w.expiresAt)} UTC`] : [];
 
-function switchover(h: Summary['switchovers'][number], summary: Summary): string[] {
-  const epoch = h.epochBefore === undefined ? '' : `  epoch ${h.epochBefore} → ${h.epochAfter ?? '?'}`;
-  const measured = formatGapOf(h);
+function switchoverLines(s: Summary['switchovers'][number], summary: Summary): string[] {
+  const epoch = s.epochBefore === undefined ? '' : `  epoch ${s.epochBefore} → ${s.epochAfter ?? '?'}`;
+  const measured = formatGapOf(s);
   const gap = measured === undefined ? '' : `  write gap ${measured}`;
   const waited =
-    h.clientsWaitedMs === undefined ? '' : `  clients paused for at most ${h.clientsWaitedMs} ms`;
+    s.clientsWaitedMs === undefined ? '' : `  clients paused for at most ${s.clientsWaitedMs} ms`;
   const positions =
-    h.fencePosition === undefined
-      ? wasFenced(h) || h.promotedAt === undefined
+    s.fencePosition === undefined
+      ? wasFenced(s) || s.promotedAt === undefined
         ? []
         : [
-            `leadership transferred at ${formatClock(h.promotedAt)} (${h.how === 'transfer' ? 'no node was stopped' : byManager})`,
+            `leadership transferred at ${formatClock(s.promotedAt)} (${s.how === 'transfer' ? 'no node was stopped' : byManager})`,
           ]
       : [
-          `old primary fenced at ${h.fencePosition}; ${h.candidatePosition === undefined ? "the promotion candidate's position is unknown" : `the promotion candidate had replayed up to ${h.candidatePosition}`}`,
+          `old primary fenced at ${s.fencePosition}; ${s.candidatePosition === undefined ? "the promotion candidate's position is unknown" : `the promotion candidate had replayed up to ${s.candidatePosition}`}`,
         ];
-  const takeover = h.takeover ? [takeoverText(h.takeover)] : [];
+  const takeover = s.takeover ? [takeoverText(s.takeover)] : [];
   return [
-    `${formatSwitchover(h, summary)}  ${switchoverLabels[h.result]}${epoch}${gap}${waited}`,
+    `${formatSwitchover(s, summary)}  ${switchoverLabels[s.result]}${epoch}${gap}${waited}`,
     ...positions,
     ...takeover,
   ];
 }
 
-function writes(summary: Summary): string[] {
+function writeLines(summary: Summary): string[] {
   const w = summary.writes;
   if (!w) return [whyNotMeasured(summary.measurement)];
   return [
@@ -238,7 +242,10 @@ const backupLines = ({ backups }: Summary): string[] =>
     `  sha256 ${b.sha256}`,
   ]);
 
-/** Where a formation stands, what it has reached and when, and what its seed came from. */
+/**
+ * Describes the progress of converting a standalone node (the seed) to a cluster, and the snapshot used for
+ * it.
+ */
 function formationLines(summary: Summary): string[] {
   const { seed, mode, checkpoint, checkpoints = [], snapshot, keptStandalone, stages = [] } = summary;
   if (seed === undefined) return [];
@@ -259,18 +266,20 @@ function formationLines(summary: Summary): string[] {
   ];
 }
 
-/** Each version switch: where it stands, and what was true before it. */
+/**
+ * Describes the status and preconditions of each version switch (a change of the cluster's feature level).
+ */
 function switchLines(summary: Summary): string[] {
   return summary.switches.flatMap((s) => [
-    `${formatLevels(s, summary)}  ${levelStage(s, summary)}`,
+    `${formatLevels(s, summary)}  ${levelStatus(s, summary)}`,
     `${switchWords[s.how]}, ${s.clearedAt === undefined ? 'preconditions not met' : `preconditions met at ${formatClock(s.clearedAt)}`}${s.position === undefined ? '' : `, log position ${s.position}`}`,
     ...aligned(s.predicates.map((p) => ['', formatClock(p.at), p.name, p.observed])),
   ]);
 }
 
-function levelStage({ at, nodesAtLevel }: Summary['switches'][number], { run }: Summary): string {
-  const on = nodesAtLevel.length === 0 ? '' : `reported by ${nodesAtLevel.join(', ')}`;
+function levelStatus({ at, nodesAtLevel }: Summary['switches'][number], { run }: Summary): string {
+  const reporters = nodesAtLevel.length === 0 ? '' : `reported by ${nodesAtLevel.join(', ')}`;
   if (at !== undefined)
-    return `reached at ${formatClock(at)}, ${on === '' ? 'not reported by any node' : on}`;
-  return `${run.outcome === 'running' ? 'not reached yet' : 'NOT REACHED'}${on === '' ? '' : `; ${on}`}`;
+    return `reached at ${formatClock(at)}, ${reporters === '' ? 'not reported by any node' : reporters}`;
+  return `${run.outcome === 'running' ? 'not reached yet' : 'NOT REACHED'}${reporters === '' ? '' : `; ${reporters}`}`;
 }

@@ -2,12 +2,15 @@ import { stepName } from '../core/plan/step-name.js';
 import { formatElapsed, formatTime } from './format.js';
 import type { Summary } from './summary-schema.js';
 
-/** Each time for which a window or a freeze has held a step, in a sentence. */
+/**
+ * Describes, for the text and HTML reports, each period in which a step waited for a maintenance window or
+ * for a change freeze to end.
+ */
 export const windowLines = ({ windowWaits = [], waitingForWindow, asOf, measurement }: Summary): string[] => [
   ...(waitingForWindow ? [waitingForWindow.text] : []),
-  ...windowWaits.map(({ step, why, from, to = asOf, rested }) => {
+  ...windowWaits.map(({ step, why, from, to = asOf, rested: probeStopped }) => {
     const unobserved =
-      rested && measurement !== 'off'
+      probeStopped && measurement !== 'off'
         ? '; the write probe was stopped during the wait, so availability was not measured'
         : '';
     return `Step ${stepName(step)} waited ${formatElapsed(from, to)} starting at ${formatTime(from)} UTC (${why})${unobserved}`;

@@ -12,20 +12,20 @@ import { summarize } from './summarize.js';
 import { renderText } from './text.js';
 
 /**
- * Write `summary.json`, `summary.txt` and `report.html` into `<directory>/<run id>/`. Each file is there
- * whole or not at all, and a later call replaces it: for a run in progress as well. The state of a stage of a pipeline
- * is reported as a chapter of the report of the whole, which is kept under the run id of the pipeline.
- * @returns the directory and the paths of the files in it
- * @throws INTERNAL for a run id that is no plain file name
+ * Writes `summary.json`, `summary.txt` and `report.html` to `<directory>/<run ID>/`. Each file is replaced
+ * atomically, so this can be called repeatedly during a run. For a pipeline stage, the report covers the
+ * whole pipeline and uses the pipeline's run ID.
+ * @returns The report directory and the paths of the files.
+ * @throws `INTERNAL` if the run ID is not a plain file name.
  */
 export async function writeArtifacts(
   state: RunState,
   directory: string,
 ): Promise<{ directory: string; files: readonly string[] }> {
-  return writeFiles(directory, state.pipeline?.runId ?? state.run.id, contentsOf(state));
+  return writeFiles(directory, state.pipeline?.runId ?? state.run.id, renderFiles(state));
 }
 
-/** Write `report.html` of a release train into `<directory>/<its id>/`, in the same way. */
+/** Atomically writes a release train's `report.html` to `<directory>/<train ID>/`. */
 export const writeTrainReport = (
   train: Train,
   directory: string,
@@ -58,8 +58,8 @@ async function writeFiles(
   return { directory: target, files };
 }
 
-/** File name → what is in it. */
-function contentsOf(state: RunState): Readonly<Record<string, string>> {
+/** Returns the contents of the report files, keyed by file name. */
+function renderFiles(state: RunState): Readonly<Record<string, string>> {
   if (isStage(state)) {
     const pipeline = summarizePipeline(state);
     return {
@@ -79,18 +79,18 @@ function contentsOf(state: RunState): Readonly<Record<string, string>> {
 const json = (summary: object): string => `${JSON.stringify(summary, null, 2)}\n`;
 
 async function replaceFile(path: string, content: string): Promise<void> {
-  const draft = `${path}.${randomUUID()}.tmp`;
+  const tempPath = `${path}.${randomUUID()}.tmp`;
   try {
-    const file = await open(draft, 'wx', 0o644);
+    const file = await open(tempPath, 'wx', 0o644);
     try {
       await file.writeFile(content);
       await file.sync();
     } finally {
       await file.close();
     }
-    await rename(draft, path);
+    await rename(tempPath, path);
   } catch (error) {
-    await rm(draft, { force: true });
+    await rm(tempPath, { force: true });
     throw error;
   }
 }

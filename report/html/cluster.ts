@@ -7,6 +7,11 @@ import type { Summary } from '../summary-schema.js';
 import { bold, chip, code } from '../table.js';
 import { caption, type Content, element, html, list, type Markup, section, table } from './markup.js';
 
+/*
+ * The tabular sections of a run's HTML report: nodes, shards, gates, plan, temporary changes and backups. A
+ * section that returns `false` or `undefined` is omitted from the page.
+ */
+
 export const nodesSection = (summary: Summary): Content =>
   summary.nodes.length > 0 && section('Nodes', table(nodeTable(summary), ['Status']));
 
@@ -44,15 +49,15 @@ const rollbackMethods = {
 export function planSection({ plan, steps, migration }: Summary): Markup | undefined {
   if (!plan) return undefined;
   const resultOf = (id: string): string => {
-    // What is done again by an operator's request has a number: `observe/2`.
-    const done = steps.filter(
+    // A step that an operator repeats gets a numeric suffix, as in `observe/2`.
+    const attempts = steps.filter(
       (s) => s.id === id || (/^\/\d+$/.test(s.id.slice(id.length)) && s.id.startsWith(id)),
     );
-    const last = done.at(-1);
-    // It ends the observation, as a part of that.
+    const last = attempts.at(-1);
+    // Finalizing a major upgrade (`accept`) is part of the observation step and has no record of its own.
     if (id === 'accept' && migration?.phase === 'accepted') return 'done';
     if (!last) return '';
-    return `${last.result ?? 'in progress'}${done.length > 1 ? `, ${done.length} attempts` : ''}`;
+    return `${last.result ?? 'in progress'}${attempts.length > 1 ? `, ${attempts.length} attempts` : ''}`;
   };
   const rows = plan.steps.map((step) => ({
     Step: code(stepName(step.id)),
@@ -72,9 +77,12 @@ export function planSection({ plan, steps, migration }: Summary): Markup | undef
   );
 }
 
+/**
+ * Lists the temporary overrides still in effect (`borrowed`) and the undo actions that failed (`leftUndone`).
+ */
 export function borrowedSection({ borrowed, leftUndone, run }: Summary): Markup {
-  const settled = run.outcome !== 'running' && leftUndone.length === 0;
-  const nothing = settled
+  const isCleanedUp = run.outcome !== 'running' && leftUndone.length === 0;
+  const emptyText = isCleanedUp
     ? 'None. Any settings that the run changed temporarily have been restored.'
     : 'No temporary changes are in effect.';
   const rows = borrowed.map(({ name, node, value, formerValue, giveBack }) => ({
@@ -90,7 +98,7 @@ export function borrowedSection({ borrowed, leftUndone, run }: Summary): Markup 
   );
   return section(
     'Temporary changes',
-    table(rows, ['Original value', 'How to restore']) ?? html`<p>${nothing}</p>`,
+    table(rows, ['Original value', 'How to restore']) ?? html`<p>${emptyText}</p>`,
     actions.length > 0 &&
       element('div', { class: 'failure-box' }, html`<h3>Action required</h3>`, list(actions)),
   );

@@ -18,6 +18,12 @@ import { bold } from '../table.js';
 import { windowLines } from '../window-waits.js';
 import { callout, type Content, html, type Markup, ms, time } from './markup.js';
 
+/*
+ * The top of a run's HTML report: the heading, alarms, notices and tiles with key figures. The pipeline and
+ * release train reports reuse some of these parts. Figures about writes come from the probe, a test client
+ * that writes throughout the run.
+ */
+
 export const outcomeWords: Readonly<Record<Summary['run']['outcome'], string>> = {
   completed: 'Completed',
   'rolled-back': 'Rolled back',
@@ -26,7 +32,6 @@ export const outcomeWords: Readonly<Record<Summary['run']['outcome'], string>> =
   running: 'In progress',
 };
 
-/** What stands above everything that is reported of a run. */
 export const heading = (summary: Summary): Markup =>
   html`<header>
     <p class="kicker">rollgate · ${kindNamed(summary.run.kind)?.title}</p>
@@ -34,7 +39,7 @@ export const heading = (summary: Summary): Markup =>
     ${howItEnded(summary)}
   </header>`;
 
-/** How it ended or where it is, when it was, and which run and plan. */
+/** Renders the run's outcome or current phase, its period, its ID and its plan hash. */
 export function howItEnded(summary: Summary): Markup {
   const { run, asOf } = summary;
   return html`<p class="outcome o-${run.outcome}">
@@ -46,19 +51,19 @@ export function howItEnded(summary: Summary): Markup {
     </p>`;
 }
 
-/** From when to when, or since when. */
+/** Renders the start and end times, or the start and the last update while in progress. */
 export const span = (run: Period, asOf: string): Markup =>
   run.endedAt === undefined
     ? html`Started ${time(run.startedAt)}, last updated ${time(asOf)} UTC`
     : html`${formatSpan(run.startedAt, run.endedAt)} UTC`;
 
-const linearizableWord = { linearizable: 'yes', violated: 'no', unchecked: 'not checked' } as const;
-const linearizableMood = { linearizable: 'good', violated: 'bad', unchecked: '' } as const;
+const linearizableLabels = { linearizable: 'yes', violated: 'no', unchecked: 'not checked' } as const;
+const linearizableTones = { linearizable: 'good', violated: 'bad', unchecked: '' } as const;
 
 export function figures(summary: Summary): Markup {
   const { writes, run, switchovers, migration } = summary;
-  const gaps = switchovers.flatMap((h) => h.writeGapMs ?? []);
-  const pauses = switchovers.flatMap((h) => h.clientsWaitedMs ?? []);
+  const gaps = switchovers.flatMap((s) => s.writeGapMs ?? []);
+  const pauses = switchovers.flatMap((s) => s.clientsWaitedMs ?? []);
   return keyFigures([
     writes && probeTiles(writes),
     pauses.length > 0 && tile('Client pause at the proxy', ms(Math.max(...pauses)), 'upper bound'),
@@ -90,28 +95,36 @@ function probeTiles(writes: NonNullable<Summary['writes']>): Content {
     linearizability &&
       tile(
         'Linearizable',
-        linearizableWord[linearizability.verdict],
+        linearizableLabels[linearizability.verdict],
         counted(linearizability.operations, 'operation'),
-        linearizableMood[linearizability.verdict],
+        linearizableTones[linearizability.verdict],
       ),
     gapTile('Longest write gap', writes.longestGapMs, writes.longestGapDuring, writes.longestGapGroup),
     gapTile('Slowest probe write', writes.longestWaitMs, writes.longestWaitDuring, writes.longestWaitGroup),
   ];
 }
 
-/** Whether both copies were the same wherever they were compared, and the dearest move of the writes. */
+/**
+ * Renders the totals of a major upgrade's row comparisons (`cuts`) and the longest write gap of its cutovers
+ * and rollbacks (`switches`).
+ */
 function migrationTiles(
   { cuts, switches }: MigrationSummary,
   longestGapMs: number | null | undefined,
 ): Content {
   const rows = cuts.reduce((n, c) => n + c.rows, 0);
-  const differ = cuts.reduce((n, c) => n + c.mismatches, 0);
+  const mismatches = cuts.reduce((n, c) => n + c.mismatches, 0);
   const gaps = switches.map((s) => s.measuredGapMs ?? s.writeGapMs).filter((g) => g !== undefined);
-  const at = counted(cuts.length, 'validation');
+  const validations = counted(cuts.length, 'validation');
   const compared =
-    differ === 0
-      ? tile('Rows compared', formatCount(rows), `no differences in ${at}`, 'good')
-      : tile('Rows that differ', formatCount(differ), `out of ${formatCount(rows)} compared in ${at}`, 'bad');
+    mismatches === 0
+      ? tile('Rows compared', formatCount(rows), `no differences in ${validations}`, 'good')
+      : tile(
+          'Rows that differ',
+          formatCount(mismatches),
+          `out of ${formatCount(rows)} compared in ${validations}`,
+          'bad',
+        );
   const gapMs = Math.max(...gaps);
   const gapNote = gaps.length === 1 ? '' : `longest of ${gaps.length}, including any rollbacks`;
   return [
@@ -121,9 +134,9 @@ function migrationTiles(
   ];
 }
 
-/** A figure with its name and a note below it. */
-export function tile(name: string, value: string, note: string, mood = ''): Markup {
-  return html`<div class="tile ${mood}">
+/** Renders one key figure. `tone` is the CSS class `good` or `bad`, or empty. */
+export function tile(name: string, value: string, note: string, tone = ''): Markup {
+  return html`<div class="tile ${tone}">
     <p class="name">${name}</p>
     <p class="value">${value}</p>
     ${note !== '' && html`<p class="note">${note}</p>`}
@@ -173,29 +186,32 @@ export function stallAlarm({ stall }: Summary): Markup | undefined {
 
 export function failureBox({ failure }: Summary): Markup | undefined {
   if (!failure) return undefined;
-  const where = failureLocation(failure);
+  const location = failureLocation(failure);
   return html`<section class="failure-box">
     <h2>${failure.code}</h2>
     <p>${failure.message}</p>
     <p><b>Fix:</b> ${failure.remedy}</p>
-    <p class="meta">${where !== '' && `${where}, `}${formatClock(failure.at)} UTC</p>
+    <p class="meta">${location !== '' && `${location}, `}${formatClock(failure.at)} UTC</p>
   </section>`;
 }
 
-/** For what the run has turned back by itself; what stopped it then has a box of its own. */
+/**
+ * Shows the failure that triggered an automatic rollback. {@link failureBox} shows a failure of the rollback
+ * itself.
+ */
 export function causeBox({ cause }: Summary): Markup | undefined {
   if (!cause) return undefined;
-  const where = failureLocation(cause);
+  const location = failureLocation(cause);
   return html`<section class="notice">
     <h2>Automatic rollback triggered by ${cause.code}</h2>
     <p>${cause.message}</p>
     <p><b>Before you try again:</b> ${cause.remedy}</p>
-    <p class="meta">${where !== '' && `${where}, `}${formatClock(cause.at)} UTC</p>
+    <p class="meta">${location !== '' && `${location}, `}${formatClock(cause.at)} UTC</p>
   </section>`;
 }
 
-/** What the step that waits costs to undo, once it is done. */
-const prices: Readonly<Partial<Record<string, string>>> = {
+/** Tells the approver how a step can be rolled back, keyed by the step's reversibility. */
+const rollbackNotes: Readonly<Partial<Record<string, string>>> = {
   'take-out': 'This step can be rolled back by removing the node from the cluster.',
   'cut-back':
     'This step can be rolled back by switching back to the original copy of the data, which is kept up to date.',
@@ -203,12 +219,15 @@ const prices: Readonly<Partial<Record<string, string>>> = {
   none: 'This step cannot be rolled back.',
 };
 
-/** @param stage of a pipeline that waits, where the box does not stand in its chapter */
+/**
+ * Shows the pending approval, if any.
+ * @param stage A link to the waiting stage, for use at the top of a pipeline report.
+ */
 export function waitingBox({ waiting, plan }: Summary, stage?: Markup): Markup | undefined {
   if (!waiting) return undefined;
-  // A step that is done again has a number: `cutover/2`.
+  // A repeated step gets a numeric suffix, as in `cutover/2`.
   const step = plan?.steps.find((s) => s.id === waiting.step || waiting.step.startsWith(`${s.id}/`));
-  const priceAfter = prices[step?.reversibility ?? ''];
+  const rollbackNote = rollbackNotes[step?.reversibility ?? ''];
   return html`<section class="notice">
     <h2>Waiting for approval${stage && html` in ${stage}`}</h2>
     <p>
@@ -216,7 +235,7 @@ export function waitingBox({ waiting, plan }: Summary, stage?: Markup): Markup |
       <code>${plan?.hash ?? ''}</code> by ${time(waiting.expiresAt)} UTC. If the step is not approved in time,
       it is treated as rejected.
     </p>
-    ${priceAfter !== undefined && html`<p>${priceAfter}</p>`}
+    ${rollbackNote !== undefined && html`<p>${rollbackNote}</p>`}
   </section>`;
 }
 

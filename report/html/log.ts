@@ -5,7 +5,12 @@ import type { Summary } from '../summary-schema.js';
 import { bold, code } from '../table.js';
 import { type Content, details, html, list, type Markup, section, table } from './markup.js';
 
-/** Everything the run has told, folded away. */
+/*
+ * The closing sections of a run's HTML report: operator requests, the event log, and notes on what the
+ * measurements do and do not prove.
+ */
+
+/** Renders all events of the run in a collapsed table. */
 export function logSection({ timeline }: Summary): Markup | undefined {
   if (timeline.length === 0) return undefined;
   const rows = timeline.map((event) => ({

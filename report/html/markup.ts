@@ -3,6 +3,11 @@ import { formatCount, formatMs } from '../../core/format.js';
 import { formatTime } from '../format.js';
 import type { Cell, StyledText } from '../table.js';
 
+/*
+ * A minimal HTML template system that escapes values by default, and the generic components from which the
+ * reports are built.
+ */
+
 /** HTML that is already escaped. Only this module can create it. */
 class Markup {
   readonly #source: string;
@@ -19,10 +24,12 @@ export type { Markup };
 
 export type Content = Markup | Cell | readonly Content[];
 
-/** A template in which every value is escaped that is not markup itself; `undefined` and `false` are nothing. */
+/**
+ * A template tag that escapes every value except {@link Markup}. `undefined` and `false` render as nothing.
+ */
 export function html(strings: TemplateStringsArray, ...values: readonly Content[]): Markup {
   return new Markup(
-    strings.reduce((text, part, i) => text + part + (i < values.length ? write(values[i]) : ''), ''),
+    strings.reduce((text, part, i) => text + part + (i < values.length ? render(values[i]) : ''), ''),
   );
 }
 
@@ -30,7 +37,7 @@ export function html(strings: TemplateStringsArray, ...values: readonly Content[
 export const styleSheet = (name: string): Markup =>
   new Markup(readFileSync(new URL(`styles/${name}.css`, import.meta.url), 'utf8'));
 
-/** For text content and for attributes in double quotes. */
+/** Escapes text for use in element content or a quoted attribute. */
 function escapeHtml(text: string): string {
   return text
     .replaceAll('&', '&amp;')
@@ -40,11 +47,11 @@ function escapeHtml(text: string): string {
     .replaceAll("'", '&#39;');
 }
 
-function write(value: Content): string {
+function render(value: Content): string {
   if (value === undefined || value === false) return '';
   if (typeof value !== 'object') return escapeHtml(String(value));
   if (value instanceof Markup) return value.text;
-  return 'tag' in value ? styled(value).text : value.map(write).join('');
+  return 'tag' in value ? styled(value).text : value.map(render).join('');
 }
 
 function styled({ text, tag, classes, anchor, note }: StyledText): Markup {
@@ -57,9 +64,9 @@ type Attributes = Readonly<Record<string, string | number | undefined>>;
 /** Builds an element, omitting undefined attributes. Tag and attribute names must be constants. */
 export function element(tag: string, attributes: Attributes, ...children: Content[]): Markup {
   const pairs = Object.entries(attributes).map(([name, value]) =>
-    value === undefined ? '' : ` ${name}="${write(value)}"`,
+    value === undefined ? '' : ` ${name}="${render(value)}"`,
   );
-  return new Markup(`<${tag}${pairs.join('')}>${write(children)}</${tag}>`);
+  return new Markup(`<${tag}${pairs.join('')}>${render(children)}</${tag}>`);
 }
 
 /**

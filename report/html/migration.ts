@@ -16,7 +16,13 @@ import type { MigrationSummary, Summary } from '../summary-schema.js';
 import { bold, chip, code } from '../table.js';
 import { caption, card, type Content, facts, html, list, type Markup, section, table } from './markup.js';
 
-/** Where a storage migration stands, what was compared, what each move of the writes cost, and what differs. */
+/*
+ * The sections of the HTML report that are specific to major upgrades and to cluster formation. In the
+ * summary of a major upgrade (`migration`), `cuts` are validations, `switches` are cutovers and rollbacks,
+ * and `authority` is the cluster that accepts writes.
+ */
+
+/** Renders the evidence, phases, validations, cutovers and data differences of a major upgrade. */
 export function migrationSection(summary: Summary): Content {
   const { migration, run, asOf } = summary;
   if (!migration) return undefined;
@@ -28,7 +34,7 @@ export function migrationSection(summary: Summary): Content {
     'Active cluster': `${migration[authority]} (${sideLabel(authority)})`,
     Source: source,
     Target: destination,
-    Copied: copy && copied(copy),
+    Copied: copy && formatCopy(copy),
     'Seeded from': standby && `physical standby on ${standby.node}`,
     Indexes: standby?.indexes && indexesText(standby.indexes),
   });
@@ -47,7 +53,7 @@ export function migrationSection(summary: Summary): Content {
   ];
 }
 
-function copied({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummary['copy']>): string {
+function formatCopy({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummary['copy']>): string {
   const amount = `${counted(rows, 'row')}, ${formatBytes(bytes)}`;
   return ms === undefined ? `${amount} so far, ${done} of ${ranges} chunks` : `${amount} in ${formatMs(ms)}`;
 }
@@ -72,8 +78,8 @@ function cutoversSection(migration: MigrationSummary): Markup {
   const rows = migration.switches.map((cutover) => ({
     Direction: bold(formatMove(cutover, migration)),
     Result: chip(`h-${cutover.result === 'undone' ? 'restored' : cutover.result}`, moveWords[cutover.result]),
-    'Write pause': gap(cutover.writeGapMs),
-    'Probe write gap': gap(cutover.measuredGapMs),
+    'Write pause': formatMeasuredMs(cutover.writeGapMs),
+    'Probe write gap': formatMeasuredMs(cutover.measuredGapMs),
     'Writes resumed': cutover.openedAt && formatClock(cutover.openedAt),
     'Final position': cutover.position && code(cutover.position),
     Validation: code(cutover.validation),
@@ -83,7 +89,7 @@ function cutoversSection(migration: MigrationSummary): Markup {
   return section('Cutovers and rollbacks', table(rows), caption(explanation));
 }
 
-const gap = (figure: number | undefined): string =>
+const formatMeasuredMs = (figure: number | undefined): string =>
   figure === undefined ? 'not measured' : `${Math.round(figure)} ms`;
 
 function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
@@ -106,7 +112,9 @@ function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
   return card(validation.name, result, list(counts), table(lines, ['Row', 'Source value', 'Target value']));
 }
 
-/** Where a formation stands, what it has reached and when, and what its seed came from. */
+/**
+ * Renders the progress of converting a standalone node (the seed) to a cluster, and the snapshot used for it.
+ */
 export function formationSection(summary: Summary): Markup | undefined {
   const { seed, stages = [], mode, checkpoint, checkpoints = [], snapshot, keptStandalone, run } = summary;
   if (seed === undefined) return undefined;

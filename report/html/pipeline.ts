@@ -33,11 +33,16 @@ import { page } from './page.js';
 import { runSections } from './run.js';
 import { rect, stripChart, stripScale, svgGroup, swatch } from './svg.js';
 
-/** Where the page goes back to. */
+/*
+ * The HTML report of a pipeline, which is a sequence of runs called stages. A chapter is the report of one
+ * executed stage or of its rollback.
+ */
+
+/** The ID of the stage table, to which each chapter links. */
 const stagesAnchor = 'stages';
 
-/** More chapters than these are folded away where nothing is to be told but that all went well. */
-const allOpen = 4;
+/** With more chapters than this, the successful ones are collapsed, except for the last chapter. */
+const maxExpanded = 4;
 
 /** Renders the report of one stage or rollback, if it has started. */
 function chapterSection(row: StageRow, states: readonly RunState[], stageCount: number): Content {
@@ -45,7 +50,7 @@ function chapterSection(row: StageRow, states: readonly RunState[], stageCount: 
   const state = chapter && states[chapter.number - 1];
   if (!state) return undefined;
   const { summary } = chapter;
-  const open = states.length <= allOpen || chapter.number === states.length || !wentWell(summary);
+  const open = states.length <= maxExpanded || chapter.number === states.length || !completedCleanly(summary);
   return html`<article class="chapter" id="${chapterAnchor(chapter.number)}">
     <details${open && html` open`}>
       <summary>
@@ -58,10 +63,9 @@ function chapterSection(row: StageRow, states: readonly RunState[], stageCount: 
   </article>`;
 }
 
-const wentWell = ({ run, leftUndone, borrowed }: Summary): boolean =>
+const completedCleanly = ({ run, leftUndone, borrowed }: Summary): boolean =>
   run.outcome === 'completed' && leftUndone.length === 0 && borrowed.length === 0;
 
-/** What the whole pipeline is and how it ended or stands. */
 function pipelineHeading(pipeline: PipelineSummary): Markup {
   const { run, asOf, direction } = pipeline;
   return html`<header>
@@ -83,9 +87,9 @@ function pipelineHeading(pipeline: PipelineSummary): Markup {
   </header>`;
 }
 
-/** What no reader may overlook: chapters that lost writes, or whose history has no order. */
+/** Renders an alarm for the chapters that lost writes or violated linearizability. */
 function pipelineAlarm(rows: readonly StageRow[]): Markup | undefined {
-  const found = rows.flatMap((row) => {
+  const alarms = rows.flatMap((row) => {
     const writes = row.chapter?.summary.writes;
     if (!writes) return [];
     const problems = [
@@ -95,15 +99,15 @@ function pipelineAlarm(rows: readonly StageRow[]): Markup | undefined {
     ];
     return problems.filter(Boolean).map((text) => html`${linkTo(row)}: ${text}`);
   });
-  if (found.length === 0) return undefined;
+  if (alarms.length === 0) return undefined;
   return html`<section class="alarm" role="alert">
     <h2>Data loss or inconsistency detected</h2>
-    ${list(found)}
+    ${list(alarms)}
     <p>Preserve all data directories for analysis.</p>
   </section>`;
 }
 
-/** The approval that is waited for, before one has to look for its chapter. */
+/** Repeats a pending approval at the top of the page, where it is easy to find. */
 const pipelineWaiting = (rows: readonly StageRow[]): Markup[] =>
   rows.flatMap((row) => (row.chapter && waitingBox(row.chapter.summary, linkTo(row))) ?? []);
 
@@ -123,7 +127,7 @@ function pipelineFigures(pipeline: PipelineSummary): Markup {
   return keyFigures([tiles, durationTile(run, asOf, 'all stages')], 'Key figures of the pipeline');
 }
 
-/** What the figures over all are made of, and what they leave out. */
+/** Explains what the pipeline totals include and omit. */
 function pipelineLimits(pipeline: PipelineSummary): Markup {
   const { writes } = pipeline;
   return html`<section class="limits">
@@ -139,11 +143,11 @@ function pipelineLimits(pipeline: PipelineSummary): Markup {
   </section>`;
 }
 
-/** The name of a chapter, which leads to it. */
+/** Renders a stage's name, as a link to its chapter if it has started. */
 const linkTo = ({ name, chapter }: StageRow): Markup =>
   chapter ? html`<a href="#${chapterAnchor(chapter.number)}">${name}</a>` : html`${name}`;
 
-/** Every stage in one line, and when each was run. */
+/** Renders the overview chart and table of the stages, followed by their failures. */
 function stagesSection(pipeline: PipelineSummary, rows: readonly StageRow[]): Markup {
   const failures = rows.map((row) => {
     const failure = row.chapter?.summary.failure ?? row.chapter?.summary.cause;
@@ -174,7 +178,7 @@ function stagesChart({ run, asOf }: PipelineSummary, rows: readonly StageRow[]):
   ];
 }
 
-/** `report.html` of a pipeline: what is true of the whole, then each chapter as the page of a single run has it. */
+/** Renders a pipeline's `report.html`: an overview, then the full run report of each chapter. */
 export function renderPipelineHtml(pipeline: PipelineSummary, state: StageState): string {
   const rows = stageRows(pipeline);
   const states = chaptersOf(state);

@@ -28,8 +28,8 @@ import { switchesSection, switchoversSection, writesSection } from './switchover
 import { timelineSection } from './timeline/timeline.js';
 
 /**
- * Everything that the page tells of one run, below its heading. It has no ids, so that several can stand on a page.
- * `state` is what the summary leaves out: lag samples and the probe's seconds.
+ * Renders all sections of a run's report below the heading. The markup has no element IDs, so a pipeline
+ * report can include several runs.
  */
 export const runSections = (summary: Summary, state: RunState): Markup =>
   html`${stallAlarm(summary)} ${lossAlarm(summary)} ${violationAlarm(summary)} ${failureBox(summary)}
@@ -40,7 +40,10 @@ export const runSections = (summary: Summary, state: RunState): Markup =>
   ${borrowedSection(summary)} ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)}
   ${guaranteesSection(summary)}`;
 
-/** `report.html` of a run. `state` is what the summary leaves out: lag samples and the probe's seconds. */
+/**
+ * Renders a run's `report.html`. `state` supplies the chart data that the summary omits: replication lag
+ * samples and write counts per second.
+ */
 export const renderHtml = (summary: Summary, state: RunState): string =>
   page(
     `${summary.run.cluster}: ${summary.run.outcome} – rollgate`,

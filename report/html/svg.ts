@@ -1,16 +1,24 @@
 import { scaleLinear } from 'd3-scale';
 import { type Content, element, html, type Markup } from './markup.js';
 
+/*
+ * SVG primitives for the charts in the HTML reports. Coordinates are in viewBox units, and colors come from
+ * CSS classes.
+ */
+
 /** Maps an ISO 8601 time to an x coordinate. */
 export type Time = (iso: string) => number;
 
 const px = (n: number): string => n.toFixed(1);
 
-/** The text if it fits into `wide`, shortened if most of it does, otherwise nothing. */
-export function fit(text: string, wide: number): string {
-  const room = Math.floor((wide - 6) / 6.4);
-  if (text.length <= room) return text;
-  return room >= 5 ? `${text.slice(0, room - 1)}…` : '';
+/**
+ * Truncates a label to fit `width`, assuming 6.4 units per character and 6 units of padding. Returns an empty
+ * string if too little would remain.
+ */
+export function fit(text: string, width: number): string {
+  const maxChars = Math.floor((width - 6) / 6.4);
+  if (text.length <= maxChars) return text;
+  return maxChars >= 5 ? `${text.slice(0, maxChars - 1)}…` : '';
 }
 
 interface Box {

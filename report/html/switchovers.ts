@@ -18,58 +18,64 @@ import { chip, code, type StyledText } from '../table.js';
 import { card, type Content, facts, html, list, type Markup, ms, section, table } from './markup.js';
 import { extent, rect, stripChart, stripScale, svgGroup, swatch } from './svg.js';
 
+/*
+ * The sections of a run's HTML report on switchovers (changes of primary), version switches (changes of the
+ * cluster's feature level) and write probe results. A write gap is an interval in which no test write was
+ * acknowledged.
+ */
+
 export function switchoversSection(summary: Summary): Content {
-  const cards = summary.switchovers.map((h) => {
-    const isFenced = wasFenced(h);
+  const cards = summary.switchovers.map((s) => {
+    const isFenced = wasFenced(s);
     const values = {
-      Epoch: `${h.epochBefore ?? 'unknown'} → ${h.epochAfter ?? 'unknown'}`,
-      'Old primary fenced at': isFenced && (h.fencePosition ?? 'not fenced'),
-      'Candidate replayed up to': isFenced && (h.candidatePosition ?? 'no candidate selected'),
-      Method: !isFenced && (h.how === 'transfer' ? 'leadership transfer (no node was stopped)' : byManager),
-      'Write gap': formatGapOf(h) ?? 'not measured',
-      'Client pause': h.clientsWaitedMs !== undefined && `at most ${h.clientsWaitedMs} ms`,
-      Takeover: h.takeover && takeoverText(h.takeover),
+      Epoch: `${s.epochBefore ?? 'unknown'} → ${s.epochAfter ?? 'unknown'}`,
+      'Old primary fenced at': isFenced && (s.fencePosition ?? 'not fenced'),
+      'Candidate replayed up to': isFenced && (s.candidatePosition ?? 'no candidate selected'),
+      Method: !isFenced && (s.how === 'transfer' ? 'leadership transfer (no node was stopped)' : byManager),
+      'Write gap': formatGapOf(s) ?? 'not measured',
+      'Client pause': s.clientsWaitedMs !== undefined && `at most ${s.clientsWaitedMs} ms`,
+      Takeover: s.takeover && takeoverText(s.takeover),
     };
-    const result = chip(`h-${h.result}`, switchoverLabels[h.result]);
-    return card(formatSwitchover(h, summary), result, switchoverChart(h, summary), facts(values, ''));
+    const result = chip(`h-${s.result}`, switchoverLabels[s.result]);
+    return card(formatSwitchover(s, summary), result, switchoverChart(s, summary), facts(values, ''));
   });
   return cards.length > 0 && section(plural(cards.length, 'Switchover'), cards);
 }
 
 /** Draws the phases of a switchover to scale, with the write gap below them. */
-function switchoverChart(h: Summary['switchovers'][number], summary: Summary): Content {
-  const end = h.endedAt ?? summary.asOf;
-  const x = stripScale(h.startedAt, end);
+function switchoverChart(s: Summary['switchovers'][number], summary: Summary): Content {
+  const end = s.endedAt ?? summary.asOf;
+  const x = stripScale(s.startedAt, end);
   // Where the time of the promotion is unknown, the phase before it is drawn up to the end.
-  const isUntold = h.result === 'done' && h.promotedAt === undefined;
-  const byFence = [
-    { name: 'Preparation', kind: 'ready', from: h.startedAt, to: h.fencedAt ?? end },
+  const lacksPromotionTime = s.result === 'done' && s.promotedAt === undefined;
+  const fencePhases = [
+    { name: 'Preparation', kind: 'ready', from: s.startedAt, to: s.fencedAt ?? end },
     {
-      name: isUntold
+      name: lacksPromotionTime
         ? 'Fencing, promotion and final steps'
-        : h.promotedAt === undefined
+        : s.promotedAt === undefined
           ? 'Fencing'
           : 'Fencing and promotion',
       kind: 'fenced',
-      from: h.fencedAt,
-      to: h.promotedAt ?? end,
+      from: s.fencedAt,
+      to: s.promotedAt ?? end,
     },
-    { name: 'After promotion', kind: 'promoted', from: h.promotedAt, to: end },
+    { name: 'After promotion', kind: 'promoted', from: s.promotedAt, to: end },
   ];
-  const byTransfer = [
+  const transferPhases = [
     {
-      name: isUntold ? 'Transfer and verification' : 'Preparation and transfer',
+      name: lacksPromotionTime ? 'Transfer and verification' : 'Preparation and transfer',
       kind: 'ready',
-      from: h.startedAt,
-      to: h.promotedAt ?? end,
+      from: s.startedAt,
+      to: s.promotedAt ?? end,
     },
-    { name: 'Verification', kind: 'promoted', from: h.promotedAt, to: end },
+    { name: 'Verification', kind: 'promoted', from: s.promotedAt, to: end },
   ];
-  const phases = (wasFenced(h) ? byFence : byTransfer).flatMap((p) =>
+  const phases = (wasFenced(s) ? fencePhases : transferPhases).flatMap((p) =>
     p.from === undefined ? [] : [{ ...p, from: p.from }],
   );
-  const gap = gapsOf(summary, h.group)
-    .filter((g) => Date.parse(g.to) > Date.parse(h.startedAt) && Date.parse(g.from) < Date.parse(end))
+  const gap = gapsOf(summary, s.group)
+    .filter((g) => Date.parse(g.to) > Date.parse(s.startedAt) && Date.parse(g.from) < Date.parse(end))
     .sort((a, b) => b.ms - a.ms)[0];
   const bars = phases.map((p) => svgGroup(`p-${p.kind}`, rect({ ...extent(x, p, 3), y: 0, height: 28 })));
   const legend = phases.map((p) =>
@@ -79,7 +85,7 @@ function switchoverChart(h: Summary['switchovers'][number], summary: Summary): C
     bars.push(svgGroup('pause', rect({ ...extent(x, gap, 3), y: 34, height: 8 })));
     legend.push(swatch('pause', html`Write gap <b>${Math.round(gap.ms)} ms</b>`));
   }
-  const label = `Phases of the switchover from ${h.from}, drawn to scale`;
+  const label = `Phases of the switchover from ${s.from}, drawn to scale`;
   return [stripChart('switchover-chart', label, 44, bars), list(legend, 'legend')];
 }
 
@@ -115,21 +121,19 @@ export function writesSection({ writes: w, measurement }: Summary): Markup {
     Lost: formatCount(w.lost),
     'Outcome unknown': `${formatCount(w.unknown)} (no response)`,
     'Rejected but present': formatCount(w.resurrected),
-    'Longest write gap': spell(w.longestGapMs, w.longestGapDuring, w.longestGapGroup),
-    'Longest read gap': spell(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup),
-    'Slowest probe write': spell(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup),
+    'Longest write gap': describeGap(w.longestGapMs, w.longestGapDuring, w.longestGapGroup),
+    'Longest read gap': describeGap(w.longestReadGapMs, w.longestReadGapDuring, w.longestReadGapGroup),
+    'Slowest probe write': describeGap(w.longestWaitMs, w.longestWaitDuring, w.longestWaitGroup),
     Reads: formatCount(w.reads),
     Linearizable: w.linearizability && formatLinearizability(w.linearizability),
   });
-  const gaps = w.gaps
-    .slice(0, 5)
-    .map((gap) => ({
-      'Write gap': `${Math.round(gap.ms)} ms`,
-      Started: formatClock(gap.from),
-      When: formatDuring(gap.during, gap.group),
-    }));
+  const gaps = w.gaps.slice(0, 5).map((gap) => ({
+    'Write gap': `${Math.round(gap.ms)} ms`,
+    Started: formatClock(gap.from),
+    When: formatDuring(gap.during, gap.group),
+  }));
   return section('Write probe results', totals, table(gaps, ['When']));
 }
 
-const spell = (figure: number | null, step: string | null, group?: string): string =>
+const describeGap = (figure: number | null, step: string | null, group?: string): string =>
   figure === null ? ms(figure) : `${ms(figure)} ${formatDuring(step, group)}`;

@@ -16,6 +16,11 @@ import {
   verticalLine,
 } from '../svg.js';
 
+/*
+ * The layout constants and common elements of the SVG timelines in the HTML reports: the time axis, step
+ * bars, status lanes, switchover bands and event markers.
+ */
+
 /** Returns the scale of a timeline that starts at `leftEdge`. It covers at least one second. */
 export function timeScale(from: string, to: string, leftEdge: number): ScaleTime<number, number> {
   const start = Date.parse(from);
@@ -31,6 +36,7 @@ export function axis(scale: ScaleTime<number, number>, top: number, bottom: numb
   // d3 may return twice as many ticks as requested.
   const ticks = distinct.filter((_, i) => i % Math.ceil(distinct.length / 11) === 0);
   const stepMs = (ticks[1]?.getTime() ?? 0) - (ticks[0]?.getTime() ?? 0);
+  // Show the part of `YYYY-MM-DD hh:mm:ss` that suits the tick interval.
   const [from, to] =
     stepMs < 60_000 ? [11, 19] : stepMs < 3_600_000 ? [11, 16] : stepMs < 86_400_000 ? [5, 16] : [0, 10];
   return ticks.map((tick) => {
@@ -41,9 +47,10 @@ export function axis(scale: ScaleTime<number, number>, top: number, bottom: numb
   });
 }
 
-/** Width of the drawing in its own units; it scales with the page. */
+/** The width of the chart, which scales with the page. All dimensions are in viewBox units. */
 export const width = 1080;
 
+/** The plot area extends from `left` to `right`. The lane labels are to the left of it. */
 export const left = 84;
 
 export const right = 1064;
@@ -94,34 +101,35 @@ export function statusLane(spans: readonly StatusSpan[], x: Time, top: number): 
   return [separator(top - 4), bars];
 }
 
+/** Shades the period of a switchover, with lines at the fencing, the promotion and the end. */
 export function switchoverBand(
-  h: Summary['switchovers'][number],
+  s: Summary['switchovers'][number],
   x: Time,
   end: string,
-  { top, bottom, named }: { top: number; bottom: number; named: boolean },
+  { top, bottom, hasLabel }: { top: number; bottom: number; hasLabel: boolean },
 ): Markup {
-  const fenced = wasFenced(h);
+  const fenced = wasFenced(s);
   const marks = [
-    { name: 'fence', label: 'Fencing of the old primary started', at: h.fencedAt },
+    { name: 'fence', label: 'Fencing of the old primary started', at: s.fencedAt },
     {
       name: fenced ? 'promote' : 'transfer',
       label: fenced ? 'New primary promoted' : 'Leadership transferred',
-      at: h.promotedAt,
+      at: s.promotedAt,
     },
     {
       name: fenced ? 'release' : 'verified',
       label: 'Switchover finished',
-      at: h.result === 'done' ? h.endedAt : undefined,
+      at: s.result === 'done' ? s.endedAt : undefined,
     },
   ];
-  const box = { ...extent(x, { from: h.startedAt, to: h.endedAt ?? end }, 3), y: top, height: bottom - top };
+  const box = { ...extent(x, { from: s.startedAt, to: s.endedAt ?? end }, 3), y: top, height: bottom - top };
   return svgGroup(
     'switchover',
-    rect(box, `Switchover ${h.from} → ${h.to ?? '?'}: ${switchoverLabels[h.result]}`),
+    rect(box, `Switchover ${s.from} → ${s.to ?? '?'}: ${switchoverLabels[s.result]}`),
     marks.map(
       (m) => m.at && verticalLine(x(m.at), top, bottom, m.name, `${m.label} at ${formatClock(m.at)}`),
     ),
-    named && svgText('switchover', Math.min(right - 60, box.x + box.width / 2), top - 3, 'middle'),
+    hasLabel && svgText('switchover', Math.min(right - 60, box.x + box.width / 2), top - 3, 'middle'),
   );
 }
 
@@ -149,6 +157,7 @@ export function eventMarker(x: Time, y: number, bottom: number) {
   };
 }
 
+/** Draws the lane of failures, injected faults and operator requests. */
 export function events(summary: Summary, x: Time, top: number, bottom: number): Content {
   const mark = eventMarker(x, top + 9, bottom);
   return [

@@ -6,6 +6,11 @@ import type { Content } from '../markup.js';
 import { marker, svgGroup, svgText, type Time, tooltip, verticalLine } from '../svg.js';
 import { lanesTop, right, separator } from './axis.js';
 
+/*
+ * The milestone lane of the timeline in a run's HTML report. Milestones are collected from the summary,
+ * assigned to rows so that their labels do not overlap, and drawn. `legend.ts` describes each kind.
+ */
+
 interface Milestone {
   readonly at: string;
   readonly kind:
@@ -22,8 +27,8 @@ const clearedNames = {
 } as const;
 
 /**
- * What a run has reached for good: the clearing and the coming of a feature level, the checkpoints of a formation, the
- * comparisons of a migration and the moments in which its writes moved.
+ * Returns the milestones that a run has reached, in time order: feature level changes, cluster formation
+ * checkpoints, and the validations, cutovers and rollbacks of a major upgrade.
  */
 export function milestonesOf({ switches, checkpoints = [], migration }: Summary): Milestone[] {
   const candidates: OptionalMilestone[] = [
@@ -34,7 +39,7 @@ export function milestonesOf({ switches, checkpoints = [], migration }: Summary)
       name,
       title: `Checkpoint ${name}`,
     })),
-    ...(migration ? [...cutoverMilestones(migration), ...cutsOf(migration)] : []),
+    ...(migration ? [...cutoverMilestones(migration), ...validationMilestones(migration)] : []),
   ];
   return candidates
     .filter((m): m is Milestone => m.at !== undefined)
@@ -69,12 +74,12 @@ const cutoverMilestones = (migration: MigrationSummary): OptionalMilestone[] =>
     };
   });
 
-const cutsOf = ({ cuts }: MigrationSummary): Milestone[] =>
-  cuts.map((cut): Milestone => ({
-    at: cut.endedAt,
-    kind: cut.mismatches === 0 ? 'equal' : 'differs',
-    name: formatEquality(cut),
-    title: `Validation ${cut.name} compared ${counted(cut.rows, 'row')}: ${formatEquality(cut)}`,
+const validationMilestones = ({ cuts }: MigrationSummary): Milestone[] =>
+  cuts.map((validation): Milestone => ({
+    at: validation.endedAt,
+    kind: validation.mismatches === 0 ? 'equal' : 'differs',
+    name: formatEquality(validation),
+    title: `Validation ${validation.name} compared ${counted(validation.rows, 'row')}: ${formatEquality(validation)}`,
   }));
 
 const maxRows = 6;
@@ -85,21 +90,25 @@ export const heightOf = (placed: readonly PlacedMilestone[]): number =>
 
 interface PlacedMilestone extends Milestone {
   readonly row: number;
-  /** Where its name stands; absent: there is no room for it. */
+  /** The side of the marker on which the label appears, or `undefined` if the label does not fit. */
   readonly side: 'left' | 'right' | undefined;
 }
 
-/** What would cover another one's name goes a row lower; when all rows are taken, it is a mark without a name. */
+/**
+ * Assigns each milestone to the first row with space for its label, estimated at 6.1 units per character. If
+ * all rows are occupied, the marker gets no label.
+ */
 export function placed(milestones: readonly Milestone[], x: Time): PlacedMilestone[] {
-  const taken = Array.from({ length: maxRows }, () => 0);
+  const rowEnds = Array.from({ length: maxRows }, () => 0);
   return milestones.map((milestone) => {
     const middle = x(milestone.at);
-    const wide = 9 + milestone.name.length * 6.1;
-    const side = middle + wide > right ? 'left' : 'right';
-    const [from, to] = side === 'left' ? [middle - wide, middle + 6] : [middle - 6, middle + wide];
-    const free = taken.findIndex((end) => end <= from);
-    const row = free >= 0 ? free : Math.max(0, taken.indexOf(Math.min(...taken)));
-    taken[row] = Math.max(taken[row] ?? 0, free >= 0 ? to : middle + 6);
+    const labelWidth = 9 + milestone.name.length * 6.1;
+    const side = middle + labelWidth > right ? 'left' : 'right';
+    const [from, to] =
+      side === 'left' ? [middle - labelWidth, middle + 6] : [middle - 6, middle + labelWidth];
+    const free = rowEnds.findIndex((end) => end <= from);
+    const row = free >= 0 ? free : Math.max(0, rowEnds.indexOf(Math.min(...rowEnds)));
+    rowEnds[row] = Math.max(rowEnds[row] ?? 0, free >= 0 ? to : middle + 6);
     return { ...milestone, row, side: free >= 0 ? side : undefined };
   });
 }
@@ -116,14 +125,20 @@ export const milestoneShapes: Readonly<Record<Milestone['kind'], string>> = {
   differs: 'M-4.5-4.5H4.5V4.5H-4.5Z',
 };
 
-/** What happens at one moment to every node. */
-const crossing: readonly Milestone['kind'][] = ['cleared', 'reached', 'cutover', 'cut-back', 'given-up'];
+/** These milestones affect all nodes at once, so they get a vertical line across the lanes. */
+const clusterWideKinds: readonly Milestone['kind'][] = [
+  'cleared',
+  'reached',
+  'cutover',
+  'cut-back',
+  'given-up',
+];
 
-/** A mark each; that of a switch stands on a line through all lanes, which goes below every name. */
+/** Draws the lane. The vertical lines are drawn first, so that they do not cover labels. */
 export function milestonesLane(marks: readonly PlacedMilestone[], x: Time, top: number): Content {
   const heightAt = (row: number): number => top + 5 + row * rowHeight;
   const lines = marks
-    .filter(({ kind }) => crossing.includes(kind))
+    .filter(({ kind }) => clusterWideKinds.includes(kind))
     .map(({ at, kind, row }) =>
       svgGroup(`milestone ${kind}`, verticalLine(x(at), lanesTop - 4, heightAt(row))),
     );

@@ -7,22 +7,29 @@ import { type Content, html, type Markup } from '../markup.js';
 import { svgText, type Time } from '../svg.js';
 import { barHeight, laneHeight, left, right, statusLane } from './axis.js';
 
+/**
+ * Draws one node's lane in the timeline of the HTML report: a bar of its statuses above a curve of its
+ * replication lag.
+ */
 export function lane(
   state: RunState,
   node: string,
-  at: { top: number; x: Time; end: string; maxLag: number },
+  layout: { top: number; x: Time; end: string; maxLag: number },
 ): Content {
-  const spans = nodeSpans(state, node, at.end).map(({ status, from, to }) => ({
+  const spans = nodeSpans(state, node, layout.end).map(({ status, from, to }) => ({
     from,
     to,
     label: status,
     color: `s-${status}`,
     title: `${node} ${status}`,
   }));
-  return [statusLane(spans, at.x, at.top), lagCurve(state, node, at)];
+  return [statusLane(spans, layout.x, layout.top), lagCurve(state, node, layout)];
 }
 
-/** Lag is a distance; its scale is the same in every lane, and pauses in observation are pauses in the curve. */
+/**
+ * Draws a node's lag, in the system's own unit and on the same scale as other nodes. The curve breaks where
+ * sampling paused for much longer than usual. The peak is labeled if it exceeds 15% of the scale.
+ */
 function lagCurve(
   state: RunState,
   node: string,
@@ -33,15 +40,16 @@ function lagCurve(
   const y = scaleLinear()
     .domain([0, maxLag])
     .range([floor, top + barHeight + 14]);
-  const usual = median(
+  const medianIntervalMs = median(
     samples.flatMap((s, i) => (i === 0 ? [] : [msBetween(samples[i - 1]?.at ?? s.at, s.at)])),
   );
-  const runs: { at: string; lag: number }[][] = [];
+  const segments: { at: string; lag: number }[][] = [];
   for (const sample of samples) {
-    const run = runs.at(-1);
-    const before = run?.at(-1);
-    if (run && before && msBetween(before.at, sample.at) <= Math.max(1500, 4 * usual)) run.push(sample);
-    else runs.push([sample]);
+    const segment = segments.at(-1);
+    const previous = segment?.at(-1);
+    if (segment && previous && msBetween(previous.at, sample.at) <= Math.max(1500, 4 * medianIntervalMs))
+      segment.push(sample);
+    else segments.push([sample]);
   }
   const peak = samples.reduce<(typeof samples)[number] | undefined>(
     (a, b) => (a && a.lag >= b.lag ? a : b),
@@ -55,9 +63,9 @@ function lagCurve(
   const outline = shape.lineY1();
   return [
     html`<line class="floor" x1="${left}" x2="${right}" y1="${floor}" y2="${floor}" />`,
-    runs.map((run) => [
-      html`<path class="lag-area" d="${shape(run) ?? ''}" />`,
-      html`<path class="lag-line" d="${outline(run) ?? ''}" />`,
+    segments.map((segment) => [
+      html`<path class="lag-area" d="${shape(segment) ?? ''}" />`,
+      html`<path class="lag-line" d="${outline(segment) ?? ''}" />`,
     ]),
     peak && peak.lag > maxLag * 0.15 && peakLabel(peak.lag, x(peak.at), y(peak.lag)),
   ];
@@ -79,19 +87,22 @@ function median(numbers: readonly number[]): number {
 
 interface NodeSpan {
   readonly status: NodeStatus;
-  /** ISO 8601. */
+  /** The start time, in ISO 8601 format. */
   readonly from: string;
   readonly to: string;
 }
 
-/** What a node went through, from the run's timeline; the last status reaches to `end`. */
+/**
+ * Derives the periods that a node spent in each status from the run's events. The last period extends to
+ * `end`.
+ */
 export function nodeSpans(state: RunState, node: string, end: string): NodeSpan[] {
   const changes = state.timeline.flatMap((event) => {
     const status = event.node === node ? withStructuredFields(event).status : undefined;
     return status === undefined ? [] : [{ at: event.at, status }];
   });
   const progress = state.nodes.find((n) => n.id === node);
-  // A node on its target from the beginning is left alone and has no event.
+  // A node that already ran the target version is skipped and has no events.
   const first: NodeStatus = changes.length === 0 && progress?.status === 'complete' ? 'complete' : 'pending';
   const points = [{ at: state.run.startedAt, status: first }, ...changes];
   return points

@@ -22,8 +22,9 @@ import { lanesOf, shardHead } from './shards.js';
 import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
 
 /**
- * The whole run on one time axis: steps, one lane a node with its statuses and its lag (of a migration its phases and
- * the side that takes the writes), what clients could write, and the faults and decisions that happened meanwhile.
+ * Draws the main chart of a run's HTML report. From top to bottom, the lanes show the steps, each node's
+ * status and lag, milestones, events, and the write rate. A major upgrade (`migration`) shows its phases and
+ * active cluster instead of nodes. The lane labels are HTML, so that they stay visible while the SVG scrolls.
  */
 function timeline(summary: Summary, state: RunState): Markup {
   const end = summary.run.endedAt ?? summary.asOf;
@@ -39,10 +40,10 @@ function timeline(summary: Summary, state: RunState): Markup {
   const bottom = writesTop + (state.writes ? writesHeight : 26);
   const height = bottom + 34;
   const maxLag = Math.max(1, ...state.samples.map((s) => s.lag));
-  // A switchover of one shard crosses the lanes of that one alone.
+  // In a sharded cluster, a switchover band covers only the lanes of its shard.
   const bandOf = (group: string) => {
     const shard = shards.find(({ id }) => id === group);
-    return shard ? { ...shard, named: false } : { top: lanesTop - 14, bottom, named: true };
+    return shard ? { ...shard, hasLabel: false } : { top: lanesTop - 14, bottom, hasLabel: true };
   };
   const labels = [
     { y: stepsTop + 13, name: 'Steps', note: '' },
@@ -70,7 +71,7 @@ function timeline(summary: Summary, state: RunState): Markup {
         aria-label="Timeline of the run: ${summary.nodes.map((n) => n.id).join(', ')}"
       >
         ${axis(scale, stepsTop, bottom)}
-        ${summary.switchovers.map((h) => switchoverBand(h, x, end, bandOf(h.group)))}${shards.map((shard) => shardHead(summary, shard, x))}
+        ${summary.switchovers.map((s) => switchoverBand(s, x, end, bandOf(s.group)))}${shards.map((shard) => shardHead(summary, shard, x))}
         ${summary.steps.map((s) => stepBar(s, x, end))}
         ${nodes.map(({ node, top }) => lane(state, node.id, { top, x, end, maxLag }))}
         ${migration && migrationLanes(migration, x, summary.run.startedAt, end)}

@@ -9,9 +9,17 @@ import { type Content, html, type Markup } from '../markup.js';
 import { extent, rect, svgGroup, svgText, type Time } from '../svg.js';
 import { lanesTop, left, right, separator, statusLane, writesHeight } from './axis.js';
 
+/*
+ * The timeline lanes of the HTML report that show write availability: the rate of acknowledged probe (test)
+ * writes, the gaps between them, and which cluster accepted writes during a major upgrade.
+ */
+
 export const noticeableMs = 50;
 
-/** The longest, and what a client would notice: among twenty the rest are pauses like any other second's. */
+/**
+ * Keeps the longest gap and all gaps that a client would notice. The rest are normal latency. `gaps` must be
+ * sorted in descending order.
+ */
 export const noticeable = <T extends { readonly ms: number }>(gaps: readonly T[]): T[] =>
   gaps.filter((gap, i) => i === 0 || gap.ms >= noticeableMs);
 
@@ -22,10 +30,10 @@ export function writesLane(summary: Summary, state: RunState, x: Time, top: numb
     return html`<g>${rule}<text class="note" x="${left + 14}" y="${top + 14}">No probe data</text></g>`;
   }
   const rates = ratesOf(writes.buckets, writes.endedAt);
-  const most = Math.max(1, ...rates.map((r) => r.rate));
+  const peakRate = Math.max(1, ...rates.map((r) => r.rate));
   const floor = top + writesHeight - 6;
   const y = scaleLinear()
-    .domain([0, most * 1.3])
+    .domain([0, peakRate * 1.3])
     .range([floor, top + 2]);
   const points = [...rates, { at: writes.endedAt, rate: rates.at(-1)?.rate ?? 0 }];
   const shape = area<RatePoint>()
@@ -40,7 +48,7 @@ export function writesLane(summary: Summary, state: RunState, x: Time, top: numb
     : html`<path class="rate" d="${shape(points) ?? ''}" />`;
   // This lane sums all shards, so gaps of individual shards are drawn in their own lanes.
   const gaps = writes.groups ? [] : (summary.writes?.gaps ?? []);
-  const peak = svgText(`peak ${Math.round(most)}/s`, left + 14, y(most) - 3, 'start', 'note');
+  const peak = svgText(`peak ${Math.round(peakRate)}/s`, left + 14, y(peakRate) - 3, 'start', 'note');
   return html`<g>${rule}${areas}${peak}${gapBars(gaps, x, top, floor - top)}</g>`;
 }
 
@@ -66,7 +74,7 @@ interface RatePoint {
 }
 
 /** Clips a step curve to a time span, so that the color changes at the cutover and not at the next sample. */
-function pointsWithin(points: readonly RatePoint[], { from, to }: AuthoritySpan): RatePoint[] {
+function pointsWithin(points: readonly RatePoint[], { from, to }: ActiveSpan): RatePoint[] {
   const pointAt = (at: string): RatePoint => ({
     at,
     rate: points.findLast((p) => Date.parse(p.at) <= Date.parse(at))?.rate ?? 0,
@@ -77,19 +85,19 @@ function pointsWithin(points: readonly RatePoint[], { from, to }: AuthoritySpan)
   return [pointAt(from), ...inside, pointAt(to)];
 }
 
-/** Seconds that were merged count as long as they lasted. */
+/** Converts write counts to rates per second. A bucket covers one second, or more if buckets were merged. */
 function ratesOf(buckets: readonly ProbeBucket[], end: string): RatePoint[] {
   return buckets.map((b, i) => {
     const ms = Math.max(1, msBetween(b.at, buckets[i + 1]?.at ?? end));
-    // The last second is cut short: as a rate over what was left of it, it would stand out for nothing.
+    // Count the partial last bucket as a full second, which avoids a false spike.
     return { at: b.at, rate: (b.acknowledged * 1000) / (i === buckets.length - 1 ? Math.max(1000, ms) : ms) };
   });
 }
 
-/** Of each of the two lanes of a migration. */
+/** The height of each of the two lanes of a major upgrade. */
 export const migrationLaneHeight = 36;
 
-/** The phases of a migration, and below them the side that takes the writes. */
+/** Draws the phases of a major upgrade and, below them, the active cluster. */
 export function migrationLanes(migration: MigrationSummary, x: Time, start: string, end: string): Content {
   const phases = phaseSpans(migration, end).map((span) => ({
     from: span.from,
@@ -107,18 +115,21 @@ export function migrationLanes(migration: MigrationSummary, x: Time, start: stri
   return [statusLane(phases, x, lanesTop), statusLane(sides, x, lanesTop + migrationLaneHeight)];
 }
 
-interface AuthoritySpan {
+interface ActiveSpan {
   readonly side: Side;
-  /** ISO 8601. */
+  /** The start time, in ISO 8601 format. */
   readonly from: string;
   readonly to: string;
 }
 
-/** Who took the writes when: the source at first, and from every opening on the side that was opened. */
-export function authoritySpans({ switches }: MigrationSummary, start: string, end: string): AuthoritySpan[] {
-  const turns = switches.flatMap((s): { side: Side; at: string }[] =>
+/**
+ * Returns the periods in which each cluster accepted writes. The source is active first, and each completed
+ * cutover or rollback starts a new period.
+ */
+export function authoritySpans({ switches }: MigrationSummary, start: string, end: string): ActiveSpan[] {
+  const changes = switches.flatMap((s): { side: Side; at: string }[] =>
     s.openedAt === undefined ? [] : [{ side: receiverOf(s.direction), at: s.openedAt }],
   );
-  const points: { side: Side; at: string }[] = [{ side: 'source', at: start }, ...turns];
+  const points: { side: Side; at: string }[] = [{ side: 'source', at: start }, ...changes];
   return points.map(({ side, at }, i) => ({ side, from: at, to: points[i + 1]?.at ?? end }));
 }

@@ -34,7 +34,12 @@ import {
 import { page } from '../page.js';
 import { trainTimeline } from './timeline.js';
 
-const moods: Readonly<Record<TrainStatus, string>> = {
+/*
+ * The HTML report of a release train, which upgrades a fleet of clusters in waves, with one run per cluster.
+ */
+
+/** Maps each train status to the run outcome whose color it uses. */
+const statusColors: Readonly<Record<TrainStatus, string>> = {
   running: 'running',
   waiting: 'rolled-back',
   paused: 'rolled-back',
@@ -45,9 +50,9 @@ const moods: Readonly<Record<TrainStatus, string>> = {
 };
 
 /**
- * `report.html` of a release train.
- * @param asOf when the state was asked for, ISO 8601
- * @param faults what was done to the workers on purpose
+ * Renders a train's `report.html`.
+ * @param asOf The time at which the state was queried, in ISO 8601 format.
+ * @param faults The worker faults that a demo or test injected.
  */
 export function renderTrainHtml(train: Train, asOf: string, faults: RunState['faults'] = []): string {
   const { spec, fleet, progress, startedAt } = train;
@@ -58,7 +63,7 @@ export function renderTrainHtml(train: Train, asOf: string, faults: RunState['fa
         ${spec.name}
         <span class="versions">${counted(clusters.length, `${fleet.system} cluster`)} to ${spec.to}</span>
       </h1>
-      <p class="outcome o-${moods[progress.status]}"><b>${headline(train)}</b></p>
+      <p class="outcome o-${statusColors[progress.status]}"><b>${headline(train)}</b></p>
       <p class="meta">
         ${span({ startedAt, endedAt: progress.endedAt }, asOf)} · train <code>${train.id}</code>
       </p>
@@ -76,27 +81,28 @@ export function renderTrainHtml(train: Train, asOf: string, faults: RunState['fa
 }
 
 function lossAlarm({ progress: { lost = 0 } }: Train, clusters: readonly ShownCluster[]): Markup | false {
-  const losers = clusters.filter((c) => (c.lost ?? 0) > 0).map((c) => c.name);
+  const affected = clusters.filter((c) => (c.lost ?? 0) > 0).map((c) => c.name);
   const where =
-    losers.length > 0
-      ? `Writes were lost on ${some(losers, 9)}`
+    affected.length > 0
+      ? `Writes were lost on ${some(affected, 9)}`
       : 'Writes were lost in an earlier run on a cluster that has since been retried';
   const text = `${where}. Preserve all data directories for analysis. The report of each affected run lists the lost writes.`;
   return lost > 0 && callout('alarm', `${counted(lost, 'acknowledged write')} lost`, text);
 }
 
+/** Renders a line of the terminal view. Indented lines are commands. */
 const paragraph = ({ text }: ViewLine): Markup =>
   text.startsWith(' ') ? html`<p><code>${text.trim()}</code></p>` : html`<p>${text}</p>`;
 
 function waitsBox(train: Train): Markup | false {
   const lines = [...waitsOf(train).flatMap(waitLines), ...outlook(train)];
-  const look =
+  const boxClass =
     train.progress.status === 'halted'
       ? 'failure-box'
       : lines.some((l) => l.tone === 'attention') && 'notice';
   return (
     lines.length > 0 &&
-    html`<section class="${look}">
+    html`<section class="${boxClass}">
       <h2>Current status</h2>
       ${lines.map(paragraph)}
     </section>`
@@ -106,7 +112,7 @@ function waitsBox(train: Train): Markup | false {
 function figures(train: Train, clusters: readonly ShownCluster[], asOf: string): Markup {
   const { spec, progress, startedAt } = train;
   const writes = writesOf(train);
-  const there = clusters.filter(isOnTarget).length;
+  const upgradedCount = clusters.filter(isOnTarget).length;
   const behind = otherCounts(clusters).join(', ');
   const measured = writes
     ? [
@@ -119,8 +125,8 @@ function figures(train: Train, clusters: readonly ShownCluster[], asOf: string):
         tile('Longest write gap', formatMs(writes.gapMs), writes.gapOf),
       ]
     : tile('Writes', '—', 'not measured: no run with a write probe has finished');
-  const mood = there === clusters.length ? 'good' : '';
-  const upgraded = tile(`Clusters on ${spec.to}`, `${there} of ${clusters.length}`, behind, mood);
+  const tone = upgradedCount === clusters.length ? 'good' : '';
+  const upgraded = tile(`Clusters on ${spec.to}`, `${upgradedCount} of ${clusters.length}`, behind, tone);
   return keyFigures([upgraded, measured, durationTile({ startedAt, endedAt: progress.endedAt }, asOf)]);
 }
 
@@ -141,7 +147,8 @@ function wavesSection(train: Train, clusters: readonly ShownCluster[]): Markup {
   return section('Waves', table(rows, ['Settings']));
 }
 
-const chips: Readonly<Record<Tone, string>> = {
+/** Maps each tone of the terminal view to the stage outcome whose color it uses. */
+const toneColors: Readonly<Record<Tone, string>> = {
   good: 'completed',
   busy: 'running',
   bad: 'failed',
@@ -163,13 +170,13 @@ function statusDetail(train: Train, cluster: ShownCluster): string {
 function clusterRow(train: Train, cluster: ShownCluster): Record<string, Content> {
   const { name, wave, status, attempt = 1, startedAt, tookMs, acknowledged, lost, gapMs, runId } = cluster;
   const { tone } = standingOf(train, cluster);
-  const why = [statusDetail(train, cluster), attempt > 1 ? `attempt ${attempt}` : '']
+  const detail = [statusDetail(train, cluster), attempt > 1 ? `attempt ${attempt}` : '']
     .filter((part) => part !== '')
     .join('; ');
   return {
     Cluster: name,
     Wave: wave,
-    Status: html`${chip(`e-${chips[tone]}`, clusterStatusLabels[status])} ${why}`,
+    Status: html`${chip(`e-${toneColors[tone]}`, clusterStatusLabels[status])} ${detail}`,
     Started: startedAt && time(startedAt),
     Duration: tookMs !== undefined && formatMs(tookMs),
     Acknowledged: acknowledged,
@@ -179,8 +186,11 @@ function clusterRow(train: Train, cluster: ShownCluster): Record<string, Content
   };
 }
 
-/** With more clusters each wave is folded, unless something in it needs a look. */
-const mostUnfolded = 30;
+/**
+ * With more clusters than this, the waves are collapsed and the clusters that need attention are listed
+ * first.
+ */
+const maxExpanded = 30;
 
 function clustersSection(train: Train, clusters: readonly ShownCluster[]): Markup {
   const tableOf = (members: readonly ShownCluster[]): Content => {
@@ -188,7 +198,7 @@ function clustersSection(train: Train, clusters: readonly ShownCluster[]): Marku
     return table(rows, ['Status']);
   };
   const hint = caption(html`For a detailed report on one cluster, run <code>rollgate report CLUSTER</code>.`);
-  if (clusters.length <= mostUnfolded) return section('Clusters', tableOf(clusters), hint);
+  if (clusters.length <= maxExpanded) return section('Clusters', tableOf(clusters), hint);
   const notable = clusters.filter((c) => !isOnTarget(c) && c.status !== 'pending');
   const title = `In progress, failed, refused or skipped: ${notable.length}`;
   const waves = train.spec.waves.map(({ name }) => {

@@ -6,6 +6,8 @@ import { type Content, html, list, type Markup } from '../markup.js';
 import { extent, fit, rect, svgText, swatch, type Time } from '../svg.js';
 import { axis, eventLegendEntry, eventMarker, separator, timeScale, width } from '../timeline/axis.js';
 
+/* The timeline chart in the HTML report of a release train, which upgrades a fleet of clusters in waves. */
+
 interface Bar extends Omit<TrainSpan, 'kind'> {
   readonly kind: TrainSpan['kind'] | 'done' | 'running' | 'soak';
 }
@@ -17,7 +19,7 @@ interface Lane {
   readonly bars: readonly Bar[];
 }
 
-const words: Readonly<Record<Bar['kind'], string>> = {
+const barLabels: Readonly<Record<Bar['kind'], string>> = {
   done: 'Upgraded',
   running: 'In progress',
   failed: 'Failed',
@@ -33,10 +35,16 @@ const words: Readonly<Record<Bar['kind'], string>> = {
 const left = 150;
 const top = 44;
 const laneHeight = 24;
-/** With more clusters one that has not begun has no lane, and one without a failure a thin line, whose name is its tooltip. */
-const mostNamed = 60;
+/**
+ * With more clusters than this, those that have not started are omitted, and those without problems get a
+ * thin lane that is named only in its tooltip.
+ */
+const maxLabeled = 60;
 
-/** Every run, below the times in which the whole train has waited and what people have asked for. */
+/**
+ * Draws the operator requests, the periods in which the whole train waited, and a lane for each wave and
+ * cluster.
+ */
 export function trainTimeline(
   train: Train,
   clusters: readonly ShownCluster[],
@@ -46,18 +54,18 @@ export function trainTimeline(
   const end = train.progress.endedAt ?? asOf;
   const scale = timeScale(train.startedAt, end, left);
   const x: Time = (iso) => scale(Date.parse(iso));
-  const lanes = lanesOf(train, clusters);
+  const lanes = buildLanes(train, clusters);
   const bottom = lanes.reduce((y, lane) => y + lane.height, top);
   let y = top;
   const drawn = lanes.map((lane) => drawLane(lane, (y += lane.height) - lane.height, x, end));
-  const across = (train.progress.spans ?? [])
+  const waitBands = (train.progress.spans ?? [])
     .filter((span) => span.cluster === undefined)
     .map(({ kind, from, to = end }) =>
       rect({ class: `t-${kind} across`, ...extent(x, { from, to }, 0), y: top, height: bottom - top }),
     );
   const kinds = new Set<string>(lanes.flatMap((lane) => lane.bars.map((bar) => bar.kind)));
   const legend = [
-    ...Object.entries(words).map(([kind, label]) => kinds.has(kind) && swatch(`t-${kind}`, label)),
+    ...Object.entries(barLabels).map(([kind, label]) => kinds.has(kind) && swatch(`t-${kind}`, label)),
     train.requests.some((r) => r.accepted) && eventLegendEntry('decision', 'Operator request'),
     ...[...new Set(faults.map((f) => f.kind))].map((kind) =>
       eventLegendEntry('fault', `Injected fault: ${kind}`),
@@ -72,44 +80,44 @@ export function trainTimeline(
           role="img"
           aria-label="Timeline of the runs in this train. The tables below list the same runs."
         >
-          ${axis(scale, top, bottom)}${across}${drawn}${marks(train, faults, x, bottom)}
+          ${axis(scale, top, bottom)}${waitBands}${drawn}${drawMarkers(train, faults, x, bottom)}
         </svg>
       </div>
     </div>
     ${list(legend, 'legend')}
     <p class="meta">
-      ${across.length > 0 && 'A shaded column marks a period in which the train was waiting. Its color shows the reason.'}
+      ${waitBands.length > 0 && 'A shaded column marks a period in which the train was waiting. Its color shows the reason.'}
       Times are in UTC. Hover over a bar or mark for details.
     </p>
   </section>`;
 }
 
-function lanesOf({ spec, progress }: Train, clusters: readonly ShownCluster[]): Lane[] {
-  const spans = (progress.spans ?? []).filter((span) => Object.hasOwn(words, span.kind));
-  const whole = spans.filter((span) => span.cluster === undefined);
-  const isMany = clusters.length > mostNamed;
-  const waits = [...new Set(whole.map((span) => span.kind))].map((kind) => ({
-    name: words[kind],
+function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]): Lane[] {
+  const spans = (progress.spans ?? []).filter((span) => Object.hasOwn(barLabels, span.kind));
+  const trainSpans = spans.filter((span) => span.cluster === undefined);
+  const isCompact = clusters.length > maxLabeled;
+  const waits = [...new Set(trainSpans.map((span) => span.kind))].map((kind) => ({
+    name: barLabels[kind],
     height: laneHeight,
-    bars: whole.filter((span) => span.kind === kind),
+    bars: trainSpans.filter((span) => span.kind === kind),
   }));
   const waves = spec.waves.flatMap(({ name, soak }, i): Lane[] => {
     const { doneAt: from, soakedAt } = own(progress.waves, name) ?? {};
-    // A halt may have kept the wave for longer than its soak.
+    // Draw the configured soak time (the wait after a wave), because a halt may have delayed `soakedAt`.
     const soaks =
       from === undefined || soak === 0
         ? []
-        : [{ kind: 'soak' as const, from, to: soakedAt && after(from, soak) }];
+        : [{ kind: 'soak' as const, from, to: soakedAt && addMs(from, soak) }];
     return [
       { name: `Wave ${i + 1}: ${name}`, isHeading: true, height: laneHeight, bars: soaks },
       ...clusters
         .filter((c) => c.wave === name)
         .flatMap((c) => {
-          const ofIt = spans.filter((span) => span.cluster === c.name);
-          const failed = ofIt.filter((span) => span.kind === 'failed' && span.from !== c.startedAt);
-          const bars = [...failed, ...runOf(c), ...ofIt.filter((span) => span.kind !== 'failed')];
-          const isNamed = !isMany || bars.some(({ kind }) => kind === 'failed' || kind === 'blocked');
-          return isMany && bars.length === 0
+          const clusterSpans = spans.filter((span) => span.cluster === c.name);
+          const failed = clusterSpans.filter((span) => span.kind === 'failed' && span.from !== c.startedAt);
+          const bars = [...failed, ...runBars(c), ...clusterSpans.filter((span) => span.kind !== 'failed')];
+          const isNamed = !isCompact || bars.some(({ kind }) => kind === 'failed' || kind === 'blocked');
+          return isCompact && bars.length === 0
             ? []
             : [{ name: c.name, height: isNamed ? laneHeight : 2, bars }];
         }),
@@ -118,21 +126,21 @@ function lanesOf({ spec, progress }: Train, clusters: readonly ShownCluster[]): 
   return [...waits, ...waves];
 }
 
-const after = (iso: string, ms: number): string => new Date(Date.parse(iso) + ms).toISOString();
+const addMs = (iso: string, ms: number): string => new Date(Date.parse(iso) + ms).toISOString();
 
-function runOf(cluster: ShownCluster): Bar[] {
+function runBars(cluster: ShownCluster): Bar[] {
   const { status, startedAt: from, tookMs = 0 } = cluster;
   if (from === undefined) return [];
   if (isInProgress(status)) return [{ kind: 'running', from }];
   return [
-    { kind: status === 'done' || status === 'already' ? 'done' : 'failed', from, to: after(from, tookMs) },
+    { kind: status === 'done' || status === 'already' ? 'done' : 'failed', from, to: addMs(from, tookMs) },
   ];
 }
 
 function drawLane({ name, isHeading, height, bars }: Lane, y: number, x: Time, end: string): Content {
   const isThin = height < laneHeight;
   const drawn = bars.map(({ kind, from, to = end }) => {
-    const title = `${name === words[kind] ? '' : `${name}: `}${words[kind]}, ${formatSpan(from, to)}, ${formatElapsed(from, to)}`;
+    const title = `${name === barLabels[kind] ? '' : `${name}: `}${barLabels[kind]}, ${formatSpan(from, to)}, ${formatElapsed(from, to)}`;
     const shape = isThin ? { y, height } : { y: y + 4, height: height - 8, rx: 3 };
     return rect({ class: `t-${kind}`, ...extent(x, { from, to }, 3), ...shape }, title);
   });
@@ -141,24 +149,24 @@ function drawLane({ name, isHeading, height, bars }: Lane, y: number, x: Time, e
   return [!isThin && svgText(label, 16, y + 16), drawn];
 }
 
-function marks({ requests }: Train, faults: RunState['faults'], x: Time, bottom: number): Content {
+function drawMarkers({ requests }: Train, faults: RunState['faults'], x: Time, bottom: number): Content {
   const accepted = requests.filter((r) => r.accepted);
   const y = top - 12;
-  // Requests that lie close together share a label.
-  const groups: { readonly at: number; readonly words: string[] }[] = [];
-  const named = [
-    ...accepted.map((r) => ({ at: x(r.at), word: r.action })),
-    ...faults.map((f) => ({ at: x(f.at), word: f.kind })),
+  // Nearby markers share a label. A character is about 6.4 units wide.
+  const groups: { readonly at: number; readonly labels: string[] }[] = [];
+  const markers = [
+    ...accepted.map((r) => ({ at: x(r.at), label: r.action })),
+    ...faults.map((f) => ({ at: x(f.at), label: f.kind })),
   ];
-  for (const { at, word } of named.sort((a, b) => a.at - b.at)) {
+  for (const { at, label } of markers.sort((a, b) => a.at - b.at)) {
     const last = groups.at(-1);
-    if (!last || at > last.at + last.words.join(', ').length * 6.4 + 8) groups.push({ at, words: [word] });
-    else if (!last.words.includes(word)) last.words.push(word);
+    if (!last || at > last.at + last.labels.join(', ').length * 6.4 + 8) groups.push({ at, labels: [label] });
+    else if (!last.labels.includes(label)) last.labels.push(label);
   }
   const mark = eventMarker(x, y, bottom);
   return [
     groups.map((group) => {
-      const label = group.words.join(', ');
+      const label = group.labels.join(', ');
       return svgText(label, Math.min(group.at - 6, width - label.length * 6.4), y - 12, 'start', 'note');
     }),
     faults.map((f) => mark('fault', f.at, `${f.kind} during ${f.during}, ${formatTime(f.at)}`)),

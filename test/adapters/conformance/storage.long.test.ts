@@ -17,14 +17,14 @@ afterAll(() => sample.destroy());
 async function check(cases: string): Promise<Finding> {
   const cluster = await adapterWith(sample, `set -o pipefail\ncase $verb in\n${cases}\nesac`);
   const { host, system } = createAdapters({ secrets: createSecretResolver() });
-  const patience = { look: 10_000, recovery: 60_000, poll: 100 };
+  const timeouts = { requestMs: 10_000, recoveryMs: 60_000, pollMs: 100 };
   const trial = createTrial(
-    { cluster, host, system: system('program'), patience, announce: () => undefined },
+    { cluster, host, system: system('program'), timeouts, announce: () => undefined },
     { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
   );
   const found = await storage.run(trial);
   expect(await trial.undoAll()).toEqual([]);
-  await trial.whole();
+  await trial.waitHealthy();
   for (const { id } of cluster.nodes) expect(await sample.storages(id)).toEqual(['bolt']);
   return found;
 }

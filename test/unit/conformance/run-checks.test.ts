@@ -17,7 +17,7 @@ const run = async (
     cluster: service.cluster,
     system: service.system,
     host: service.host,
-    patience: { look: 60, recovery: 400, poll: 1 },
+    timeouts: { requestMs: 60, recoveryMs: 400, pollMs: 1 },
     breakNodes: true,
     signal: new AbortController().signal,
     onTried: () => undefined,
