@@ -4,67 +4,91 @@ import proto from '@temporalio/proto';
 import type { Ahead, LookAhead } from '../activities/switchover/stand-by.js';
 import { workerIdentity, workerName } from './worker-identity.js';
 
+/*
+ * Selects backup workers (`standBy` in stored names) and reports the status of a switchover to them. Writes
+ * are blocked between fencing and promotion, so if the worker that runs `settlePrimary` stops sending
+ * heartbeats, a backup worker takes over before Temporal would retry the activity.
+ */
+
 type Pending = proto.temporal.api.workflow.v1.IPendingActivityInfo;
 
 const { TaskQueueType, PendingActivityState } = proto.temporal.api.enums.v1;
 const { PENDING_ACTIVITY_STATE_SCHEDULED: scheduled, PENDING_ACTIVITY_STATE_STARTED: started } =
   PendingActivityState;
-const answerMs = 2000;
-/** One of them may move the primary itself, and one may be gone: Temporal lists a worker for five minutes more. */
-const most = 3;
+const requestTimeoutMs = 2000;
+/**
+ * One of the selected workers may perform the switchover itself, and another may have stopped, because
+ * Temporal lists a worker for five minutes after its last poll.
+ */
+const maxBackupWorkers = 3;
 
-/** On the queue that all share, every task may go to the worker that dies. */
+/**
+ * Returns a worker's private task queue. On the shared queue, all backup tasks could go to the worker that
+ * crashes.
+ */
 export const standByQueue = (taskQueue: string, identity: string): string =>
   `${taskQueue}-stand-by-${workerName(identity)}`;
 
-/** The queues of the workers that have asked for work last. */
+/**
+ * Returns the private queues of the workers that polled most recently, or none if there is only one worker.
+ */
 export async function standBysOf(
   connection: Connection,
   namespace: string,
   taskQueue: string,
 ): Promise<string[]> {
-  const { pollers } = await connection.withDeadline(Date.now() + answerMs, () =>
+  const { pollers } = await connection.withDeadline(Date.now() + requestTimeoutMs, () =>
     connection.workflowService.describeTaskQueue({
       namespace,
       taskQueue: { name: taskQueue },
       taskQueueType: TaskQueueType.TASK_QUEUE_TYPE_ACTIVITY,
     }),
   );
-  const latest = pollers.toSorted((a, b) => msOf(b.lastAccessTime) - msOf(a.lastAccessTime)).slice(0, most);
+  const latest = pollers
+    .toSorted((a, b) => toMs(b.lastAccessTime) - toMs(a.lastAccessTime))
+    .slice(0, maxBackupWorkers);
   return latest.length < 2 ? [] : latest.map(({ identity }) => standByQueue(taskQueue, identity ?? ''));
 }
 
-/** For the activity in which it is called. */
+/** Creates the function with which a `standBy` activity reads the status of its workflow's switchover. */
 export const lookAhead =
   (connection: Connection, namespace: string): LookAhead =>
   async () => {
     const { activityId, workflowExecution: execution } = Context.current().info;
     const { pendingActivities, workflowExecutionInfo } = await connection.withDeadline(
-      Date.now() + answerMs,
+      Date.now() + requestTimeoutMs,
       () => connection.workflowService.describeWorkflowExecution({ namespace, execution }),
     );
-    // A run that was terminated goes on listing its activities.
+    // A terminated workflow still lists its pending activities.
     if (workflowExecutionInfo?.closeTime) return 'over';
     return aheadOf(Number(activityId), pendingActivities, workerIdentity());
   };
 
-/** @param own a workflow numbers its activities in the order of its calls */
-export function aheadOf(own: number, pending: readonly Pending[], worker: string): Ahead {
-  const before = pending.filter((a) => Number(a.activityId) < own);
-  const mover = before.find((a) => a.activityType?.name === 'settlePrimary');
-  if (mover?.state === scheduled) return 'queued';
-  if (mover?.state !== started || mover.attempt !== 1 || mover.lastWorkerIdentity === worker) return 'over';
-  const others = before.filter(
-    (a) => a.activityType?.name === 'standBy' && a.lastWorkerIdentity !== mover.lastWorkerIdentity,
+/**
+ * Derives the status of the switchover from the pending activities. `over` means that this worker cannot take
+ * over: the first attempt is no longer running, or runs in this process.
+ *
+ * Otherwise, `heardAt` is the last heartbeat of that attempt or of a backup worker that was scheduled
+ * earlier. The fencing token is greater than theirs, but less than that of Temporal's next attempt.
+ * @param ownId - The ID of the calling activity. A workflow numbers its activities in scheduling order.
+ */
+export function aheadOf(ownId: number, pending: readonly Pending[], worker: string): Ahead {
+  const earlier = pending.filter((a) => Number(a.activityId) < ownId);
+  const switchover = earlier.find((a) => a.activityType?.name === 'settlePrimary');
+  if (switchover?.state === scheduled) return 'queued';
+  if (switchover?.state !== started || switchover.attempt !== 1 || switchover.lastWorkerIdentity === worker)
+    return 'over';
+  const backups = earlier.filter(
+    (a) => a.activityType?.name === 'standBy' && a.lastWorkerIdentity !== switchover.lastWorkerIdentity,
   );
   return {
-    workers: { silent: workerName(mover.lastWorkerIdentity), by: workerName(worker) },
+    workers: { silent: workerName(switchover.lastWorkerIdentity), by: workerName(worker) },
     heardAt: Math.max(
-      ...[mover, ...others].flatMap((a) => [msOf(a.lastStartedTime), msOf(a.lastHeartbeatTime)]),
+      ...[switchover, ...backups].flatMap((a) => [toMs(a.lastStartedTime), toMs(a.lastHeartbeatTime)]),
     ),
-    token: msOf(mover.lastStartedTime) + own - Number(mover.activityId),
+    token: toMs(switchover.lastStartedTime) + ownId - Number(switchover.activityId),
   };
 }
 
-const msOf = (time: Pending['lastStartedTime']): number =>
+const toMs = (time: Pending['lastStartedTime']): number =>
   Number(time?.seconds ?? 0) * 1000 + Math.floor((time?.nanos ?? 0) / 1e6);

@@ -5,10 +5,12 @@ import { messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { grpcCode, grpcErrorIn } from './errors.js';
 import proto from '@temporalio/proto';
 
-/** Long enough for TLS across a continent, short enough that nobody wonders whether it hangs. */
+/* Connects clients and workers to Temporal, and registers the search attributes by which runs are listed. */
+
+/** Allows for a TLS handshake with a distant server, but fails before a command appears to hang. */
 const connectTimeoutMs = 5000;
 
-/** What the SDK connects to when nothing is configured. */
+/** The SDK's default address. */
 const defaultAddress = 'localhost:7233';
 
 /** An open Temporal connection and the configured namespace, as returned by {@link connectTemporal}. */
@@ -43,21 +45,20 @@ export async function connectTemporal(): Promise<TemporalConnection> {
     await connection.ensureConnected();
   } catch (error) {
     await connection.close();
-    throw unreachable(address ?? defaultAddress, error);
+    throw connectionError(address ?? defaultAddress, error);
   }
   return { connection, namespace: namespace ?? 'default' };
 }
 
 /**
- * The same configuration for the worker's native connection.
- *
- * @throws RollgateError `USAGE` when the configuration cannot be read
+ * Returns the environment configuration for the worker's native connection.
+ * @throws `USAGE` if the configuration cannot be read.
  */
 export function nativeConnectOptions(): NativeConnectionOptions {
   return environmentConfig().connectionOptions;
 }
 
-/** The address that {@link connectTemporal} uses, for messages. */
+/** Returns the address that {@link connectTemporal} uses, for messages. */
 export const temporalAddress = (): string => environmentConfig().connectionOptions.address ?? defaultAddress;
 
 function environmentConfig(): ClientConnectConfig {
@@ -84,16 +85,16 @@ const badConfiguration = (error: unknown): RollgateError =>
     { cause: error },
   );
 
-/** gRPC status codes of a server that answers, but not to us. */
-const refusals: Readonly<Record<number, string>> = { 7: 'permission denied', 16: 'not authenticated' };
+/** The gRPC status codes with which a reachable server rejects the client's credentials. */
+const authFailures: Readonly<Record<number, string>> = { 7: 'permission denied', 16: 'not authenticated' };
 
-function unreachable(address: string, error: unknown): RollgateError {
+function connectionError(address: string, error: unknown): RollgateError {
   const grpc = grpcErrorIn(error);
-  const refusal = grpc && refusals[grpc.code];
-  if (refusal !== undefined) {
+  const authFailure = grpc && authFailures[grpc.code];
+  if (authFailure !== undefined) {
     return new RollgateError(
       'TEMPORAL_UNREACHABLE',
-      `the Temporal server at ${address} rejected the connection: ${refusal}`,
+      `the Temporal server at ${address} rejected the connection: ${authFailure}`,
       'Set TEMPORAL_API_KEY, or TEMPORAL_TLS_CLIENT_CERT_PATH and TEMPORAL_TLS_CLIENT_KEY_PATH, for this server.',
       { cause: error },
     );
@@ -107,8 +108,8 @@ function unreachable(address: string, error: unknown): RollgateError {
 }
 
 /**
- * Unlike its name and address it is of this namespace alone.
- * @throws RollgateError `TEMPORAL_UNREACHABLE` when the server does not tell it
+ * Returns the ID of a namespace. Unlike its name and address, the ID is unique across Temporal servers.
+ * @throws `TEMPORAL_UNREACHABLE` if the server does not return an ID.
  */
 export async function namespaceId(connection: Connection, namespace: string): Promise<string> {
   const { namespaceInfo } = await connection.workflowService.describeNamespace({ namespace });
@@ -124,8 +125,8 @@ export async function namespaceId(connection: Connection, namespace: string): Pr
 const { INDEXED_VALUE_TYPE_KEYWORD } = proto.temporal.api.enums.v1.IndexedValueType;
 
 /**
- * Names of our search attributes that the namespace does not have yet. A search tells: their own list is refused to
- * many keys, and to all of Temporal Cloud.
+ * Returns the search attributes that are not registered. Each is tested with a query, because many API keys,
+ * and all on Temporal Cloud, are not permitted to list the attributes.
  */
 export async function missingSearchAttributes(
   connection: Connection,
@@ -144,21 +145,19 @@ export async function missingSearchAttributes(
   return missing;
 }
 
-/** What whoever may add them types. */
+/** Returns the commands with which an administrator can register the search attributes. */
 export function addingSearchAttributes(namespace: string, names: readonly string[]): string {
   const flags = names.map((name) => `--name ${name} --type Keyword`).join(' ');
-  const ofCloud = names.map((name) => `--search-attribute ${name}=Keyword`).join(' ');
+  const cloudFlags = names.map((name) => `--search-attribute ${name}=Keyword`).join(' ');
   return [
     `temporal operator search-attribute create --namespace ${namespace} ${flags}`,
-    `on Temporal Cloud: tcld namespace search-attributes add --namespace ${namespace} ${ofCloud}`,
+    `on Temporal Cloud: tcld namespace search-attributes add --namespace ${namespace} ${cloudFlags}`,
   ].join('; ');
 }
 
 /**
- * Register what runs are listed and filtered by. Idempotent; another worker that does the same at the same time
- * is no error.
- *
- * @throws what the server says when some are missing still
+ * Registers the missing search attributes. Several workers can safely do so concurrently.
+ * @throws The server's error if the request fails and an attribute is still missing.
  */
 export async function registerSearchAttributes(
   connection: Connection,

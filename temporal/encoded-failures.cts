@@ -1,8 +1,9 @@
 import common = require('@temporalio/common');
 
 /**
- * Messages and stack traces of failures become payloads, which a codec encodes. The SDK loads it by `require`, and the
- * workflows of `workflow-bundle-encoded.cjs` have it too.
+ * Moves the messages and stack traces of failures into payloads, so that a payload codec encodes them too.
+ * This module is CommonJS because the SDK loads it with `require`. `workflow-bundle-encoded.cjs` also
+ * includes it.
  */
 const failureConverter = new common.DefaultFailureConverter({ encodeCommonAttributes: true });
 export = { failureConverter };

@@ -7,7 +7,9 @@ import {
 import { ApplicationFailure, TerminatedFailure, CancelledFailure, TimeoutFailure } from '@temporalio/common';
 import { errorCatalogue, messageOf, RollgateError, type ErrorCode } from '../core/index.js';
 
-/** gRPC status codes, as https://grpc.io/docs/guides/status-codes/ numbers them. */
+/* Converts errors from the Temporal SDK and gRPC to a `RollgateError` with a code and a suggested fix. */
+
+/** The gRPC status codes. See https://grpc.io/docs/guides/status-codes/. */
 export const grpcCode = {
   cancelled: 1,
   invalidArgument: 3,
@@ -31,56 +33,55 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean
   error instanceof RollgateError && codes.includes(error.code);
 
 /**
- * What the SDK threw, in the words of the error catalogue.
- *
- * @param about what it was about, e.g. `rollgate/orders`
+ * Converts any error from a Temporal request.
+ * @param subject - Names the object of the request in messages, such as `rollgate/orders`.
  */
-export function asRollgateError(error: unknown, about: string): RollgateError {
+export function asRollgateError(error: unknown, subject: string): RollgateError {
   if (error instanceof RollgateError) return error;
   if (error instanceof NamespaceNotFoundError) return noNamespace(error.namespace, error);
-  if (error instanceof WorkflowNotFoundError) return notFound(about, error);
-  if (error instanceof WorkflowFailedError) return endedBadly(error, about);
-  if (rootMessage(error).startsWith('Unknown encoding')) return encoded(error, about);
+  if (error instanceof WorkflowNotFoundError) return notFound(subject, error);
+  if (error instanceof WorkflowFailedError) return workflowFailure(error, subject);
+  if (rootMessage(error).startsWith('Unknown encoding')) return missingCodec(error, subject);
   const status = grpcErrorIn(error)?.code;
-  if (status === grpcCode.notFound) return notFound(about, error);
+  if (status === grpcCode.notFound) return notFound(subject, error);
   if (
     status === grpcCode.unavailable ||
     status === grpcCode.deadlineExceeded ||
     status === grpcCode.cancelled
   )
-    return silent(error, about);
+    return noResponse(error, subject);
   if (status === grpcCode.permissionDenied || status === grpcCode.unauthenticated)
-    return refused(error, about);
-  return unforeseen(error, about);
+    return accessDenied(error, subject);
+  return fallbackError(error, subject);
 }
 
 /** Returns a rejection handler that converts an SDK error with {@link asRollgateError}. */
 export const rethrowFor =
-  (about: string) =>
+  (subject: string) =>
   (error: unknown): never => {
-    throw asRollgateError(error, about);
+    throw asRollgateError(error, subject);
   };
 
-const encoded = (error: unknown, about: string): RollgateError =>
+const missingCodec = (error: unknown, subject: string): RollgateError =>
   new RollgateError(
     'USAGE',
-    `could not decode the Temporal data for ${about} because this client has no matching payload codec: ${rootMessage(error)}`,
+    `could not decode the Temporal data for ${subject} because this client has no matching payload codec: ${rootMessage(error)}`,
     'Specify the codec that the workers use, with --codec FILE or ROLLGATE_CODEC.',
     { cause: error },
   );
 
-const silent = (error: unknown, about: string): RollgateError =>
+const noResponse = (error: unknown, subject: string): RollgateError =>
   new RollgateError(
     'TEMPORAL_UNREACHABLE',
-    `the Temporal server did not respond to a request for ${about}: ${rootMessage(error)}`,
+    `the Temporal server did not respond to a request for ${subject}: ${rootMessage(error)}`,
     'Check that the Temporal server is running and reachable, then try again. Runs in progress are not affected as long as the workers can reach the server.',
     { cause: error },
   );
 
-const refused = (error: unknown, about: string): RollgateError =>
+const accessDenied = (error: unknown, subject: string): RollgateError =>
   new RollgateError(
     'TEMPORAL_UNREACHABLE',
-    `the Temporal server denied a request for ${about}: ${rootMessage(error)}`,
+    `the Temporal server denied a request for ${subject}: ${rootMessage(error)}`,
     'Configure an API key or client certificate with read and write access to the Temporal namespace.',
     { cause: error },
   );
@@ -93,19 +94,19 @@ export const noNamespace = (namespace: string, error: unknown): RollgateError =>
     { cause: error },
   );
 
-const notFound = (about: string, cause: unknown): RollgateError =>
+const notFound = (subject: string, cause: unknown): RollgateError =>
   new RollgateError(
     'RUN_NOT_FOUND',
-    `no run found for ${about}`,
+    `no run found for ${subject}`,
     'Use "rollgate list" to list the runs in this namespace, or "rollgate train list" for release trains.',
     { cause },
   );
 
-/** The namespace does not have an attribute by which a run is started or looked for. */
+/** Returns whether a start or list request failed because a search attribute is not registered. */
 export const lacksSearchAttribute = (error: unknown): boolean =>
   grpcErrorIn(error)?.code === grpcCode.invalidArgument && rootMessage(error).includes('search attribute');
 
-const unforeseen = (error: unknown, about: string): RollgateError =>
+const fallbackError = (error: unknown, subject: string): RollgateError =>
   lacksSearchAttribute(error)
     ? new RollgateError(
         'NO_WORKER',
@@ -115,13 +116,13 @@ const unforeseen = (error: unknown, about: string): RollgateError =>
       )
     : new RollgateError(
         'INTERNAL',
-        `unexpected error in a request for ${about}: ${rootMessage(error)}`,
+        `unexpected error in a request for ${subject}: ${rootMessage(error)}`,
         'Run "rollgate doctor" to check the setup. This client error does not affect a run in progress.',
         { cause: error },
       );
 
-/** A workflow that ended without a result. */
-function endedBadly(error: WorkflowFailedError, about: string): RollgateError {
+/** Converts the failure of a workflow, keeping the error code and remedy if it has them. */
+function workflowFailure(error: WorkflowFailedError, subject: string): RollgateError {
   const failure = causeChain(error).find((cause) => cause instanceof ApplicationFailure);
   if (failure) {
     const code = failure.type ?? '';
@@ -134,13 +135,13 @@ function endedBadly(error: WorkflowFailedError, about: string): RollgateError {
   }
   return new RollgateError(
     'INTERNAL',
-    `${about} ${howItEnded(error.cause)}`,
+    `${subject} ${describeClosure(error.cause)}`,
     'The run did not undo its temporary changes. Check the cluster with "rollgate doctor -f FILE", then start the run again. The new run continues from the current cluster state.',
     { cause: error },
   );
 }
 
-function howItEnded(cause: Error | undefined): string {
+function describeClosure(cause: Error | undefined): string {
   if (cause instanceof TerminatedFailure) return `was terminated in Temporal: ${cause.message}`;
   if (cause instanceof CancelledFailure) return 'was canceled in Temporal';
   if (cause instanceof TimeoutFailure) return 'timed out in Temporal';
@@ -155,6 +156,6 @@ function remedyOf(failure: ApplicationFailure): string | undefined {
 
 export const isErrorCode = (code: string): code is ErrorCode => Object.hasOwn(errorCatalogue, code);
 
-/** The innermost message: the SDK's outer ones only say which call it was. */
+/** Returns the innermost message, because the SDK's outer errors only name the call that failed. */
 const rootMessage = (error: unknown): string =>
   grpcErrorIn(error)?.details ?? messageOf(causeChain(error).at(-1));

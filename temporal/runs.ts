@@ -5,6 +5,11 @@ import { searchAttributes, withoutSearchAttributes, workflowIdOf, workflowTypes 
 import { kindOfSpec, runKinds } from '../core/kinds/registry.js';
 import { type RunMark, trainAttribute } from '../core/train/state.js';
 
+/*
+ * Starts runs for both the client and release trains. The workflow ID is derived from the cluster name, so
+ * Temporal allows only one active run per cluster.
+ */
+
 /** Maps the workflow type of each run to its kind. Standalone plans and inspections are not runs. */
 export const kindsOfRuns: ReadonlyMap<string, RunState['kind'] | 'Pipeline'> = new Map([
   ...(Object.keys(runKinds) as RunState['kind'][]).map((kind) => [runKinds[kind].workflow, kind] as const),

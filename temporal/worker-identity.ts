@@ -2,22 +2,30 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { hostname } from 'node:os';
 
-const { version: own } = JSON.parse(
+/*
+ * Workers include the rollgate version in their Temporal identity, so that clients can detect a version
+ * mismatch.
+ */
+
+const { version: packageVersion } = JSON.parse(
   readFileSync(createRequire(import.meta.url).resolve('rollgate/package.json'), 'utf8'),
 ) as { version: string };
 
-/** Of this package. */
-export const version = own;
+/** The version of the rollgate package. */
+export const version = packageVersion;
 
-/** As the SDK names workers, and with our release, so that others can tell. */
+/** Returns the SDK's default identity, `<pid>@<host>`, followed by the rollgate version. */
 export const workerIdentity = (): string => `${process.pid}@${hostname()} rollgate/${version}`;
 
-/** Without its release. */
+/** Returns the `<pid>@<host>` part of an identity. */
 export const workerName = (identity: string | null | undefined): string => identity?.split(' ', 1)[0] ?? '';
 
-/** Why a worker may not do what this command means; `undefined`: it is of the same release, or does not say. */
+/**
+ * Describes a version mismatch with a worker. Returns undefined if the versions match or the identity has
+ * none.
+ */
 export function otherRelease(identity: string): string | undefined {
-  const [, found] = / rollgate\/(\S+)$/.exec(identity) ?? [];
-  if (found === undefined || found === version) return undefined;
-  return `worker ${workerName(identity)} runs rollgate ${found}, but this client is version ${version}`;
+  const [, workerVersion] = / rollgate\/(\S+)$/.exec(identity) ?? [];
+  if (workerVersion === undefined || workerVersion === version) return undefined;
+  return `worker ${workerName(identity)} runs rollgate ${workerVersion}, but this client is version ${version}`;
 }

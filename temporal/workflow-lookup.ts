@@ -7,7 +7,10 @@ import { kindsOfRuns } from './runs.js';
 
 const requestTimeoutMs = 10_000;
 
-/** Asks Temporal whether the run that holds a lock has ended. If Temporal does not answer, the call fails. */
+/**
+ * Creates the lookup with which activities detect stale node locks. `otherRunning` returns the workflow ID of
+ * the lock holder if that is a different run and is still open. It throws if Temporal does not respond.
+ */
 export function createWorkflowLookup(
   connection: Connection,
   namespace: string,
@@ -17,7 +20,7 @@ export function createWorkflowLookup(
     connection.withDeadline(Date.now() + requestTimeoutMs, call);
   const ownId = (): string => Context.current().info.workflowExecution?.workflowId ?? '';
 
-  /** Locks of 0.1.0 record only the run ID. */
+  /** Returns the workflow ID of the lock holder. Locks written by rollgate 0.1.0 record only the run ID. */
   async function workflowIdOfLock(lock: Holder): Promise<string> {
     if (lock.workflowId !== undefined) return lock.workflowId;
     const query = `RunId = ${JSON.stringify(firstRunIdOf(lock))}`;
@@ -43,10 +46,10 @@ export function createWorkflowLookup(
     async otherRunning(lock) {
       const { workflowType = '' } = Context.current().info;
       // A standalone plan describes the run that `rollgate start` would start.
-      const own = kindsOfRuns.has(workflowType) ? ownId() : workflowIdOf(lock.cluster);
+      const callerId = kindsOfRuns.has(workflowType) ? ownId() : workflowIdOf(lock.cluster);
       const workflowId = await workflowIdOfLock(lock);
       // Temporal allows one open execution for a workflow ID, so any other run with the caller's ID has ended.
-      return workflowId !== own && (await isOpen(workflowId, lock)) ? workflowId : undefined;
+      return workflowId !== callerId && (await isOpen(workflowId, lock)) ? workflowId : undefined;
     },
   };
 }
