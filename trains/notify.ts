@@ -4,49 +4,60 @@ import type { TrainPorts } from '../core/ports/train.js';
 import { receiverOf } from '../core/train/decide/messages.js';
 import type { TrainMessage } from '../core/train/state.js';
 
-const answerMs = 10_000;
+const requestTimeoutMs = 10_000;
 
+/**
+ * Creates the function that posts a release train's notifications to Slack or a webhook. The destination is a
+ * URL or a secret reference that resolves to one.
+ */
 export const createNotify =
   (secrets: SecretResolver): TrainPorts['notify'] =>
   async (to, message, signal) => {
-    const place = to.slack ?? to.webhook ?? '';
-    const url = /^https?:/.test(place) ? place : (await secrets.resolve(place)).trim();
-    const body = JSON.stringify(to.slack === undefined ? message : forSlack(message));
+    const target = to.slack ?? to.webhook ?? '';
+    const url = /^https?:/.test(target) ? target : (await secrets.resolve(target)).trim();
+    const body = JSON.stringify(to.slack === undefined ? message : slackPayload(message));
     const signature =
-      to.secret === undefined ? {} : signed(await secrets.resolve(to.secret), message.id, body);
+      to.secret === undefined ? {} : signatureHeaders(await secrets.resolve(to.secret), message.id, body);
     let response: Response;
     try {
       response = await fetch(url, {
         method: 'POST',
         body,
         headers: { 'content-type': 'application/json', ...signature },
-        // A redirect would turn it into a GET, which looks delivered and is not.
+        // Following a redirect could turn the POST into a GET, which would succeed without delivering the
+        // message.
         redirect: 'manual',
-        signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]),
+        signal: AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]),
       });
       await response.body?.cancel();
     } catch (error) {
-      const why = messageOf(error instanceof Error ? (error.cause ?? error) : error).replaceAll(
+      const reason = messageOf(error instanceof Error ? (error.cause ?? error) : error).replaceAll(
         url,
         '[redacted URL]',
       );
-      // Without its cause, which may have the URL: that is a secret.
-      throw new Error(`could not reach ${receiverOf(to)}: ${why}`);
+      // Omit the cause, because it can contain the URL, which is a secret.
+      throw new Error(`could not reach ${receiverOf(to)}: ${reason}`);
     }
     if (!response.ok) throw new Error(`${receiverOf(to)} returned HTTP status ${response.status}`);
   };
 
-/** Slack reads `&`, `<` and `>` as markup, `<!channel>` among it: https://api.slack.com/reference/surfaces/formatting#escaping */
-function forSlack({ text, commands = [] }: TrainMessage): { text: string; mrkdwn: false } {
-  const whole = [text, ...commands].join('\n');
+/**
+ * Builds a Slack message. Escaping prevents markup such as `<!channel>` from taking effect. See
+ * https://api.slack.com/reference/surfaces/formatting#escaping.
+ */
+function slackPayload({ text, commands = [] }: TrainMessage): { text: string; mrkdwn: false } {
+  const body = [text, ...commands].join('\n');
   return {
-    text: whole.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
+    text: body.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
     mrkdwn: false,
   };
 }
 
-/** As https://www.standardwebhooks.com has it, so that its libraries verify it. A key that begins with `whsec_` is base64. */
-function signed(secret: string, id: string, body: string): Record<string, string> {
+/**
+ * Returns the signature headers defined by https://www.standardwebhooks.com. A key with the prefix `whsec_`
+ * is base64-encoded.
+ */
+function signatureHeaders(secret: string, id: string, body: string): Record<string, string> {
   const key = secret.startsWith('whsec_') ? Buffer.from(secret.slice('whsec_'.length), 'base64') : secret;
   const timestamp = String(Math.floor(Date.now() / 1000));
   const signature = createHmac('sha256', key).update(`${id}.${timestamp}.${body}`).digest('base64');

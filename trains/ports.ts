@@ -5,7 +5,11 @@ import { unpack } from '../temporal/train-payload.js';
 import { createMetric } from './prometheus.js';
 import { createTrainRuns } from './runs.js';
 
-/** With a client of the worker's own: that of an activity's context is experimental. */
+/**
+ * Creates the ports through which release train activities control runs, query metrics and send
+ * notifications. The worker supplies the Temporal client, because the client in the activity context is
+ * experimental.
+ */
 export const createTrainPorts = ({
   secrets,
   ...temporal

@@ -5,13 +5,19 @@ import { duration } from '../core/format.js';
 import type { MetricVerdict } from '../core/train/decide/halt.js';
 import type { MetricCheck } from '../core/train/spec.js';
 
-const answerMs = 10_000;
-/** Prometheus itself gives nothing for a series that is older than this; a cache before it may give an old answer, ms. */
-const maxAge = 300_000;
+const requestTimeoutMs = 10_000;
+/**
+ * The maximum age of a result. Prometheus omits older series, but a caching proxy can return a stale
+ * response.
+ */
+const maxAgeMs = 300_000;
 
-/** https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries */
+/**
+ * A Unix timestamp and a value. See
+ * https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries.
+ */
 const Sample = z.tuple([z.number(), z.string()]);
-const Answer = z.union([
+const QueryResponse = z.union([
   z.object({ status: z.literal('error'), error: z.string() }),
   z.object({
     status: z.literal('success'),
@@ -26,7 +32,11 @@ const Answer = z.union([
 
 const unknown = (observed: string): MetricVerdict => ({ verdict: 'unknown', observed });
 
-/** One number of now is fine or bad. Everything else is not known: no answer, none, several, NaN, an old one. */
+/**
+ * Creates the function that evaluates a release train's metric check with a Prometheus query. A single recent
+ * number is compared with the limits. An error, an empty or stale result, several series or NaN yields
+ * `unknown`.
+ */
 export const createMetric =
   (secrets: SecretResolver): TrainPorts['metric'] =>
   async (check, signal) => {
@@ -37,15 +47,15 @@ export const createMetric =
         `${base}/api/v1/query?${new URLSearchParams({ query: check.query }).toString()}`,
         {
           headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-          signal: AbortSignal.any([signal, AbortSignal.timeout(answerMs)]),
+          signal: AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]),
         },
       );
       const text = await response.text();
-      const answer = Answer.safeParse(text.startsWith('{') ? JSON.parse(text) : undefined).data;
-      const found = answer
-        ? verdictOf(check, answer)
+      const body = QueryResponse.safeParse(text.startsWith('{') ? JSON.parse(text) : undefined).data;
+      const verdict = body
+        ? evaluate(check, body)
         : unknown(`${base} did not return a valid Prometheus response (HTTP status ${response.status})`);
-      return { ...found, observed: secrets.redact(found.observed) };
+      return { ...verdict, observed: secrets.redact(verdict.observed) };
     } catch (error) {
       return unknown(
         secrets.redact(
@@ -55,15 +65,14 @@ export const createMetric =
     }
   };
 
-function verdictOf(
+function evaluate(
   { above = Infinity, below = -Infinity }: MetricCheck,
-  answer: z.infer<typeof Answer>,
+  body: z.infer<typeof QueryResponse>,
 ): MetricVerdict {
-  if (answer.status === 'error') return unknown(`Prometheus returned an error: ${answer.error}`);
-  // So a store of which a part is down tells that its answer is of the rest.
-  if (answer.warnings.length > 0)
-    return unknown(`Prometheus returned a warning: ${answer.warnings.join('; ')}`);
-  const { data } = answer;
+  if (body.status === 'error') return unknown(`Prometheus returned an error: ${body.error}`);
+  // A distributed store uses warnings to report a partial response.
+  if (body.warnings.length > 0) return unknown(`Prometheus returned a warning: ${body.warnings.join('; ')}`);
+  const { data } = body;
   if (!('result' in data))
     return unknown(`the query returned a ${data.resultType} instead of a single number`);
   const samples = data.resultType === 'scalar' ? [data.result] : data.result.map((series) => series.value);
@@ -78,11 +87,11 @@ function verdictOf(
   const [seconds = 0, text = 'no numeric value'] = samples[0] ?? [];
   const value = Number(text.replace('Inf', 'Infinity'));
   if (Number.isNaN(value) || text.trim() === '') return unknown(`the query returned ${text}`);
-  if (Date.now() - seconds * 1000 > maxAge)
-    return unknown(`the query result is older than ${duration(maxAge)}`);
-  const shown = Number(value.toPrecision(4));
-  if (value > above) return { verdict: 'bad', observed: `${shown}, above the limit of ${above}` };
+  if (Date.now() - seconds * 1000 > maxAgeMs)
+    return unknown(`the query result is older than ${duration(maxAgeMs)}`);
+  const rounded = Number(value.toPrecision(4));
+  if (value > above) return { verdict: 'bad', observed: `${rounded}, above the limit of ${above}` };
   return value < below
-    ? { verdict: 'bad', observed: `${shown}, below the limit of ${below}` }
-    : { verdict: 'fine', observed: String(shown) };
+    ? { verdict: 'bad', observed: `${rounded}, below the limit of ${below}` }
+    : { verdict: 'fine', observed: String(rounded) };
 }

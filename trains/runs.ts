@@ -16,26 +16,35 @@ import { describeIfExists, firstRunIdOf, isOpen, readState, sendUpdate } from '.
 import { attributeOf, runStartOf, type StartContext, startRun } from '../temporal/runs.js';
 import { poll } from '../util/poll.js';
 
-/** For one call, ms. */
-const answerMs = 15_000;
-/** For the clocks of a worker and of Temporal to differ, ms. */
-const skewMs = 300_000;
-/** Lists lag behind by seconds: so long they are waited for, ms. */
+const requestTimeoutMs = 15_000;
+/** The tolerated clock difference between a worker and the Temporal server. */
+const maxClockSkewMs = 300_000;
+/** The time to wait for Temporal's workflow list, which can lag by several seconds. */
 const listLagMs = 10_000;
 
-const markIn = ({ memo }: Pick<WorkflowExecutionInfo, 'memo'>): Partial<RunMark> => memo?.['train'] ?? {};
+const markOf = ({ memo }: Pick<WorkflowExecutionInfo, 'memo'>): Partial<RunMark> => memo?.['train'] ?? {};
 const isMarked = (run: Pick<WorkflowExecutionInfo, 'memo'>, { trainId, attempt }: RunMark): boolean =>
-  markIn(run).trainId === trainId && markIn(run).attempt === attempt;
+  markOf(run).trainId === trainId && markOf(run).attempt === attempt;
 
-/** Runs are asked by their ids, which says how they are now; a list only finds one that another run has followed. */
+/**
+ * Creates the port through which a release train observes (`look`), starts and controls (`steer`) its runs.
+ * The train recognizes a run by a mark in its memo, and also adopts an open run of an earlier train with the
+ * same name and target version.
+ *
+ * Runs are read by ID, which always gives their current status. The workflow list is needed only if the run
+ * ID was never recorded and a later run has reused the workflow ID.
+ */
 export function createTrainRuns(temporal: StartContext & { readonly connection: Connection }): TrainRuns {
   const { client, connection } = temporal;
-  const inTime = <T>(call: () => Promise<T>): Promise<T> =>
-    connection.withDeadline(Date.now() + answerMs, call);
+  const withTimeout = <T>(call: () => Promise<T>): Promise<T> =>
+    connection.withDeadline(Date.now() + requestTimeoutMs, call);
   const describe = (cluster: string, runId?: string): Promise<WorkflowExecutionDescription | undefined> =>
     describeIfExists(client.workflow.getHandle(workflowIdOf(cluster), runId));
-  /** A list that has the latest run has those before it. */
-  const listed = async (latest: WorkflowExecutionDescription, mark: RunMark, from: number) => {
+  /**
+   * Searches the workflow list for the marked run. Its absence is conclusive once the list includes the
+   * latest run.
+   */
+  const findMarkedRun = async (latest: WorkflowExecutionDescription, mark: RunMark, from: number) => {
     const query = `WorkflowId = '${latest.workflowId}' AND StartTime >= '${new Date(from).toISOString()}'`;
     const search = async (): Promise<{ isConclusive: boolean; runId?: string }> => {
       let isConclusive = false;
@@ -45,48 +54,54 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
       }
       return { isConclusive };
     };
-    const found = await poll(search, (result) => result.isConclusive, { pollMs: 250, timeoutMs: listLagMs });
-    if (found.isConclusive) return found.runId;
+    const outcome = await poll(search, (result) => result.isConclusive, {
+      pollMs: 250,
+      timeoutMs: listLagMs,
+    });
+    if (outcome.isConclusive) return outcome.runId;
     throw new Error(
       `Temporal's workflow list is out of date: it does not include the latest run of ${latest.workflowId} and may also be missing earlier runs`,
     );
   };
   return {
     look: ({ cluster, runId, since }, mark) =>
-      inTime(async (): Promise<SeenRun> => {
+      withTimeout(async (): Promise<SeenRun> => {
         const latest = await describe(cluster);
-        const other = { kind: latest && isOpen(latest) ? 'busy' : 'none' } as const;
+        const noTrainRun = { kind: latest && isOpen(latest) ? 'busy' : 'none' } as const;
         if (runId !== undefined) {
           const known = latest && firstRunIdOf(latest) === runId ? latest : await describe(cluster, runId);
-          return known ? seen(client, known) : other;
+          return known ? observeRun(client, known) : noTrainRun;
         }
-        if (!latest) return other;
-        const isLeft = isOpen(latest) && markIn(latest).train === mark.train && markIn(latest).to === mark.to;
-        if (isLeft || isMarked(latest, mark)) return seen(client, latest);
-        // Only a run that was started after ours was asked for can hide it.
-        const from = since === undefined ? Infinity : Date.parse(since) - skewMs;
-        if (latest.startTime.getTime() <= from) return other;
-        const hidden = await listed(latest, mark, from);
-        const ours = hidden === undefined ? undefined : await describe(cluster, hidden);
-        return ours ? seen(client, ours) : other;
+        if (!latest) return noTrainRun;
+        const isAdoptable =
+          isOpen(latest) && markOf(latest).train === mark.train && markOf(latest).to === mark.to;
+        if (isAdoptable || isMarked(latest, mark)) return observeRun(client, latest);
+        // The latest run can hide the train's run only if it started after the train requested that run.
+        const from = since === undefined ? Infinity : Date.parse(since) - maxClockSkewMs;
+        if (latest.startTime.getTime() <= from) return noTrainRun;
+        const markedId = await findMarkedRun(latest, mark, from);
+        const marked = markedId === undefined ? undefined : await describe(cluster, markedId);
+        return marked ? observeRun(client, marked) : noTrainRun;
       }),
 
     // The deadline prevents a late start by a worker that was suspended after it checked the time.
     start: (input, mark, notAfter) =>
-      connection.withDeadline(Math.min(notAfter, Date.now() + answerMs), () =>
+      connection.withDeadline(Math.min(notAfter, Date.now() + requestTimeoutMs), () =>
         startRun(temporal, runStartOf(input), mark),
       ),
 
     async steer(cluster, runId, action, input) {
       const key = { workflowId: workflowIdOf(cluster), runId };
       try {
-        const { accepted, effect } = await inTime(() => sendUpdate(client, key, action, input));
-        // Nobody hears an attempt that is late. If a clock of Temporal was set back, the next one has a later token.
+        const { accepted, effect } = await withTimeout(() => sendUpdate(client, key, action, input));
+        // The run rejects an outdated fencing token. Throwing is harmless for a superseded attempt, whose
+        // result is ignored. If Temporal's clock was set back instead, the retry has a newer token.
         if (!accepted)
           throw new Error(`the run on cluster ${cluster} did not accept the "${action}" request: ${effect}`);
       } catch (error) {
         if (error instanceof WorkflowNotFoundError) return;
-        // A run that ends refuses everything. Any other refusal is of a worker that does not know the request, and another may.
+        // A finishing run rejects all requests. Any other rejection comes from a worker that does not support
+        // the request, so a retry may succeed on another worker.
         if (error instanceof WorkflowUpdateFailedError && error.cause && isRunEndingRejection(error.cause))
           return;
         throw error;
@@ -95,27 +110,30 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
   };
 }
 
-async function seen(client: Client, run: WorkflowExecutionDescription): Promise<SeenRun> {
+/**
+ * Summarizes a run for the train. The outcome `cut-off` means that the workflow closed without a final state.
+ */
+async function observeRun(client: Client, run: WorkflowExecutionDescription): Promise<SeenRun> {
   const runId = firstRunIdOf(run);
   const startedAt = run.startTime.toISOString();
   if (isOpen(run)) {
-    // The phase is there without a query, which would need the run's history in a worker.
+    // Check the search attribute first, because a query makes a worker load the run's history.
     const phase = attributeOf(run, 'phase');
     const mayWait = phase === undefined || waitingPhases.some((waiting) => waiting === phase);
     const current = mayWait ? await readState<RunState>(client, run) : undefined;
-    const waits = current && waitIn(current);
+    const waits = current && describeWait(current);
     return { kind: 'open', runId, startedAt, ...(waits && { waits }) };
   }
   const state = await readState<RunState>(client, run);
   if (state?.status.kind !== 'ended') {
-    const why = `the workflow ended abnormally (Temporal status: ${run.status.name.toLowerCase()}) and may have left a node stopped`;
+    const reason = `the workflow ended abnormally (Temporal status: ${run.status.name.toLowerCase()}) and may have left a node stopped`;
     return {
       kind: 'ended',
       runId,
       startedAt,
       endedAt: (run.closeTime ?? new Date()).toISOString(),
       outcome: 'cut-off',
-      why,
+      why: reason,
     };
   }
   const { status, writes, plan } = state;
@@ -135,16 +153,17 @@ async function seen(client: Client, run: WorkflowExecutionDescription): Promise<
   };
 }
 
-function waitIn(state: RunState): RunWait | undefined {
+/** Describes what a run is waiting for, or returns undefined if it is not waiting. */
+function describeWait(state: RunState): RunWait | undefined {
   const phase = phaseOf(state);
   if (!waitingPhases.includes(phase)) return undefined;
   const approval = waitsFor(state);
   const failure = phase === 'blocked' ? failedWith(state) : undefined;
-  const why = approval
+  const reason = approval
     ? `the run is waiting for approval: ${approval.title}`
     : failure
       ? `the run is blocked: ${failure.code}: ${failure.message}`
       : (windowAwaited(state)?.text ??
         `the run is ${phase === 'waiting-for-caller' ? 'waiting for a node to rejoin' : phase}`);
-  return { phase, why };
+  return { phase, why: reason };
 }
