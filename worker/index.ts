@@ -25,6 +25,11 @@ import { workerIdentity } from '../temporal/worker-identity.js';
 import { wire } from './wiring.js';
 import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
 
+/*
+ * The entry point of `rollgate/worker`. Each process runs two Temporal workers: one on the shared task queue,
+ * and a backup worker on a private queue that can take over a switchover from a crashed process.
+ */
+
 export { testAdapter, type Tried } from '../conformance/index.js';
 export {
   type Discovered,
@@ -67,20 +72,20 @@ export interface WorkerOptions {
   readonly maxCachedWorkflows?: number;
 }
 
-/** How long effects in progress may take to end when the worker is told to stop. */
+/** The time that running activities have to finish during shutdown. */
 const shutdownGrace = '20s';
 
 /**
- * A dead worker's runs wait this long before another takes them over. With the SDK's 10 s a switchover that loses
- * its worker would keep clients waiting for that long.
+ * The time before another worker takes over the workflows of a crashed worker. With the SDK's default of 10
+ * seconds, a crash during a switchover would block clients for that long.
  */
 const stickyTimeout = '1s';
 
 /**
- * Activities wait far more than they compute, and a run has three at a time. With the SDK's 100 the watches of a wide wave of a train would
- * take every place, and a promotion would wait for one.
+ * Activities mostly wait, and each run has three at a time. With the SDK's default of 100 slots, the
+ * monitoring activities of a large release train wave would occupy every slot and delay a promotion.
  */
-const activitiesAtOnce = 1000;
+const maxConcurrentActivities = 1000;
 
 /**
  * Starts a worker that executes runs and release trains. The promise resolves after `options.signal` is aborted and the
@@ -109,7 +114,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   const { connection, namespace } = await connectTemporal();
   let native: NativeConnection | undefined;
   try {
-    const missing = await lackingAttributes(connection, namespace, logger);
+    const missing = await ensureSearchAttributes(connection, namespace, logger);
     const temporal = await namespaceId(connection, namespace);
     const deps = {
       ...wire({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal }),
@@ -118,7 +123,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     };
     const dataConverter = payloadCodecs && {
       payloadCodecs,
-      failureConverterPath: built('../temporal/encoded-failures.cjs'),
+      failureConverterPath: distPath('../temporal/encoded-failures.cjs'),
     };
     const client = new Client({ connection, namespace, dataConverter });
     const train = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });
@@ -129,7 +134,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
       identity: workerIdentity(),
       dataConverter,
       interceptors: options.interceptors,
-      maxConcurrentActivityTaskExecutions: activitiesAtOnce,
+      maxConcurrentActivityTaskExecutions: maxConcurrentActivities,
       shutdownGraceTime: shutdownGrace,
       maxHeartbeatThrottleInterval: '500ms',
       defaultHeartbeatThrottleInterval: '500ms',
@@ -137,30 +142,32 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     const worker = await Worker.create({
       ...common,
       taskQueue,
-      workflowBundle: { codePath: dataConverter ? built('../workflow-bundle-encoded.cjs') : workflowBundle },
+      workflowBundle: {
+        codePath: dataConverter ? distPath('../workflow-bundle-encoded.cjs') : workflowBundle,
+      },
       activities: { ...createActivities(deps), ...createTrainActivities(deps, train) },
       stickyQueueScheduleToStartTimeout: stickyTimeout,
       maxCachedWorkflows: options.maxCachedWorkflows,
     });
-    const standingBy = await Worker.create({
+    const backupWorker = await Worker.create({
       ...common,
       taskQueue: standByQueue(taskQueue, common.identity),
       activities: createStandBy(deps, lookAhead(connection, namespace)),
     });
     logger.info({ taskQueue, namespace }, 'worker started');
-    const over = new AbortController();
-    const counting =
+    const shutdown = new AbortController();
+    const metricsLoop =
       options.metrics !== undefined &&
-      countOpen(client, taskQueue, Runtime.instance().metricMeter, logger, over.signal);
-    const until = Promise.race([ended(options.signal), ended(over.signal)]);
-    const running = [worker, standingBy].map((one) => one.runUntil(until));
+      countOpen(client, taskQueue, Runtime.instance().metricMeter, logger, shutdown.signal);
+    const stopped = Promise.race([whenAborted(options.signal), whenAborted(shutdown.signal)]);
+    const running = [worker, backupWorker].map((instance) => instance.runUntil(stopped));
     try {
       await Promise.all(running);
     } finally {
-      // One that fails takes the other with it: the connection cannot be closed before.
-      over.abort();
+      // If one worker fails, stop the other too. The connection cannot be closed while a worker uses it.
+      shutdown.abort();
       await Promise.allSettled(running);
-      await counting;
+      await metricsLoop;
     }
     logger.info({ taskQueue }, 'worker stopped');
   } finally {
@@ -169,14 +176,14 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   }
 }
 
-/** Register the search attributes. @returns those that the namespace lacks still */
-async function lackingAttributes(
+/** Tries to register the search attributes, and returns those that are still missing. */
+async function ensureSearchAttributes(
   connection: Connection,
   namespace: string,
   logger: Logger,
 ): Promise<string[]> {
-  const lacking: string[] = [];
-  // Apart: a namespace may have room for those of every run, and none for that of trains.
+  const unregistered: string[] = [];
+  // Register the train attribute separately, because the namespace's limit may allow only the others.
   for (const names of [Object.values(searchAttributes), [trainAttribute]]) {
     try {
       await registerSearchAttributes(connection, namespace, names);
@@ -193,16 +200,16 @@ async function lackingAttributes(
           fields,
           'could not register search attributes in the namespace; runs still work, but cannot be filtered by these attributes in Temporal',
         );
-      lacking.push(...missing);
+      unregistered.push(...missing);
     }
   }
-  return lacking;
+  return unregistered;
 }
 
-const built = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+const distPath = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
 /** The absolute path of rollgate's prebuilt workflow bundle. You can use the bundle to replay workflow histories. */
-export const workflowBundle = built('../workflow-bundle.js');
+export const workflowBundle = distPath('../workflow-bundle.js');
 
 /** Creates the default worker logger, which writes one JSON object per line to standard error. */
 export const createLogger = (): Logger =>
@@ -213,18 +220,18 @@ export const createLogger = (): Logger =>
 
 let runtimeInstalled = false;
 
-/** The SDK's own log lines become ours: one JSON stream on stderr. */
+/** Installs the process-wide Temporal runtime, which serves metrics and sends the SDK's logs to `logger`. */
 function installRuntime(logger: Logger, bindAddress: string | undefined): void {
   if (runtimeInstalled) return;
   const metrics = bindAddress === undefined ? undefined : { prometheus: { bindAddress } };
   try {
     Runtime.install({
       logger: new DefaultLogger('WARN', ({ level, message, meta }) => {
-        // The stand-by queue has activities only, on purpose.
+        // The backup worker intentionally has no workflows.
         if (message.startsWith('No workflows registered')) return;
         logger[level === 'ERROR' ? 'error' : 'warn']({ ...meta }, message);
       }),
-      // Its native part would write to stdout.
+      // Forward the logs of the native module, which would otherwise write to standard output.
       telemetryOptions: { logging: { forward: {} }, metrics },
       shutdownSignals: [],
     });
@@ -240,7 +247,7 @@ function installRuntime(logger: Logger, bindAddress: string | undefined): void {
   runtimeInstalled = true;
 }
 
-function ended(signal: AbortSignal | undefined): Promise<void> {
+function whenAborted(signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) resolve();
     signal?.addEventListener('abort', () => resolve(), { once: true });

@@ -11,14 +11,20 @@ import { createSecretResolver } from '../registry/secrets.js';
 
 interface WiringOptions {
   readonly artifacts: string;
-  /** See {@link ActivityDependencies.temporal}. */
+  /** The ID of the Temporal namespace. See {@link ActivityDependencies.temporal}. */
   readonly temporal: string;
   readonly plugins?: Plugins;
-  /** Path of the built `lab/programs/linearizability`; default: the environment's `ROLLGATE_HISTORY_CHECKER`. */
+  /**
+   * The path of the binary built from `lab/programs/linearizability`. The default is
+   * `ROLLGATE_HISTORY_CHECKER`.
+   */
   readonly historyChecker?: string;
 }
 
-/** Put the adapters together. The one place that knows them all. */
+/**
+ * Creates the dependencies of the activities: the system, host and router adapters, the runner of the write
+ * probe, and the storage for reports and backups.
+ */
 export function wire(options: WiringOptions): ActivityDependencies {
   const directory = resolve(options.artifacts);
   const checker = options.historyChecker ?? process.env['ROLLGATE_HISTORY_CHECKER'] ?? '';
