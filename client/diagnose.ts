@@ -7,6 +7,8 @@ import { asRollgateError, noNamespace } from '../temporal/errors.js';
 import { otherRelease } from '../temporal/worker-identity.js';
 import { type Session, type SessionSource, workersOf } from './session.js';
 
+/* The checks that `rollgate doctor` reports for Temporal, the workers and the nodes of a cluster. */
+
 /** The result of one setup check from {@link RollgateClient.diagnose}. */
 export interface Check {
   /** The component that was checked, such as `namespace` or `workers`. */
@@ -19,16 +21,18 @@ export interface Check {
   readonly remedy?: string;
 }
 
-/** A worker asks for work at least once a minute. */
-const freshMs = 90_000;
+/** A worker counts as alive for this long after a poll. Running workers poll at least once a minute. */
+const maxPollAgeMs = 90_000;
 
-/** Everything between this process and a worker. Stops at the first check without which the others cannot be made. */
+/**
+ * Checks the connection, namespace, search attributes and workers. A failure of the first two skips the rest.
+ */
 export async function diagnose(sessions: SessionSource): Promise<readonly Check[]> {
   let session: Session;
   try {
     session = await sessions.open();
   } catch (error) {
-    return [failed('temporal', error)];
+    return [failedCheck('temporal', error)];
   }
   const address = session.connection.options.address;
   const checks: Check[] = [
@@ -38,23 +42,23 @@ export async function diagnose(sessions: SessionSource): Promise<readonly Check[
       observed: `connected to ${address === '' ? temporalAddress() : address}`,
     },
   ];
-  const namespace = await check('namespace', () => checkNamespace(session));
+  const namespace = await runCheck('namespace', () => checkNamespace(session));
   checks.push(namespace);
   if (!namespace.ok) return checks;
-  checks.push(await check('search attributes', () => checkSearchAttributes(session)));
-  checks.push(await check('workers', () => checkWorkers(session)));
+  checks.push(await runCheck('search attributes', () => checkSearchAttributes(session)));
+  checks.push(await runCheck('workers', () => checkWorkers(session)));
   return checks;
 }
 
-async function check(name: string, make: () => Promise<Omit<Check, 'name'>>): Promise<Check> {
+async function runCheck(name: string, perform: () => Promise<Omit<Check, 'name'>>): Promise<Check> {
   try {
-    return { name, ...(await make()) };
+    return { name, ...(await perform()) };
   } catch (error) {
-    return failed(name, error);
+    return failedCheck(name, error);
   }
 }
 
-function failed(name: string, error: unknown): Check {
+function failedCheck(name: string, error: unknown): Check {
   const { message, remedy } = asRollgateError(error, `the ${name} check`);
   return { name, ok: false, observed: message, remedy };
 }
@@ -65,8 +69,8 @@ async function checkNamespace(session: Session): Promise<Omit<Check, 'name'>> {
     await session.connection.workflowService.describeNamespace({ namespace });
     return { ok: true, observed: `${namespace} exists` };
   } catch (error) {
-    const known = asRollgateError(error, `namespace ${namespace}`);
-    throw known.code === 'RUN_NOT_FOUND' ? noNamespace(namespace, error) : known;
+    const converted = asRollgateError(error, `namespace ${namespace}`);
+    throw converted.code === 'RUN_NOT_FOUND' ? noNamespace(namespace, error) : converted;
   }
 }
 
@@ -81,18 +85,19 @@ async function checkSearchAttributes(session: Session): Promise<Omit<Check, 'nam
   };
 }
 
-const secondsSince = (at: string): number => Math.max(0, Math.round((Date.now() - Date.parse(at)) / 1000));
+const secondsSince = (time: string): number =>
+  Math.max(0, Math.round((Date.now() - Date.parse(time)) / 1000));
 
 async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
-  const seen = await workersOf(session);
+  const workers = await workersOf(session);
   const remedy = `Start a worker with: rollgate worker --task-queue ${session.taskQueue}`;
-  const alive = seen.filter((w) => Date.now() - Date.parse(w.lastSeen) < freshMs);
+  const alive = workers.filter((w) => Date.now() - Date.parse(w.lastSeen) < maxPollAgeMs);
   if (alive.length > 0) {
-    const others = alive.flatMap((w) => otherRelease(w.identity) ?? []);
-    if (others.length > 0) {
+    const mismatches = alive.flatMap((w) => otherRelease(w.identity) ?? []);
+    if (mismatches.length > 0) {
       return {
         ok: false,
-        observed: others.join('; '),
+        observed: mismatches.join('; '),
         remedy: 'Install the same rollgate version on all workers and clients.',
       };
     }
@@ -101,20 +106,20 @@ async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
       observed: `${alive.length} polling task queue ${session.taskQueue}: ${alive.map((w) => `${w.identity} (last seen ${secondsSince(w.lastSeen)} s ago)`).join(', ')}`,
     };
   }
-  const last = seen
+  const lastPoll = workers
     .map((w) => w.lastSeen)
     .sort()
     .at(-1);
   return {
     ok: false,
-    observed: `no worker is polling task queue ${session.taskQueue}${last === undefined ? '' : ` (last poll at ${last})`}`,
+    observed: `no worker is polling task queue ${session.taskQueue}${lastPoll === undefined ? '' : ` (last poll at ${lastPoll})`}`,
     remedy,
   };
 }
 
 /**
- * What an observation says about each node, and what in the cluster would forbid a run.
- * @param accepted names of obstacles that whoever asks bears
+ * Converts a cluster observation to one check per node and one per blocker.
+ * @param accepted - The names of acknowledged risks, whose blockers count as passed.
  */
 export function clusterChecks(view: ClusterView, accepted: readonly string[] = []): readonly Check[] {
   return [
@@ -134,17 +139,17 @@ function nodeCheck(view: ClusterView, node: NodeView): Check {
     return {
       name,
       ok: false,
-      observed: `${node.address} is unreachable${reason(node.reachable)}`,
+      observed: `${node.address} is unreachable${reasonSuffix(node.reachable)}`,
       remedy:
         'Check that the node is running and reachable from the workers. Verify the address, user and secret references in the cluster file.',
     };
   }
-  const unwell = whyUnhealthy(node);
-  if (unwell) {
+  const problem = whyUnhealthy(node);
+  if (problem) {
     return {
       name,
       ok: false,
-      observed: `${node.address} is reachable but unhealthy: ${unwell.observed}`,
+      observed: `${node.address} is reachable but unhealthy: ${problem.observed}`,
       remedy: "Check the node's server log.",
     };
   }
@@ -157,18 +162,18 @@ function nodeCheck(view: ClusterView, node: NodeView): Check {
       show(node.role),
       `version ${show(node.version)}`,
       `epoch ${show(node.epoch)}`,
-      ...(primary ? [] : [`lag ${show(node.lag)} (${view.positionUnit})`, inSync(node.inSync)]),
+      ...(primary ? [] : [`lag ${show(node.lag)} (${view.positionUnit})`, describeSync(node.inSync)]),
     ].join(', '),
   };
 }
 
-const reason = (observed: Observed<unknown>): string =>
+const reasonSuffix = (observed: Observed<unknown>): string =>
   observed.kind === 'unknown' ? `: ${observed.reason}` : '';
 
 const show = (observed: Observed<string | number>): string =>
   observed.kind === 'known' ? String(observed.value) : `unknown (${observed.reason})`;
 
-function inSync(observed: Observed<boolean>): string {
+function describeSync(observed: Observed<boolean>): string {
   if (observed.kind === 'unknown') return `sync state unknown (${observed.reason})`;
   return observed.value ? 'in sync' : 'not in sync';
 }

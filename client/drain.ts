@@ -6,6 +6,12 @@ import { poll } from '../util/poll.js';
 import type { RunHandle, WaitOptions } from './run-handle.js';
 import type { StartDrainInput } from './run-start.js';
 
+/*
+ * Implements `RollgateClient.drain` and `rejoin`. A drain is a run that takes one node out of service and
+ * stays open until the caller returns the node. An upgrade with `install: by-caller` hands over its nodes in
+ * the same way.
+ */
+
 /** Options for {@link RollgateClient.rejoin}. */
 export interface RejoinOptions extends WaitOptions, Pick<ControlInput, 'by' | 'reason'> {
   /**
@@ -15,7 +21,9 @@ export interface RejoinOptions extends WaitOptions, Pick<ControlInput, 'by' | 'r
   readonly withinMs?: number;
 }
 
-/** Start a drain, or go on with the one of the same node, and wait until the node may be taken down. */
+/**
+ * Starts a drain, or attaches to an active drain of the same node, and waits until the node can be stopped.
+ */
 export async function drainNode(
   { cluster, node }: StartDrainInput,
   runs: { begin(): Promise<RunHandle>; get(cluster: string): Promise<RunHandle> },
@@ -31,12 +39,12 @@ export async function drainNode(
   }
   const handle = await runs.begin().catch(async (error: unknown) => {
     if (!hasCode(error, 'RUN_ALREADY_RUNNING')) throw error;
-    const there = await runs.get(cluster.name);
-    const state = await there.status();
-    if (isDrainOf(state, node) && !isOver(state)) return there;
+    const existing = await runs.get(cluster.name);
+    const state = await existing.status();
+    if (isDrainOf(state, node) && !isOver(state)) return existing;
     throw error;
   });
-  const state = await until(handle, (s) => drainedIn(s) === node, options);
+  const state = await waitForState(handle, (s) => drainedIn(s) === node, options);
   if (!isOver(state)) return handle;
   if (outcomeOf(state) === 'completed') {
     const remedy = 'If you still need to stop the node, drain it again.';
@@ -46,45 +54,50 @@ export async function drainNode(
       remedy,
     );
   }
-  throw whyNot(state, `could not drain ${node}`);
+  throw runFailureError(state, `could not drain ${node}`);
 }
 
 const isDrainOf = ({ spec }: RunState, node: NodeId): boolean => 'drain' in spec && spec.drain.node === node;
 
-/** Say that the node is back, and wait until it serves. */
+/** Notifies the run that the node is running again, and waits until the node is back in service. */
 export async function rejoinNode(
   handle: RunHandle,
   node: NodeId,
   { by, reason, withinMs, ...options }: RejoinOptions = {},
 ): Promise<RunState> {
-  const serves = (state: RunState): boolean => {
-    const isItsRun = 'upgrade' in state.spec ? isByCaller(state.spec.upgrade) : isDrainOf(state, node);
-    const found = state.nodes.find((n) => n.id === node);
-    return isItsRun && found?.status === 'complete' && found.withCaller === undefined;
+  const isInService = (state: RunState): boolean => {
+    const drainsNode = 'upgrade' in state.spec ? isByCaller(state.spec.upgrade) : isDrainOf(state, node);
+    const progress = state.nodes.find((n) => n.id === node);
+    return drainsNode && progress?.status === 'complete' && progress.withCaller === undefined;
   };
-  // Whoever asks once more is told the same.
-  if (!serves(await handle.status())) await handle.rejoin({ node, by, reason, withinMs });
-  // Of a drain the run is over as well then, so that the next one can begin.
-  const ended = (s: RunState): boolean => drainedIn(s) === node || (!isDrainOf(s, node) && serves(s));
-  const state = await until(handle, ended, options);
-  if (serves(state)) return state;
-  throw whyNot(state, `${node} is still out of service`);
+  // Skip the request if the node has already rejoined, so that repeating the call succeeds.
+  if (!isInService(await handle.status())) await handle.rejoin({ node, by, reason, withinMs });
+  // The node is drained again if it fails to rejoin. For a drain, otherwise wait until the run finishes, so
+  // that the caller can start the next run.
+  const isSettled = (s: RunState): boolean =>
+    drainedIn(s) === node || (!isDrainOf(s, node) && isInService(s));
+  const state = await waitForState(handle, isSettled, options);
+  if (isInService(state)) return state;
+  throw runFailureError(state, `${node} is still out of service`);
 }
 
-function whyNot(state: RunState, what: string): RollgateError {
+function runFailureError(state: RunState, summary: string): RollgateError {
   const failure = failedWith(state) ?? state.cause;
-  const left = state.leftUndone.map((l) => `; ${l.what}: ${l.command}`).join('');
+  const cleanup = state.leftUndone.map((l) => `; ${l.what}: ${l.command}`).join('');
   return new RollgateError(
     failure && isErrorCode(failure.code) ? failure.code : 'STUCK',
-    `${what}: ${failure?.message ?? `the run status is ${outcomeOf(state)}`}${left}`,
+    `${summary}: ${failure?.message ?? `the run status is ${outcomeOf(state)}`}${cleanup}`,
     failure?.remedy ?? `Check the run with: rollgate status ${state.run.cluster}`,
   );
 }
 
-/** The state in which it holds, or with which the run has ended. Workers and a Temporal that are away are waited for. */
-async function until(
+/**
+ * Polls until the condition holds or the run finishes, and returns that state. Polling continues through
+ * worker and Temporal outages.
+ */
+async function waitForState(
   handle: RunHandle,
-  holds: (state: RunState) => boolean,
+  condition: (state: RunState) => boolean,
   { signal, timeoutMs = Infinity }: WaitOptions = {},
 ): Promise<RunState> {
   const deadline = performance.now() + timeoutMs;
@@ -95,12 +108,12 @@ async function until(
       throw error;
     });
   };
-  const isDone = (s: RunState | undefined): boolean => s !== undefined && (isOver(s) || holds(s));
+  const isDone = (s: RunState | undefined): boolean => s !== undefined && (isOver(s) || condition(s));
   const state = await poll(read, isDone, { pollMs: 200, timeoutMs }, { signal });
   // A run reports its outcome before its workflow closes, and the next run cannot start until then.
   if (state && isOver(state))
     return handle.wait({ signal, timeoutMs: Math.max(0, deadline - performance.now()) });
-  if (state && holds(state)) return state;
+  if (state && condition(state)) return state;
   throw new RollgateError(
     'WAIT_TIMED_OUT',
     `timed out after ${timeoutMs / 1000} s waiting for ${handle.workflowId}`,

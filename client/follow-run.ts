@@ -9,7 +9,9 @@ import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './ru
 import type { SessionSource } from './session.js';
 import { storedStep } from './spec/former-spellings.js';
 
-/** A handle on the run whose first execution is `runId`. */
+/**
+ * Creates the handle that monitors and controls a run. `run.runId` identifies its first workflow execution.
+ */
 export function followRun(sessions: SessionSource, run: RunKey): RunHandle {
   const commands = { status: `rollgate status ${run.cluster}`, list: 'rollgate list' };
   const remedy = `The run continues in the background. To watch it, use: rollgate watch ${run.cluster}`;
@@ -25,7 +27,7 @@ export function followRun(sessions: SessionSource, run: RunKey): RunHandle {
   return {
     ...run,
     ...(controls as Record<ControlAction, ReturnType<typeof control>>),
-    status: async () => withFormerNames(await stateNow(sessions, run, endedInTemporal, withLiveEvents)),
+    status: async () => withFormerNames(await stateNow(sessions, run, markTerminated, withLiveEvents)),
     result: () => wait(),
     wait,
   };
@@ -46,10 +48,13 @@ export async function activeRun(
   }
 }
 
-/** The last state of a run whose workflow did not end by itself: it says `running`, but nothing runs any more. */
-function endedInTemporal(state: RunState, description: WorkflowExecutionDescription): RunState {
+/**
+ * Marks a run as failed after its workflow was closed externally, for example by termination. The last state
+ * still shows the run in progress, and its pending undo actions (`compensations`) were never executed.
+ */
+function markTerminated(state: RunState, description: WorkflowExecutionDescription): RunState {
   const at = (description.closeTime ?? new Date()).toISOString();
-  const before = failedWith(state);
+  const earlierFailure = failedWith(state);
   return {
     ...state,
     ...(state.pipeline && { pipeline: { ...state.pipeline, outcome: 'failed' } }),
@@ -59,7 +64,7 @@ function endedInTemporal(state: RunState, description: WorkflowExecutionDescript
       at,
       failure: {
         code: 'INTERNAL',
-        message: `the Temporal workflow closed before the run finished (workflow status: ${description.status.name.toLowerCase().replaceAll('_', ' ')})${before ? `; earlier failure: ${before.message}` : ''}`,
+        message: `the Temporal workflow closed before the run finished (workflow status: ${description.status.name.toLowerCase().replaceAll('_', ' ')})${earlierFailure ? `; earlier failure: ${earlierFailure.message}` : ''}`,
         remedy:
           'The run did not undo its temporary changes. Check the cluster with "rollgate doctor -f FILE", then start the run again. The new run continues from the current cluster state.',
         step: state.step,

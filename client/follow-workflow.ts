@@ -9,22 +9,28 @@ import { poll, sleep } from '../util/poll.js';
 import { answerMs, describeLatest, type WaitOptions } from './run-handle.js';
 import { noWorker, requireWorker, type Session, type SessionSource } from './session.js';
 
-/** An answer that takes longer than this makes one ask whether there is a worker at all. */
-const slowMs = 1000;
+/*
+ * Reads and waits for the state of a workflow. The handles of runs and release trains share these functions.
+ */
+
+/** If a query takes longer than this, the client checks whether any worker is polling. */
+const slowQueryMs = 1000;
 
 /** `setTimeout` fires immediately if the delay is longer than this. */
 const maxTimerMs = 2 ** 31 - 1;
 
-const endOf = <S>(execution: WorkflowHandle): Promise<S> => stateAtEnd(execution.result() as Promise<S>);
+const awaitFinalState = <S>(execution: WorkflowHandle): Promise<S> =>
+  stateAtEnd(execution.result() as Promise<S>);
 
 /**
- * @param cutOff turns the last state into a final one, if the workflow was closed externally
- * @param whileOpen supplements the state of a workflow that is still running
+ * Returns the current state of an open workflow, or the final state of a closed one.
+ * @param markTerminated - Converts the last state to a final state if the workflow was closed externally.
+ * @param whileOpen - Supplements the state of a workflow that is still running.
  */
 export async function stateNow<S>(
   sessions: SessionSource,
   key: WorkflowKey,
-  cutOff: (state: S, description: WorkflowExecutionDescription) => S,
+  markTerminated: (state: S, description: WorkflowExecutionDescription) => S,
   whileOpen?: (
     state: S,
     description: WorkflowExecutionDescription,
@@ -35,15 +41,15 @@ export async function stateNow<S>(
   try {
     const latest = await describeLatest(session, key);
     const { client } = session;
-    const state = await readState(client, latest, (handle) => query<S>(session, handle));
+    const state = await readState(client, latest, (handle) => queryState<S>(session, handle));
     if (state !== undefined)
       return whileOpen && isOpen(latest)
         ? await whileOpen(state, latest, client.options.loadedDataConverter)
         : state;
     const execution = client.workflow.getHandle(key.workflowId, latest.runId);
     // An execution that continued as new has an outdated state, so report the failure of its successor instead.
-    if (latest.status.name === 'CONTINUED_AS_NEW') return await endOf<S>(execution);
-    return cutOff(await query<S>(session, execution), latest);
+    if (latest.status.name === 'CONTINUED_AS_NEW') return await awaitFinalState<S>(execution);
+    return markTerminated(await queryState<S>(session, execution), latest);
   } catch (error) {
     throw asRollgateError(error, key.workflowId);
   }
@@ -61,10 +67,10 @@ export const waitForEnd = <S>(
       const { client, connection } = await sessions.open();
       signal.throwIfAborted();
       const execution = client.workflow.getHandle(workflowId, runId);
-      return await connection.withAbortSignal(signal, () => endOf<S>(execution));
+      return await connection.withAbortSignal(signal, () => awaitFinalState<S>(execution));
     } catch (error) {
-      const known = asRollgateError(error, workflowId);
-      if (known.code !== 'TEMPORAL_UNREACHABLE') throw known;
+      const converted = asRollgateError(error, workflowId);
+      if (converted.code !== 'TEMPORAL_UNREACHABLE') throw converted;
       return undefined;
     }
   });
@@ -103,15 +109,15 @@ export async function waitForWorkflow<S>(
   }
 }
 
-async function query<S>(session: Session, execution: WorkflowHandle): Promise<S> {
-  const over = new AbortController();
+async function queryState<S>(session: Session, execution: WorkflowHandle): Promise<S> {
+  const finished = new AbortController();
   try {
-    const asked = session.connection.withDeadline(Date.now() + answerMs, () =>
+    const response = session.connection.withDeadline(Date.now() + answerMs, () =>
       execution.query<S>(statusQuery),
     );
-    // Temporal holds a query for a worker that may come; without one we need not wait for the deadline.
-    const unserved = sleep(slowMs, over.signal).then(() => requireWorker(session));
-    return await Promise.race([asked, unserved.then(() => asked)]);
+    // Temporal queues a query until a worker appears. Fail before the deadline if no worker is polling.
+    const workerCheck = sleep(slowQueryMs, finished.signal).then(() => requireWorker(session));
+    return await Promise.race([response, workerCheck.then(() => response)]);
   } catch (error) {
     const grpc = grpcErrorIn(error)?.code;
     if (grpc === grpcCode.deadlineExceeded || grpc === grpcCode.failedPrecondition) {
@@ -125,6 +131,6 @@ async function query<S>(session: Session, execution: WorkflowHandle): Promise<S>
     }
     throw error;
   } finally {
-    over.abort();
+    finished.abort();
   }
 }

@@ -21,7 +21,9 @@ import {
   waitsFor,
 } from '../core/index.js';
 
-/** What programs call a run's phase once it has ended, however it did. */
+/* Keeps the run state properties and phase names of earlier releases available to users of the library. */
+
+/** The phase that earlier releases reported for a finished run, regardless of its outcome. */
 export const finished = 'finished';
 
 /** The phase names of earlier releases, in which `finished` covers every outcome. */
@@ -73,13 +75,13 @@ interface FormerRunState {
  */
 export type ToldRunState = RunState & FormerRunState;
 
-/** The former names are read alone: no copy and no JSON of the state has them. */
+/** Adds the deprecated properties to `state` as non-enumerable getters, so that copies and JSON omit them. */
 export function withFormerNames(state: RunState): ToldRunState {
   const phase = (): FormerPhase => {
-    const now = phaseOf(state);
-    return isEnding(now) ? finished : now;
+    const current = phaseOf(state);
+    return isEnding(current) ? finished : current;
   };
-  const told = withGetters(state, {
+  const extended = withGetters(state, {
     phase,
     waiting: () => waitsFor(state),
     failure: () => failedWith(state),
@@ -92,10 +94,10 @@ export function withFormerNames(state: RunState): ToldRunState {
     outcome: () => outcomeOf(state),
     endedAt: () => endedAtOf(state),
   });
-  return told;
+  return extended;
 }
 
-/** How a run ends by itself. */
+/** The phases in which a run can finish. */
 export const endings = ['completed', 'rolled-back', 'aborted', 'failed'] as const satisfies readonly Ending[];
 
 const isEnding = (phase: Phase): phase is Ending => endings.some((ending) => ending === phase);

@@ -303,18 +303,18 @@ export interface RollgateClient {
 export function createRollgateClient(options: RollgateClientOptions = {}): RollgateClient {
   const sessions = createSessionSource({ ...options, taskQueue: options.taskQueue ?? defaultTaskQueue });
 
-  const begin = async (run: RunStart): Promise<RunHandle> =>
+  const start = async (run: RunStart): Promise<RunHandle> =>
     followRun(sessions, await submitRun(await sessions.open(), run));
 
-  /** A short workflow, which changes nothing and is over with its answer. */
-  const ask = async <T>(
-    what: keyof typeof workflowTypes,
+  /** Runs a short, read-only workflow that plans or inspects, and returns its result. */
+  const request = async <T>(
+    type: keyof typeof workflowTypes,
     summary: string,
     input: object & { readonly cluster: ClusterSpec },
   ): Promise<T> =>
     runToEnd<T>(await sessions.open(), {
-      type: workflowTypes[what],
-      idPrefix: `rollgate-${what.startsWith('plan') ? 'plan' : 'inspect'}/${input.cluster.name}`,
+      type: workflowTypes[type],
+      idPrefix: `rollgate-${type.startsWith('plan') ? 'plan' : 'inspect'}/${input.cluster.name}`,
       input,
       summary: `${input.cluster.name}: ${summary}`,
     });
@@ -324,21 +324,21 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
       ? clusterOrWorkflowId
       : workflowIdOf(clusterOrWorkflowId);
     const session = await sessions.open();
-    const about = runId === undefined ? workflowId : `${workflowId} ${runId}`;
-    const found = await session.client.workflow
+    const subject = runId === undefined ? workflowId : `${workflowId} ${runId}`;
+    const description = await session.client.workflow
       .getHandle(workflowId, runId)
       .describe()
-      .catch(rethrowFor(about));
-    if (!kindsOfRuns.has(found.type)) throw notARun(about, found.type);
-    const cluster = attributeOf(found, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
-    const { train } = (found.memo?.['train'] ?? {}) as Partial<RunMark>;
-    const handle = followRun(sessions, { cluster, workflowId, runId: firstRunIdOf(found) });
+      .catch(rethrowFor(subject));
+    if (!kindsOfRuns.has(description.type)) throw notARun(subject, description.type);
+    const cluster = attributeOf(description, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
+    const { train } = (description.memo?.['train'] ?? {}) as Partial<RunMark>;
+    const handle = followRun(sessions, { cluster, workflowId, runId: firstRunIdOf(description) });
     return train === undefined ? handle : { ...handle, train };
   };
 
   const plan: RollgateClient['plan'] = (cluster, upgrade) => {
     const input: RunInput = { cluster, upgrade };
-    return ask<Plan>('plan', `plan the ${cluster.system} upgrade to ${upgrade.to}`, input);
+    return request<Plan>('plan', `plan the ${cluster.system} upgrade to ${upgrade.to}`, input);
   };
 
   async function isBusy(cluster: string): Promise<boolean> {
@@ -351,33 +351,41 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
   return {
     plan,
 
-    start: (input) => begin(runStartOf(input)),
-    startSwitch: (input) => begin(runStartOf(input)),
-    startFormation: (input) => begin(runStartOf(input)),
-    startPipeline: (input) => begin(pipelineRun(input)),
-    startMigration: (input) => begin(runStartOf(input)),
-    startGrowth: (input) => begin(runStartOf(input)),
-    startStorageChange: (input) => begin(runStartOf(input)),
-    planGrowth: (input) => ask<Plan>('planGrowth', 'plan adding or rebuilding nodes', input),
-    planStorageChange: (input) => ask<Plan>('planStorageChange', 'plan the storage change', input),
+    start: (input) => start(runStartOf(input)),
+    startSwitch: (input) => start(runStartOf(input)),
+    startFormation: (input) => start(runStartOf(input)),
+    startPipeline: (input) => start(pipelineRun(input)),
+    startMigration: (input) => start(runStartOf(input)),
+    startGrowth: (input) => start(runStartOf(input)),
+    startStorageChange: (input) => start(runStartOf(input)),
+    planGrowth: (input) => request<Plan>('planGrowth', 'plan adding or rebuilding nodes', input),
+    planStorageChange: (input) => request<Plan>('planStorageChange', 'plan the storage change', input),
 
     planSwitch: (input) =>
-      ask<Plan>(
+      request<Plan>(
         'planSwitch',
         `plan the ${input.cluster.system} version switch to feature level ${input.versionSwitch.to}`,
         input,
       ),
     planMigration: (input) =>
-      ask<Plan>('planMigration', `plan the major upgrade to target cluster ${input.destination.name}`, input),
+      request<Plan>(
+        'planMigration',
+        `plan the major upgrade to target cluster ${input.destination.name}`,
+        input,
+      ),
     planPipeline: (input) =>
-      ask<PipelinePlan>('planPipeline', `plan pipeline stages ${input.pipeline.stages.join(', ')}`, input),
+      request<PipelinePlan>(
+        'planPipeline',
+        `plan pipeline stages ${input.pipeline.stages.join(', ')}`,
+        input,
+      ),
     planFormation: (cluster, formation, stages) => {
       const input: FormationInput = { cluster, formation, stages };
-      const what = `plan the cluster formation from ${formation.seed} (${stages.join(', ')})`;
-      return ask<Plan>('planFormation', what, input);
+      const summary = `plan the cluster formation from ${formation.seed} (${stages.join(', ')})`;
+      return request<Plan>('planFormation', summary, input);
     },
 
-    drain: (input, options) => drainNode(input, { begin: () => begin(drainRun(input)), get }, options),
+    drain: (input, options) => drainNode(input, { begin: () => start(drainRun(input)), get }, options),
     rejoin: async (cluster, node, options) => rejoinNode(await get(cluster), node, options),
 
     get,
@@ -415,10 +423,10 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     getTrain: (name, runId) => getTrain(sessions, name, runId),
     listTrains: async ({ limit = 50 } = {}) => listTrains(await sessions.open(), limit),
 
-    inspect: (cluster) => ask<ClusterView>('inspect', 'inspect all nodes', { cluster }),
+    inspect: (cluster) => request<ClusterView>('inspect', 'inspect all nodes', { cluster }),
     inspectFormation: (cluster, formation) => {
       const input = { cluster, formation };
-      return ask<FormationView>(
+      return request<FormationView>(
         'inspectFormation',
         `inspect seed node ${formation.seed} and the cluster members`,
         input,
@@ -431,9 +439,9 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
   };
 }
 
-const notARun = (about: string, type: string): RollgateError =>
+const notARun = (subject: string, type: string): RollgateError =>
   new RollgateError(
     'RUN_NOT_FOUND',
-    `workflow ${about} has type ${type} and is not a rollgate run`,
+    `workflow ${subject} has type ${type} and is not a rollgate run`,
     'Use "rollgate list" to list the runs in this namespace.',
   );

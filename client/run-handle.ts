@@ -11,6 +11,11 @@ import { firstRunIdOf, isOpen, sendUpdate, type WorkflowKey } from '../temporal/
 import type { ToldRunState } from './former-names.js';
 import { noWorker, requireWorker, type Session, unclaimedTask } from './session.js';
 
+/*
+ * Defines the public `RunHandle` interface, which `follow-run.ts` implements, and the requests that need a
+ * response from a worker: controls and short workflows.
+ */
+
 /** Limits how long a method waits. Neither option stops the run or release train. */
 export interface WaitOptions {
   /** The maximum time to wait, in milliseconds. By default, there is no limit. */
@@ -112,17 +117,21 @@ export interface RunHandle {
   reschedule(input: ControlInput): Promise<ControlReply>;
 }
 
-/** A run or a train, with the commands that show it and its like. */
-interface Steered extends WorkflowKey {
+/**
+ * The run or train that receives a control. `status` and `list` are the commands that error messages suggest.
+ */
+interface ControlTarget extends WorkflowKey {
   readonly noun: 'run' | 'train';
   readonly status: string;
   readonly list: string;
 }
 
-/** Send a control as an update: it takes effect or is refused with the workflow's own reason. */
+/**
+ * Sends a control as a Temporal update. If the workflow rejects it, the error includes the workflow's reason.
+ */
 export async function sendControl(
   session: Session,
-  run: Steered,
+  run: ControlTarget,
   action: string,
   input: object,
 ): Promise<ControlReply> {
@@ -137,22 +146,22 @@ export async function sendControl(
   }
 }
 
-async function requireOpen(session: Session, run: Steered, action: string): Promise<void> {
+async function requireOpen(session: Session, run: ControlTarget, action: string): Promise<void> {
   const latest = await describeLatest(session, run);
   if (isOpen(latest)) return;
-  // For Temporal one that was aborted, or has gone back, has failed too.
-  const how =
+  // Temporal also reports aborted and rolled-back runs as failed, so that status would mislead.
+  const outcome =
     latest.status.name === 'FAILED'
       ? `see "${run.status}" for the outcome`
       : latest.status.name.toLowerCase();
   throw new RollgateError(
     'CONTROL_REFUSED',
-    `the ${action} request was rejected: ${run.noun} ${run.runId} of ${run.workflowId} has already finished (${how})`,
+    `the ${action} request was rejected: ${run.noun} ${run.runId} of ${run.workflowId} has already finished (${outcome})`,
     `Use "${run.list}" to see which ${run.noun}s are in progress.`,
   );
 }
 
-function controlError(error: unknown, session: Session, run: Steered, action: string): RollgateError {
+function controlError(error: unknown, session: Session, run: ControlTarget, action: string): RollgateError {
   if (error instanceof WorkflowUpdateFailedError) {
     return new RollgateError(
       'CONTROL_REFUSED',
@@ -178,29 +187,28 @@ function controlError(error: unknown, session: Session, run: Steered, action: st
   return asRollgateError(error, run.workflowId);
 }
 
-/** No reading of a cluster takes longer; a workflow that nobody waits for any more must not stay behind. */
+/** Exceeds the duration of any plan or inspection, and ends workflows whose client has stopped waiting. */
 const executionTimeout = '20m';
 
 /**
- * Run a short workflow and wait for its result; without a worker it is given up rather than waited for.
- *
- * @throws RollgateError `NO_WORKER`; and what the workflow failed with
+ * Runs a short workflow and returns its result. The workflow is terminated if no worker can execute it.
+ * @throws `NO_WORKER`, or the error with which the workflow failed.
  */
 export async function runToEnd<T>(
   session: Session,
   workflow: {
     readonly type: string;
-    /** `<prefix>/<uuid>` becomes its id. */
+    /** The workflow ID is `<idPrefix>/<uuid>`. */
     readonly idPrefix: string;
     readonly input: unknown;
     readonly summary: string;
-    /** Default 20m. */
+    /** The execution timeout. The default is 20 minutes. */
     readonly timeout?: '7d';
   },
 ): Promise<T> {
   const workflowId = `${workflow.idPrefix}/${randomUUID()}`;
-  const watched = new AbortController();
-  const left: { because?: RollgateError } = {};
+  const finished = new AbortController();
+  const stall: { error?: RollgateError } = {};
   try {
     await requireWorker(session);
     const handle = await session.client.workflow.start<(input: unknown) => Promise<T>>(workflow.type, {
@@ -211,17 +219,17 @@ export async function runToEnd<T>(
       args: [workflow.input],
     });
     const result = handle.result();
-    const abandoned = unclaimedTask(session, handle, watched.signal).then(async (because) => {
-      if (watched.signal.aborted || !because) return;
-      left.because = because;
-      await handle.terminate(because.message);
+    const abandoned = unclaimedTask(session, handle, finished.signal).then(async (error) => {
+      if (finished.signal.aborted || !error) return;
+      stall.error = error;
+      await handle.terminate(error.message);
     });
     return await Promise.race([result, abandoned.then(() => result)]);
   } catch (error) {
-    if (left.because) throw left.because;
+    if (stall.error) throw stall.error;
     throw asRollgateError(error, workflowId);
   } finally {
-    watched.abort();
+    finished.abort();
   }
 }
 
@@ -229,10 +237,15 @@ export interface RunKey extends WorkflowKey {
   readonly cluster: string;
 }
 
-/** A worker answers within milliseconds; one that was killed is replaced within seconds. */
+/**
+ * Workers respond within milliseconds. This timeout also allows another worker to take over after a crash.
+ */
 export const answerMs = 10_000;
 
-/** The newest execution of the run's own chain, also when a later run of the cluster has taken the workflow id. */
+/**
+ * Describes the latest execution of a run. If a later run has reused the workflow ID, this function describes
+ * the first execution of the requested run instead.
+ */
 export async function describeLatest(
   session: Session,
   { workflowId, runId }: WorkflowKey,

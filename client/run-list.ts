@@ -15,6 +15,8 @@ import { endings, finished, type FormerPhase } from './former-names.js';
 import type { RunHandle } from './run-handle.js';
 import type { Session, SessionSource } from './session.js';
 
+/* Lists runs from Temporal's visibility store, using their search attributes and memos. */
+
 /** Selects the runs that {@link RollgateClient.list} returns. */
 export interface RunFilter {
   /** Includes only runs on this cluster. */
@@ -57,21 +59,21 @@ export interface RunListing {
   readonly endedAt?: string;
 }
 
-/** Newest first. Temporal's list lags behind by up to a second or two. */
+/** Lists the matching runs, newest first. The visibility store can lag by a second or two. */
 export async function listRuns(sessions: SessionSource, filter: RunFilter): Promise<readonly RunListing[]> {
   const session = await sessions.open();
   const { limit = 50 } = filter;
   const terms = [
     `WorkflowType IN (${[...kindsOfRuns.keys()].map((type) => `'${type}'`).join(', ')})`,
-    ...(filter.cluster === undefined ? [] : [`WorkflowId = '${workflowIdOf(named(filter.cluster))}'`]),
+    ...(filter.cluster === undefined ? [] : [`WorkflowId = '${workflowIdOf(checkFilter(filter.cluster))}'`]),
     ...(filter.phase === finished
       ? [`${searchAttributes.phase} IN (${endings.map((phase) => `'${phase}'`).join(', ')})`]
-      : equals(searchAttributes.phase, filter.phase)),
+      : equalityTerm(searchAttributes.phase, filter.phase)),
   ];
   try {
     const runs = (await listWorkflows(session, terms, limit)).flatMap((run) => {
       const kind = kindsOfRuns.get(run.type);
-      return kind ? [listingOf(sessions, run, kind)] : [];
+      return kind ? [toListing(sessions, run, kind)] : [];
     });
     return await Promise.all(runs);
   } catch (error) {
@@ -87,16 +89,16 @@ export async function listWorkflows(
   limit: number,
 ): Promise<WorkflowExecutionInfo[]> {
   const query = [...terms, `ExecutionStatus != 'ContinuedAsNew'`].join(' AND ');
-  const found: WorkflowExecutionInfo[] = [];
-  if (limit < 1) return found;
+  const workflows: WorkflowExecutionInfo[] = [];
+  if (limit < 1) return workflows;
   for await (const workflow of client.workflow.list({ query, pageSize: Math.min(limit, 200) })) {
-    found.push(workflow);
-    if (found.length >= limit) break;
+    workflows.push(workflow);
+    if (workflows.length >= limit) break;
   }
-  return found;
+  return workflows;
 }
 
-async function listingOf(
+async function toListing(
   sessions: SessionSource,
   run: WorkflowExecutionInfo,
   kind: RunListing['kind'],
@@ -105,17 +107,17 @@ async function listingOf(
   const first = run.raw.firstRunId ?? '';
   const runId = first === '' ? run.runId : first;
   const cluster = attributeOf(run, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
-  const said = run.memo?.[withoutSearchAttributes] as { system?: string; target?: string } | undefined;
+  const fallback = run.memo?.[withoutSearchAttributes] as { system?: string; target?: string } | undefined;
   return {
     workflowId,
     runId,
     cluster,
-    system: attributeOf(run, 'system') ?? said?.system ?? '',
+    system: attributeOf(run, 'system') ?? fallback?.system ?? '',
     kind,
-    target: attributeOf(run, 'target') ?? said?.target ?? '',
+    target: attributeOf(run, 'target') ?? fallback?.target ?? '',
     ...pipelineIn(run.memo),
-    phase: said
-      ? await phaseSaid(followRun(sessions, { cluster, workflowId, runId }))
+    phase: fallback
+      ? await readPhase(followRun(sessions, { cluster, workflowId, runId }))
       : (attributeOf(run, 'phase') ?? ''),
     workflow: run.status.name.toLowerCase(),
     startedAt: run.startTime.toISOString(),
@@ -123,8 +125,8 @@ async function listingOf(
   };
 }
 
-/** What the run itself says, where Temporal does not know it. */
-async function phaseSaid(run: RunHandle): Promise<string> {
+/** Reads the phase from the state of a run that was started without search attributes. */
+async function readPhase(run: RunHandle): Promise<string> {
   try {
     return phaseOf(await run.status());
   } catch (error) {
@@ -141,7 +143,7 @@ const notSearchable = (namespace: string, cause: unknown): RollgateError =>
     { cause },
   );
 
-/** What the start of a pipeline has written into the memo of its workflow. */
+/** Reads the pipeline name and stages from a workflow memo. Returns an empty object for other runs. */
 export function pipelineIn(
   memo: Readonly<Record<string, unknown>> | undefined,
 ): Pick<RunListing, 'pipeline'> {
@@ -150,10 +152,11 @@ export function pipelineIn(
   return { pipeline: { name, stages: stages.filter((stage) => typeof stage === 'string') } };
 }
 
-const equals = (attribute: string, value: string | undefined): string[] =>
-  value === undefined ? [] : [`${attribute} = '${named(value)}'`];
+const equalityTerm = (attribute: string, value: string | undefined): string[] =>
+  value === undefined ? [] : [`${attribute} = '${checkFilter(value)}'`];
 
-function named(value: string): string {
+/** Returns the value if it is safe to embed in a visibility query, and throws `USAGE` otherwise. */
+function checkFilter(value: string): string {
   if (/^[\w.-]+$/.test(value)) return value;
   throw new RollgateError(
     'USAGE',

@@ -21,16 +21,18 @@ import { type RunStart, runStartOf, startRun } from '../temporal/runs.js';
 import type { RunKey } from './run-handle.js';
 import { requireWorker, type Session } from './session.js';
 
-interface Expecting {
+/* Defines the public input for each kind of run, and starts runs on behalf of the client. */
+
+interface ExpectedPlan {
   /** The hash of the plan that you reviewed. If the plan has changed, the run stops without making changes. */
   readonly expectPlan?: string;
 }
 
 /** The input for a rolling upgrade. Use {@link checkTarget} to build it from configuration files. */
-export interface StartInput extends UpgradeRunSpec, Expecting {}
+export interface StartInput extends UpgradeRunSpec, ExpectedPlan {}
 
 /** The input for a cluster formation, including the stages to run. */
-export interface StartFormationInput extends FormationRunSpec, Expecting {
+export interface StartFormationInput extends FormationRunSpec, ExpectedPlan {
   /**
    * Whether to restore the standalone node instead of continuing. This is possible only until the new
    * cluster replaces the standalone node.
@@ -39,7 +41,7 @@ export interface StartFormationInput extends FormationRunSpec, Expecting {
 }
 
 /** The input for a pipeline. Use {@link checkPipeline} to build it from configuration files. */
-export interface StartPipelineInput extends Expecting {
+export interface StartPipelineInput extends ExpectedPlan {
   /** The cluster on which the first stage runs. */
   readonly cluster: ClusterSpec;
   /** The parsed Pipeline document. */
@@ -49,12 +51,12 @@ export interface StartPipelineInput extends Expecting {
 }
 
 export function pipelineRun({ cluster, pipeline, stages, expectPlan }: StartPipelineInput): RunStart {
-  const aims = stages.map((stage) => kindOfSpec(stage).start(stage).target);
-  const goals = aims.join(', then ');
+  const targets = stages.map((stage) => kindOfSpec(stage).start(stage).target);
+  const goals = targets.join(', then ');
   return {
     type: workflowTypes.pipeline,
     cluster,
-    target: aims.at(-1) ?? '',
+    target: targets.at(-1) ?? '',
     summary: `${cluster.name}: ${cluster.system} to ${goals}`,
     memo: { pipeline: pipeline.name, stages: pipeline.stages, to: goals },
     input: { cluster, pipeline, stages, expectPlan } satisfies PipelineInput,
@@ -62,19 +64,19 @@ export function pipelineRun({ cluster, pipeline, stages, expectPlan }: StartPipe
 }
 
 /** The input for adding or rebuilding nodes. Use {@link checkGrowth} to build it from configuration files. */
-export interface StartGrowthInput extends GrowthRunSpec, Expecting {}
+export interface StartGrowthInput extends GrowthRunSpec, ExpectedPlan {}
 
 /** The input for a storage change. Use {@link checkStorageChange} to build it from configuration files. */
-export interface StartStorageChangeInput extends StorageRunSpec, Expecting {}
+export interface StartStorageChangeInput extends StorageRunSpec, ExpectedPlan {}
 
 /** The input for a version switch. Use {@link checkSwitch} to build it from configuration files. */
-export interface StartSwitchInput extends SwitchRunSpec, Expecting {}
+export interface StartSwitchInput extends SwitchRunSpec, ExpectedPlan {}
 
 /**
  * The input for a major upgrade, in which `cluster` is the source and `destination` is the target. Use
  * {@link checkMigration} to build it from configuration files.
  */
-export interface StartMigrationInput extends MigrationRunSpec, Expecting {}
+export interface StartMigrationInput extends MigrationRunSpec, ExpectedPlan {}
 
 /** The input for {@link RollgateClient.drain}. */
 export interface StartDrainInput {

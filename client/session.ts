@@ -10,7 +10,12 @@ import { connectTemporal } from '../temporal/connection.js';
 import { sleepUnlessAborted, waitUntil } from '../util/poll.js';
 import proto from '@temporalio/proto';
 
-/** An open connection to Temporal, and where runs live in it. */
+/*
+ * Manages the client's Temporal connection, and detects missing or failing workers so that commands fail
+ * instead of waiting indefinitely.
+ */
+
+/** An open Temporal connection, with the namespace and task queue that runs use. */
 export interface Session {
   readonly client: Client;
   readonly connection: Connection;
@@ -20,11 +25,14 @@ export interface Session {
 
 export interface SessionSource {
   open(): Promise<Session>;
-  /** Closes the connection if it was opened here; one that the caller gave stays open. */
+  /** Closes the connection, unless the caller supplied it. */
   close(): Promise<void>;
 }
 
-/** Connects at first use, once; a connection that failed is tried anew by the next use. */
+/**
+ * Creates a source that connects on first use and reuses the session. After a failure, the next use
+ * reconnects.
+ */
 export function createSessionSource(options: {
   readonly connection?: Connection;
   readonly namespace?: string;
@@ -78,8 +86,8 @@ export interface WorkerSeen {
 }
 
 /**
- * Workers that have polled the task queue lately. Temporal forgets a poller only after five minutes, so one in
- * this list may be dead; none in it is certain.
+ * Lists the workers that polled the task queue recently. Temporal remembers a poller for five minutes, so a
+ * listed worker may have stopped, but an empty list means that none is running.
  */
 export async function workersOf(session: Session): Promise<readonly WorkerSeen[]> {
   const { pollers } = await session.connection.workflowService.describeTaskQueue({
@@ -93,53 +101,59 @@ export async function workersOf(session: Session): Promise<readonly WorkerSeen[]
   }));
 }
 
-export const noWorker = (session: Session, seen: string): RollgateError =>
+export const noWorker = (session: Session, reason: string): RollgateError =>
   new RollgateError(
     'NO_WORKER',
-    `no worker is available on task queue ${session.taskQueue} in namespace ${session.namespace}: ${seen}`,
+    `no worker is available on task queue ${session.taskQueue} in namespace ${session.namespace}: ${reason}`,
     `Start a worker with: rollgate worker --task-queue ${session.taskQueue}`,
   );
 
-/** A worker that has just been started asks for work a moment later. */
+/** The time that a newly started worker has to make its first poll. */
 const graceMs = 2000;
 
-/** @throws RollgateError `NO_WORKER` when nobody has polled the queue lately, nor begins to within 2 s */
+/**
+ * Throws `NO_WORKER` unless a worker has polled the task queue recently or does so within the grace period.
+ */
 export async function requireWorker(session: Session): Promise<void> {
   const isPolled = async (): Promise<boolean> => (await workersOf(session)).length > 0;
   if (!(await waitUntil(isPolled, { pollMs: 200, timeoutMs: graceMs })))
     throw noWorker(session, 'the queue has not been polled recently');
 }
 
-/** Longer than a worker needs to be started again, short enough for a person who waits. */
-const unclaimedMs = 8000;
-
-/** One attempt may be lost with its worker. */
-const attemptsInVain = 3;
+/**
+ * The time that a task may stay queued. It allows for a worker restart, but is short enough for interactive
+ * use.
+ */
+const maxQueuedMs = 8000;
 
 /**
- * Ends when one of the workflow's tasks has lain unclaimed for 8 s, because the workers in the list of pollers are dead, or
- * when they fail to run it. Measured by this process's clock alone, so that clocks need not agree.
- *
- * @returns why the workflow is to be given up; `undefined` when the signal was aborted
+ * The attempt at which a workflow task counts as failing. A single failure can be caused by a worker crash.
+ */
+const failingAttempt = 3;
+
+/**
+ * Monitors a workflow until a task stays queued for too long (the listed workers are dead) or the workers
+ * repeatedly fail to execute it. Only the local clock is used, so clock skew has no effect.
+ * @returns The reason to abandon the workflow, or undefined if the signal was aborted.
  */
 export async function unclaimedTask(
   session: Session,
   handle: WorkflowHandle,
   signal: AbortSignal,
 ): Promise<RollgateError | undefined> {
-  let seen = '';
+  let previous = '';
   let since = performance.now();
   while (!signal.aborted) {
     const { raw } = await handle.describe();
     const failure =
-      (raw.pendingWorkflowTask?.attempt ?? 0) >= attemptsInVain ? await taskFailure(handle) : undefined;
+      (raw.pendingWorkflowTask?.attempt ?? 0) >= failingAttempt ? await readTaskFailure(handle) : undefined;
     if (failure) return failure;
-    const waiting = waitingTasks(raw);
-    if (waiting === '' || waiting !== seen) {
-      seen = waiting;
+    const waiting = queuedTasksKey(raw);
+    if (waiting === '' || waiting !== previous) {
+      previous = waiting;
       since = performance.now();
     }
-    if (performance.now() - since >= unclaimedMs) {
+    if (performance.now() - since >= maxQueuedMs) {
       return noWorker(session, 'a queued task was not picked up within 8 s');
     }
     await sleepUnlessAborted(1000, signal);
@@ -147,27 +161,29 @@ export async function unclaimedTask(
   return undefined;
 }
 
-/** What workers have said of a workflow that they cannot run. */
-async function taskFailure(handle: WorkflowHandle): Promise<RollgateError | undefined> {
+/** Returns the last workflow task failure in the history, or undefined if there is none. */
+async function readTaskFailure(handle: WorkflowHandle): Promise<RollgateError | undefined> {
   const { events } = await handle.fetchHistory();
   const failed = events?.findLast((event) => event.workflowTaskFailedEventAttributes);
-  const said = failed?.workflowTaskFailedEventAttributes?.failure?.message;
-  if (said === undefined || said === null) return undefined;
+  const message = failed?.workflowTaskFailedEventAttributes?.failure?.message;
+  if (message === undefined || message === null) return undefined;
   return new RollgateError(
     'NO_WORKER',
-    `the workers could not execute workflow ${handle.workflowId}: ${said}`,
+    `the workers could not execute workflow ${handle.workflowId}: ${message}`,
     'Use the same rollgate version and the same payload codec (--codec or ROLLGATE_CODEC) on all workers and clients.',
   );
 }
 
-/** The tasks that lie in the queue, by name; empty when there is none. */
-function waitingTasks(raw: WorkflowExecutionDescription['raw']): string {
+/**
+ * Returns a key that identifies the queued tasks and their attempts, or an empty string if none is queued.
+ */
+function queuedTasksKey(raw: WorkflowExecutionDescription['raw']): string {
   const workflowTask = raw.pendingWorkflowTask;
-  const lying = (raw.pendingActivities ?? [])
+  const queued = (raw.pendingActivities ?? [])
     .filter((a) => a.state === PENDING_ACTIVITY_STATE_SCHEDULED)
     .map((a) => `${a.activityId ?? ''}/${a.attempt ?? 0}`);
   if (workflowTask && workflowTask.state !== PENDING_WORKFLOW_TASK_STATE_STARTED) {
-    lying.push(`workflow/${workflowTask.attempt ?? 0}`);
+    queued.push(`workflow/${workflowTask.attempt ?? 0}`);
   }
-  return lying.join(' ');
+  return queued.join(' ');
 }

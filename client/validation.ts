@@ -3,8 +3,16 @@ import { flowing } from '../core/kinds/major-upgrade/phases.js';
 import { activeRun } from './follow-run.js';
 import type { RunHandle } from './run-handle.js';
 
-/** How many names of cuts there may be beside each other: two comparisons at once do not share one. */
-const letters = 36 ** 4;
+/*
+ * Checks the preconditions of `rollgate major validate` and `major discard`. In stored names, `migration` is
+ * the major upgrade and `destination` is its target cluster.
+ */
+
+/**
+ * Each validation names its consistency point with up to four random base-36 digits, so that concurrent
+ * validations are unlikely to collide.
+ */
+const nameCount = 36 ** 4;
 
 /**
  * Controls how mismatched rows are reported. The defaults come from the `validation` settings of the major
@@ -18,11 +26,11 @@ export interface ValidationOptions {
 }
 
 /**
- * A comparison of a migration in progress, as its run stands now.
- * @throws RollgateError `CONTROL_REFUSED`
+ * Builds the input of the workflow that compares the source and target clusters.
+ * @throws `CONTROL_REFUSED` unless the run is a major upgrade that is replicating changes.
  */
-export function validationOf(state: RunState, asked: ValidationOptions | number = {}): ValidationInput {
-  const options = typeof asked === 'number' ? { sample: asked } : asked;
+export function validationOf(state: RunState, overrides: ValidationOptions | number = {}): ValidationInput {
+  const options = typeof overrides === 'number' ? { sample: overrides } : overrides;
   const { run } = state;
   if (!('migration' in state)) {
     throw refused(
@@ -51,11 +59,11 @@ export function validationOf(state: RunState, asked: ValidationOptions | number 
       },
     },
     direction,
-    name: `adhoc-${Math.floor(Math.random() * letters).toString(36)}`,
+    name: `adhoc-${Math.floor(Math.random() * nameCount).toString(36)}`,
   };
 }
 
-/** @throws RollgateError `RUN_ALREADY_RUNNING` */
+/** Throws `RUN_ALREADY_RUNNING` if the cluster has a run in progress. */
 export async function requireNoRun(
   get: (cluster: string) => Promise<RunHandle>,
   cluster: string,

@@ -39,12 +39,12 @@ function append(entries: readonly Entry[]): void {
 
 /** Replay the log and return the resulting data. */
 function content(): Map<string, string> {
-  const found = new Map<string, string>();
+  const data = new Map<string, string>();
   for (const entry of log()) {
-    if ('key' in entry) found.set(entry.key, entry.value);
-    else for (const key of found.keys()) if (key.startsWith(entry.erase)) found.delete(key);
+    if ('key' in entry) data.set(entry.key, entry.value);
+    else for (const key of data.keys()) if (key.startsWith(entry.erase)) data.delete(key);
   }
-  return found;
+  return data;
 }
 
 const verbs: Record<string, (request: Request) => object> = {
@@ -85,10 +85,10 @@ const verbs: Record<string, (request: Request) => object> = {
 };
 
 const verb = process.argv.at(-1) ?? '';
-const answer = verbs[verb];
-if (!answer) throw new Error(`unknown verb ${verb}`);
+const handler = verbs[verb];
+if (!handler) throw new Error(`unknown verb ${verb}`);
 try {
-  console.log(JSON.stringify(answer(JSON.parse(readFileSync(0, 'utf8')) as Request)));
+  console.log(JSON.stringify(handler(JSON.parse(readFileSync(0, 'utf8')) as Request)));
 } catch (error) {
   if (!(error instanceof Refused)) throw error;
   console.log(JSON.stringify({ refused: error.message }));

@@ -37,13 +37,13 @@ def append(*entries):
 
 def content():
     """Replay the log and return the resulting data."""
-    found = {}
+    data = {}
     for entry in log():
         if "erase" in entry:
-            found = {key: value for key, value in found.items() if not key.startswith(entry["erase"])}
+            data = {key: value for key, value in data.items() if not key.startswith(entry["erase"])}
         else:
-            found[entry["key"]] = entry["value"]
-    return found
+            data[entry["key"]] = entry["value"]
+    return data
 
 
 def describe(_request):
@@ -77,8 +77,8 @@ def write(request):
 
 def read(request):
     """Return the node's local data if request["stale"] is true. Otherwise, perform a linearizable read."""
-    found = content().items()
-    return {"entries": [[key, value] for key, value in found if key.startswith(request["prefix"])]}
+    data = content().items()
+    return {"entries": [[key, value] for key, value in data if key.startswith(request["prefix"])]}
 
 
 def erase(request):
@@ -91,7 +91,7 @@ VERBS = {"describe": describe, "observe": observe, "write": write, "read": read,
 
 if __name__ == "__main__":
     try:
-        answer = VERBS[sys.argv[-1]](json.load(sys.stdin))
-    except Refused as why:
-        answer = {"refused": str(why)}
-    print(json.dumps(answer))
+        response = VERBS[sys.argv[-1]](json.load(sys.stdin))
+    except Refused as error:
+        response = {"refused": str(error)}
+    print(json.dumps(response))

@@ -4,23 +4,31 @@ import type { Command } from 'commander';
 import { aligned } from '../../core/format.js';
 import type { RollgateClient } from '../rollgate-client.js';
 
-/** What a command works with. */
+/*
+ * The infrastructure that all commands share: output helpers, interrupt handling, and wrappers that turn the
+ * body of a command into a Commander action. `program.ts` assembles the commands.
+ */
+
+/** The global options, client and output helpers for one execution of a command. */
 export interface Invocation extends GlobalOptions {
   readonly context: CliContext;
   readonly client: RollgateClient;
-  /** Their modules; loaded by what needs them alone, so that a broken one keeps nobody from looking at a run. */
+  /**
+   * The paths of the plugin modules. Commands load them only when needed, so that a broken plugin does not
+   * prevent an operator from monitoring a run.
+   */
   readonly plugins: readonly string[];
-  /** For stdout. */
+  /** Colors text for standard output. */
   readonly paint: Paint;
-  /** Data: as JSON where JSON was asked for, otherwise the text. */
+  /** Prints a result to standard output: `value` in the JSON output formats, and `text` otherwise. */
   data(value: unknown, text: string): void;
   /** Writes a line of text to standard output. */
   print(line: string): void;
   /** Prints items as a table, as a JSON array, or as one JSON document per line. */
   table<T>(items: readonly T[], head: readonly string[], row: (item: T) => readonly string[]): void;
-  /** One JSON document on a line of its own. */
+  /** Writes a value to standard output as one line of JSON. */
   jsonLine(value: unknown): void;
-  /** For people, on stderr. */
+  /** Writes a progress message or warning to standard error. */
   log(line: string): void;
 }
 
@@ -42,7 +50,7 @@ export function createCli(context: CliContext, program: Command): Cli {
   let exitCode = 0;
   let client: RollgateClient | undefined;
 
-  function invocation(): Invocation {
+  function createInvocation(): Invocation {
     const globals = program.opts<GlobalOptions>();
     client = context.createClient({ taskQueue: globals.taskQueue, codec: globals.codec });
     const print = (line: string): void => void context.stdout.write(`${line}\n`);
@@ -71,7 +79,7 @@ export function createCli(context: CliContext, program: Command): Cli {
   const gracefulAction: Action =
     (body) =>
     async (...args) => {
-      exitCode = await body(invocation(), ...args);
+      exitCode = await body(createInvocation(), ...args);
     };
 
   return {
@@ -84,20 +92,17 @@ export function createCli(context: CliContext, program: Command): Cli {
   };
 }
 
-/** A terminal or a pipe. */
-type Sink = NodeJS.WritableStream & { readonly isTTY?: boolean; readonly columns?: number };
+type OutputStream = NodeJS.WritableStream & { readonly isTTY?: boolean; readonly columns?: number };
 
-/** What the commands know of the world outside; tests put their own in. */
+/** The process environment that commands use. Tests substitute a fake. */
 export interface CliContext {
-  /** Data. */
-  readonly stdout: Sink;
-  /** Log and errors. */
-  readonly stderr: Sink;
+  readonly stdout: OutputStream;
+  readonly stderr: OutputStream;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Aborted when the user interrupts. */
+  /** This signal is aborted on SIGINT or SIGTERM, or when the reader closes standard output. */
   readonly signal: AbortSignal;
   createClient(options: { readonly taskQueue: string; readonly codec?: string }): RollgateClient;
-  /** Where somebody sits who can answer. */
+  /** Prompts for a line of input. It is undefined if standard input is not a terminal. */
   readonly ask?: (question: string) => Promise<string>;
 }
 
@@ -114,15 +119,18 @@ interface GlobalOptions {
 type Format = Parameters<typeof styleText>[0];
 export type Paint = (format: Format, text: string) => string;
 
-/** Colour on a terminal, unless the user wants none (https://no-color.org). */
-export function paintFor(sink: Sink, env: CliContext['env']): Paint {
-  const wanted = sink.isTTY === true && (env.NO_COLOR ?? '') === '';
-  return wanted ? (format, text) => styleText(format, text, { validateStream: false }) : plain;
+/**
+ * Returns a function that colors text if the stream is a terminal and `NO_COLOR` is not set
+ * (https://no-color.org).
+ */
+export function paintFor(stream: OutputStream, env: CliContext['env']): Paint {
+  const useColor = stream.isTTY === true && (env.NO_COLOR ?? '') === '';
+  return useColor ? (format, text) => styleText(format, text, { validateStream: false }) : plain;
 }
 
 export const plain: Paint = (_, text) => text;
 
-/** The name of the user; a process may run under an id that has none. */
+/** Returns the user name, or the UID if the user has no passwd entry. */
 export function whoAmI(): string {
   try {
     return userInfo().username;
@@ -132,7 +140,7 @@ export function whoAmI(): string {
   }
 }
 
-/** The promise, or {@link Interrupted} as soon as the signal is aborted. */
+/** Waits for the promise, but rejects with {@link Interrupted} as soon as the signal is aborted. */
 async function untilInterrupted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   const remedy = 'Interrupting this command does not stop a run that is in progress.';
   let stop = (): void => undefined;
@@ -148,11 +156,11 @@ async function untilInterrupted<T>(promise: Promise<T>, signal: AbortSignal): Pr
   }
 }
 
-/** The user pressed Ctrl-C, or a service manager asked us to end. */
+/** Reports that a command was interrupted, for example by Ctrl-C or a service manager. */
 export class Interrupted extends Error {
   override readonly name = 'Interrupted';
   constructor(
-    /** What goes on without us, and how to come back to it. */
+    /** Tells the user what continues in the background and how to monitor it. */
     readonly remedy: string,
   ) {
     super('interrupted');

@@ -2,6 +2,8 @@ import { RollgateError } from '../../core/index.js';
 import { waitForWorkflow } from '../follow-workflow.js';
 import { Interrupted, type Invocation } from './cli.js';
 
+/* The polling loop and event output that the CLI uses to watch both runs and release trains. */
+
 /** Whether events are the output of the command (`watch`) or progress messages (`start --wait`). */
 export type EventRole = 'data' | 'log';
 

@@ -17,7 +17,13 @@ import type { Paint } from './cli.js';
 import { type NamedFiles, stateWithFiles, withFiles } from './options.js';
 import { frameOf, linesOf } from './run-frame.js';
 
-/** A member of the new cluster, hosted by a node of the cluster file or not. */
+/*
+ * Builds and renders the output of `rollgate form status`. A cluster formation converts a standalone etcd
+ * node (the seed) to a cluster, and records its progress as a mode and a checkpoint in a file on the seed's
+ * host.
+ */
+
+/** A member of the new cluster. `hosted` is true if the member is a node in the cluster file. */
 interface MemberStatus {
   readonly id: string;
   readonly node: NodeId | null;
@@ -28,7 +34,10 @@ interface MemberStatus {
   readonly appliedIndex: number | null;
 }
 
-/** What lies in the seed's data directory as long as it is no member. */
+/**
+ * The state of the seed before it becomes a member. `series` is the version that wrote its data, and
+ * `coherent` is the result of the integrity check.
+ */
 interface StandaloneStatus {
   readonly running: boolean | null;
   readonly series: string | null;
@@ -39,7 +48,9 @@ interface StandaloneStatus {
   readonly content: string | null;
 }
 
-/** What `form status` prints. `null`: not there, or not known; then `unknown` says why. */
+/**
+ * The JSON output of `form status`. A null value either does not apply or has its reason listed in `unknown`.
+ */
 export interface FormationStatus {
   readonly cluster: string;
   readonly system: string;
@@ -47,16 +58,16 @@ export interface FormationStatus {
   readonly seed: NodeId;
   readonly mode: DataMode | 'unknown';
   readonly checkpoint: string | null;
-  /** When the checkpoint was reached, ISO 8601, and in which run. */
+  /** The time at which the checkpoint was reached, in ISO 8601 format. */
   readonly checkpointAt: string | null;
   readonly checkpointRun: string | null;
-  /** The command that goes on from here. */
+  /** The command that continues the formation. */
   readonly resumeHint: string | null;
   readonly standalone: StandaloneStatus | null;
   readonly leader: NodeId | null;
   readonly term: number | null;
   readonly members: readonly MemberStatus[] | null;
-  /** Nodes of `expand` that are no members, and whether their data directory is empty. */
+  /** The nodes in `spec.expand` that are not members, and whether their data directories are empty. */
   readonly outside: readonly { readonly node: NodeId; readonly empty: boolean | null }[];
   readonly obstacles: readonly Obstacle[];
   readonly unknown: readonly { readonly what: string; readonly reason: string }[];
@@ -66,26 +77,26 @@ export interface FormationStatus {
 
 export type RunLook = Observed<RunState | undefined>;
 
-/** What was seen, for people and programs alike; pure. */
-export function formationStatus(seen: {
+/** Combines the observations of the nodes and of the active run into a status. */
+export function formationStatus(input: {
   readonly cluster: ClusterSpec;
   readonly formation: ClusterFormationSpec;
   readonly view: FormationView;
-  readonly look: RunLook;
+  readonly observedRun: RunLook;
   readonly files: NamedFiles;
 }): FormationStatus {
-  const { cluster, formation, view, look, files } = seen;
-  const dark: { what: string; reason: string }[] = [];
+  const { cluster, formation, view, observedRun, files } = input;
+  const unknowns: { what: string; reason: string }[] = [];
   const read = <T>(what: string, fact: Observed<T>): T | null => {
     if (fact.kind === 'known') return fact.value;
-    dark.push({ what, reason: fact.reason });
+    unknowns.push({ what, reason: fact.reason });
     return null;
   };
   const record = read('mode', view.mode);
   const leader = view.view ? read('leader', leaderOf(view)) : null;
-  const term = view.view?.groups[0];
-  const listed = view.members ? read('members', view.members) : null;
-  const run = read('status of the current run', look);
+  const group = view.view?.groups[0];
+  const members = view.members ? read('members', view.members) : null;
+  const run = read('status of the current run', observedRun);
   return {
     cluster: cluster.name,
     system: cluster.system,
@@ -111,44 +122,44 @@ export function formationStatus(seen: {
         }
       : null,
     leader,
-    term: term ? read('term', term.epoch) : null,
+    term: group ? read('term', group.epoch) : null,
     members:
-      listed?.map((member) => ({
+      members?.map((member) => ({
         id: member.id,
         node: member.node ?? null,
         hosted: member.node !== undefined,
         role: member.role,
         leads: member.node !== undefined && member.node === leader,
         started: member.started,
-        appliedIndex: read(`applied index of ${member.node ?? member.id}`, appliedBy(view, member)),
+        appliedIndex: read(`applied index of ${member.node ?? member.id}`, appliedIndexOf(view, member)),
       })) ?? null,
     outside: Object.entries(view.empty)
-      .filter(([node]) => listed?.some((m) => m.node === node) !== true)
+      .filter(([node]) => members?.some((m) => m.node === node) !== true)
       .map(([node, empty]) => ({
         node,
         empty: read(`contents of the data directory on ${node}`, empty),
       })),
     obstacles: view.view?.obstacles ?? [],
-    unknown: dark,
+    unknown: unknowns,
     run: run ? stateWithFiles(run, files) : null,
   };
 }
 
-/** Whether the status says what it is asked for: the mode, and of a cluster its members and who leads. */
+/** Returns whether the essential facts are known: the mode and, for a cluster, its members and leader. */
 export const isLearned = ({ mode, members, leader }: FormationStatus): boolean =>
   mode !== 'unknown' && (mode !== 'cluster' || (members !== null && leader !== null));
 
 function leaderOf({ view }: FormationView): Observed<NodeId> {
-  const [leads, ...others] = view?.groups[0]?.primaries ?? [];
-  if (leads === undefined) {
+  const [leader, ...others] = view?.groups[0]?.primaries ?? [];
+  if (leader === undefined) {
     return unknown('none of the members in the cluster file reports being the leader');
   }
   return others.length === 0
-    ? known(leads)
-    : unknown(`multiple members report being the leader: ${[leads, ...others].join(', ')}`);
+    ? known(leader)
+    : unknown(`multiple members report being the leader: ${[leader, ...others].join(', ')}`);
 }
 
-function appliedBy({ view }: FormationView, member: Member): Observed<number> {
+function appliedIndexOf({ view }: FormationView, member: Member): Observed<number> {
   if (member.node === undefined) {
     return unknown('the member was not queried because it is not in the cluster file');
   }
@@ -160,8 +171,8 @@ function appliedBy({ view }: FormationView, member: Member): Observed<number> {
 /** Renders the text output of `form status`. */
 export function formationFrame(status: FormationStatus, paint: Paint): string {
   const sections: ViewLine[][] = [
-    head(status),
-    status.standalone ? standalone(status.standalone) : [],
+    headerLines(status),
+    status.standalone ? standaloneLines(status.standalone) : [],
     [...memberLines(status), ...status.outside.map((node) => line(outsideLine(node)))],
     status.obstacles.flatMap((o) => [
       line(`${o.code}${o.node === undefined ? '' : ` (${o.node})`}: ${o.message}`, 'attention'),
@@ -175,7 +186,7 @@ export function formationFrame(status: FormationStatus, paint: Paint): string {
   return frameOf([...blocks, ...(status.run ? viewOf(status.run, new Date().toISOString()) : [])], paint);
 }
 
-function head(status: FormationStatus): ViewLine[] {
+function headerLines(status: FormationStatus): ViewLine[] {
   const { cluster, system, formation, seed, mode, checkpoint, checkpointAt, checkpointRun } = status;
   const after = status.run ? ' (after the current run finishes)' : '';
   const reached = `reached at ${checkpointAt ?? ''} by run ${checkpointRun ?? ''}`;
@@ -187,11 +198,11 @@ function head(status: FormationStatus): ViewLine[] {
   ];
 }
 
-function standalone(s: StandaloneStatus): ViewLine[] {
+function standaloneLines(s: StandaloneStatus): ViewLine[] {
   const facts = [
-    yes(s.running, 'running', 'stopped'),
+    describeFlag(s.running, 'running', 'stopped'),
     `version ${s.series ?? '?'}`,
-    yes(s.coherent, 'consistent', 'INCONSISTENT'),
+    describeFlag(s.coherent, 'consistent', 'INCONSISTENT'),
     `members: ${s.members?.join(', ') ?? '?'}`,
     `${s.bytes ?? '?'} bytes used, ${s.freeBytes ?? '?'} bytes free`,
     ...(s.content === null ? [] : [`contains ${s.content}`]),
@@ -217,7 +228,7 @@ const memberRow = (m: MemberStatus): string[] => [
 ];
 
 const outsideLine = ({ node, empty }: FormationStatus['outside'][number]): string =>
-  `${node} is not a member (data directory: ${yes(empty, 'empty', 'not empty')})`;
+  `${node} is not a member (data directory: ${describeFlag(empty, 'empty', 'not empty')})`;
 
-const yes = (fact: boolean | null, whenTrue: string, whenFalse: string): string =>
+const describeFlag = (fact: boolean | null, whenTrue: string, whenFalse: string): string =>
   fact === null ? `unknown whether ${whenTrue}` : fact ? whenTrue : whenFalse;

@@ -26,6 +26,7 @@ import { watchRun } from './watch-run.js';
 
 // Every command that plans or starts a run uses this module: plan, confirm, start and watch.
 
+/** The options of commands that show a plan and prompt before they start a run. */
 export interface AskedOptions {
   readonly accept?: readonly string[];
   readonly approveBefore?: readonly string[];
@@ -44,7 +45,9 @@ export const addAskedOptions = (command: Command): Command =>
     .addOption(verboseOption())
     .option('-y, --yes', 'Start without a confirmation prompt');
 
-/** The only cluster of a file. @param kind the document that the command stands for */
+/**
+ * Loads the only cluster in a file. If there are several, the error suggests writing a document of `kind`.
+ */
 export const clusterIn = async (run: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
   checkCluster(
     await loadSpecs([file], run.plugins),
@@ -55,7 +58,7 @@ export const clusterIn = async (run: Invocation, file: string, kind: Kind): Prom
 type Operation = Exclude<RunSpec, { drain: unknown }> & Pick<StartFormationInput, 'expectPlan' | 'rollback'>;
 export type Launchable = Operation | StartPipelineInput;
 
-function planOf(client: RollgateClient, input: Operation): Promise<Plan> {
+function requestPlan(client: RollgateClient, input: Operation): Promise<Plan> {
   if ('upgrade' in input) return client.plan(input.cluster, input.upgrade);
   if ('formation' in input) return client.planFormation(input.cluster, input.formation, input.stages);
   if ('migration' in input) return client.planMigration(input);
@@ -81,7 +84,7 @@ export async function printPlan(run: Invocation, input: Launchable, verbose?: bo
     run.data(plan, describePipelinePlan(plan, { verbose }));
     return exitCodeOfPlan(plan);
   }
-  const plan = await planOf(run.client, input);
+  const plan = await requestPlan(run.client, input);
   run.data(plan, describePlan(plan, 'formation' in input ? clusterFormation.plan : undefined, { verbose }));
   return exitCodeOfPlan(plan);
 }
@@ -100,9 +103,9 @@ export async function confirmAndLaunch(
   nextSteps: (plan: Plan) => readonly string[] = () => [],
 ): Promise<number> {
   const active = await activeRun(run.client.get, input.cluster.name);
-  if (active) throw inProgress(active.state);
+  if (active) throw runInProgressError(active.state);
   run.log(`Inspecting cluster ${input.cluster.name} and its hosts`);
-  const plan = await planOf(run.client, input);
+  const plan = await requestPlan(run.client, input);
   run.log(describePlan(plan, undefined, { verbose }));
   if (plan.kind !== 'possible') return exitCodeOfPlan(plan);
   if (yes !== true && !(await confirm(run, question))) {
@@ -143,24 +146,30 @@ export async function launch(
   return options.wait === true ? watchRun(run, handle, options, 'log', files) : exitCodes.done;
 }
 
-/** The run is durable and may wait for its worker, but hardly anybody means it to; nor one of another release. */
-export async function warnOfWorkers(run: Invocation, what = 'run'): Promise<void> {
+/**
+ * Warns if no worker is polling, or if a worker runs a different rollgate version. Neither is an error,
+ * because a started run waits for a worker.
+ */
+export async function warnOfWorkers(run: Invocation, noun = 'run'): Promise<void> {
   const workers = await run.client.workers();
   for (const { identity } of workers) {
-    const other = otherRelease(identity);
-    if (other !== undefined)
+    const mismatch = otherRelease(identity);
+    if (mismatch !== undefined)
       run.log(
-        `Warning: ${other}. The worker may reject or ignore settings that its version does not support.`,
+        `Warning: ${mismatch}. The worker may reject or ignore settings that its version does not support.`,
       );
   }
   if (workers.length > 0) return;
   run.log(
-    `Warning: no worker is polling task queue ${run.taskQueue}, so the ${what} cannot make progress. Start a worker with: rollgate worker --task-queue ${run.taskQueue}`,
+    `Warning: no worker is polling task queue ${run.taskQueue}, so the ${noun} cannot make progress. Start a worker with: rollgate worker --task-queue ${run.taskQueue}`,
   );
 }
 
-/** A plan of a cluster that a run has changed half would name what that run has stopped, and not the run. */
-function inProgress(state: RunState): RollgateError {
+/**
+ * Creates the error for a cluster with an active run. This is checked before planning, because a plan would
+ * report symptoms, such as a stopped node, instead of the run that caused them.
+ */
+function runInProgressError(state: RunState): RollgateError {
   const cluster = clusterOfRun(state);
   const approve = approveCommand(state);
   return new RollgateError(

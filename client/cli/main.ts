@@ -4,15 +4,21 @@ import { createRollgateClient } from '../rollgate-client.js';
 import { exitCodes } from './print-error.js';
 import { runCli } from './program.js';
 
+/*
+ * The entry point of the `rollgate` executable. It connects the CLI to the signals and streams of the
+ * process.
+ */
+
 const interrupt = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.on(signal, () => {
-    // Who asks twice does not want to wait for a clean end.
+    // A second signal exits immediately, without waiting for cleanup.
     if (interrupt.signal.aborted) process.exit(exitCodes.interrupted);
     interrupt.abort();
   });
 }
-// `rollgate list | head` closes the pipe early: that is no failure of ours. What a command has broken it puts back first.
+// A reader can close the pipe early, as in `rollgate list | head`. Treat that as an interrupt, so that the
+// command can still revert its changes.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   interrupt.abort();
@@ -35,9 +41,9 @@ const code = await runCli(process.argv.slice(2), {
     },
   }),
 });
-// A pipe takes what is long bit by bit, and an exit would cut it off.
+// Flush standard output. Writes to a pipe can be asynchronous, so exiting could truncate long output.
 if (!process.stdout.errored) await new Promise<void>((done) => process.stdout.write('', () => done()));
-// Whoever has closed the pipe has read enough; what had failed before has failed.
+// An interrupt caused by a closed pipe counts as success. Any other failure keeps its exit code.
 process.exitCode = process.stdout.errored && code === exitCodes.interrupted ? exitCodes.done : code;
-// A request that an interruption left behind must not keep the process.
+// Exit explicitly, because an interrupted request could keep the event loop alive.
 process.exit();

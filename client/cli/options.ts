@@ -3,13 +3,19 @@ import { whoAmI } from './cli.js';
 import { Duration, type FormationStage, formationStages, type RunState } from '../../core/index.js';
 import { formerMajorUpgradeFlag } from '../spec/former-spellings.js';
 
-/** `-f a.yaml -f b.yaml` */
-export const fileOption = (what: string): Option =>
-  new Option('-f, --file <file>', `File or directory containing ${what}; repeatable`).argParser<string[]>(
+/*
+ * Options and argument parsers that several commands share, and helpers that repeat the user's arguments in
+ * suggested commands.
+ */
+
+export const fileOption = (contents: string): Option =>
+  new Option('-f, --file <file>', `File or directory containing ${contents}; repeatable`).argParser<string[]>(
     (file, files) => [...(Array.isArray(files) ? files : []), file],
   );
 
-/** `--plugin a.js --plugin b.js`, or `a.js,b.js` as the environment has it */
+/**
+ * Creates `--plugin`, which is repeatable and also accepts a comma-separated list, as in `ROLLGATE_PLUGINS`.
+ */
 export const pluginOption = (): Option =>
   new Option(
     '--plugin <file>',
@@ -21,12 +27,15 @@ export const pluginOption = (): Option =>
       ...files.split(',').filter((file) => file !== ''),
     ]);
 
-/** Its value is in milliseconds. */
-export const durationOption = (flags: string, what: string): Option =>
-  new Option(flags, what).argParser(parseDuration);
+/** Creates an option that parses a duration, such as `30s`, to milliseconds. */
+export const durationOption = (flags: string, description: string): Option =>
+  new Option(flags, description).argParser(parseDurationMs);
 
-export const byOption = (of: 'run' | 'train' = 'run'): Option =>
-  new Option('--by <name>', `Operator name to record in the ${of} history`).default(whoAmI(), 'current user');
+export const byOption = (noun: 'run' | 'train' = 'run'): Option =>
+  new Option('--by <name>', `Operator name to record in the ${noun} history`).default(
+    whoAmI(),
+    'current user',
+  );
 
 export const verboseOption = (): Option =>
   new Option(
@@ -46,19 +55,18 @@ export const timeoutOption = (): Option =>
     'Stop waiting after this duration, such as 30m, and exit with code 124',
   );
 
-/** `--stage init --stage serve`; in the order in which they are taken, whatever the order in which they are named. */
+/** Creates the repeatable `--stage` option. The selected stages are sorted into execution order. */
 export const stageOption = (): Option =>
   new Option('--stage <stage>', `Plan only this stage (${formationStages.join(', ')}); repeatable`)
     .default(formationStages, 'all')
-    .argParser<readonly FormationStage[]>((text, before) => {
+    .argParser<readonly FormationStage[]>((text, previous) => {
       const stage = formationStages.find((s) => s === text);
       if (!stage) throw new InvalidArgumentError(`Expected one of: ${formationStages.join(', ')}.`);
-      const named = before === formationStages ? [] : before;
-      return formationStages.filter((s) => s === stage || named.includes(s));
+      const selected = previous === formationStages ? [] : previous;
+      return formationStages.filter((s) => s === stage || selected.includes(s));
     });
 
-/** Milliseconds. */
-function parseDuration(text: string): number {
+function parseDurationMs(text: string): number {
   const parsed = Duration.safeParse(text);
   if (!parsed.success)
     throw new InvalidArgumentError('Expected a duration such as 500ms, 30s, 5m, 2h or 1d.');
@@ -71,33 +79,35 @@ export function parseCount(text: string): number {
   return count;
 }
 
-/** What the user named on the command line, so that a command that goes on from here can name it too. */
+/** The files and formation name from the command line, which suggested commands repeat. */
 export interface NamedFiles {
   readonly file: readonly string[];
   readonly formation?: string;
 }
 
-/** `-f cluster.yaml -f 'my formation.yaml' --formation two` */
+/**
+ * Formats the options as shell arguments, such as `-f cluster.yaml -f 'my formation.yaml' --formation two`.
+ */
 export function fileArguments({ file, formation }: NamedFiles): string {
   return [
-    ...file.map((f) => `-f ${quoted(f)}`),
-    ...(formation === undefined ? [] : [`--formation ${quoted(formation)}`]),
+    ...file.map((f) => `-f ${shellQuote(f)}`),
+    ...(formation === undefined ? [] : [`--formation ${shellQuote(formation)}`]),
   ].join(' ');
 }
 
-/** A hint that a run wrote, which does not know what its documents were read from: with the files in their place. */
+/** Replaces the `-f FILE` placeholder in a suggested command. A run does not know the paths of its files. */
 export const withFiles = (hint: string, files: NamedFiles): string =>
   hint.replace(/-f FILE\b(?: \(the files of cluster [^)]*\))?/g, () => fileArguments(files));
 
-/** A run's state whose hints name the user's files. */
+/** Returns a copy of the state in which suggested commands name the user's files. */
 export const stateWithFiles = (state: RunState, files: NamedFiles): RunState => ({
   ...state,
   resumeHint: withFiles(state.resumeHint, files),
   leftUndone: state.leftUndone.map((l) => ({ ...l, command: withFiles(l.command, files) })),
 });
 
-/** As a POSIX shell reads it back. */
-const quoted = (text: string): string =>
+/** Quotes an argument for a POSIX shell if necessary. */
+const shellQuote = (text: string): string =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 
 export interface FollowOptions {
@@ -112,7 +122,7 @@ export const planHashOption = (): Option =>
     'Hash of the plan that you reviewed; if the plan has changed, the run stops without making changes',
   );
 
-/** The options of every command that starts a run: whether and how it is followed. */
+/** Adds the options that control whether and how long a command watches the run that it starts. */
 export const addFollowOptions = (command: Command): Command =>
   command
     .option('--wait', 'Watch the run until it finishes, including while it waits for approval')

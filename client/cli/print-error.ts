@@ -5,28 +5,32 @@ import { outcomeOf, waitsFor } from '../../core/run/status.js';
 import { describeProblem, SpecError, type SpecProblem } from '../spec/index.js';
 import { type CliContext, Interrupted, type OutputFormat, paintFor } from './cli.js';
 
-/** Tell an error on stderr, for `json` and `ndjson` on stdout too, and return the exit code it means. */
+/* Prints errors, and maps errors, plans and run outcomes to the exit codes of the CLI. */
+
+/**
+ * Prints an error to standard error, and also to standard output in the JSON formats. Returns the exit code.
+ */
 export function printError(context: CliContext, error: unknown, output: OutputFormat): number {
-  // Help and version end by an "error" too.
+  // Commander also throws after it prints the help or the version.
   if (error instanceof CommanderError && error.exitCode === 0) return exitCodes.done;
-  const told = inWords(error);
+  const report = toErrorReport(error);
   const paint = paintFor(context.stderr, context.env);
   const lines = [
-    told.code === undefined ? told.message : `${paint('red', `error ${told.code}:`)} ${told.message}`,
-    ...(told.problems ?? []).flatMap((p) => [describeProblem(p), `  Fix: ${p.remedy}`]),
-    ...(told.remedy === undefined ? [] : [`  ${told.code === undefined ? '' : 'Fix: '}${told.remedy}`]),
+    report.code === undefined ? report.message : `${paint('red', `error ${report.code}:`)} ${report.message}`,
+    ...(report.problems ?? []).flatMap((p) => [describeProblem(p), `  Fix: ${p.remedy}`]),
+    ...(report.remedy === undefined ? [] : [`  ${report.code === undefined ? '' : 'Fix: '}${report.remedy}`]),
   ];
   context.stderr.write(`${lines.join('\n')}\n`);
   if (output !== 'text') {
-    const { code = 'INTERRUPTED', message, remedy, problems, exitCode } = told;
+    const { code = 'INTERRUPTED', message, remedy, problems, exitCode } = report;
     const value = { error: { code, message, remedy, problems }, exitCode };
     context.stdout.write(`${JSON.stringify(value, undefined, output === 'json' ? 2 : undefined)}\n`);
   }
-  return told.exitCode;
+  return report.exitCode;
 }
 
-interface Told {
-  /** None for an interruption, which is no error. */
+interface ErrorReport {
+  /** The error code, which is omitted for an interrupt. */
   readonly code?: string;
   readonly message: string;
   readonly remedy?: string;
@@ -34,7 +38,7 @@ interface Told {
   readonly exitCode: number;
 }
 
-function inWords(error: unknown): Told {
+function toErrorReport(error: unknown): ErrorReport {
   if (error instanceof Interrupted) {
     return { message: error.message, remedy: error.remedy, exitCode: exitCodes.interrupted };
   }
@@ -50,7 +54,7 @@ function inWords(error: unknown): Told {
     return { code, message, problems, exitCode };
   }
   if (error instanceof RollgateError) return error;
-  // A defect of ours: the stack is what its report needs.
+  // Any other error is a bug, so include the stack trace for the bug report.
   const message = error instanceof Error ? (error.stack ?? error.message) : String(error);
   return {
     code: 'INTERNAL',
@@ -60,7 +64,7 @@ function inWords(error: unknown): Told {
   };
 }
 
-/** What the process says at its end. Errors bring their own code from the error catalogue. */
+/** The exit codes of the CLI. A `RollgateError` takes its exit code from `errorCatalogue`. */
 export const exitCodes = {
   done: 0,
   failed: 1,
@@ -74,13 +78,16 @@ export const exitCodes = {
   interrupted: 130,
 } as const;
 
-/** The exit code that a run's state means. What is left undone or still borrowed outweighs how the run ended. */
+/**
+ * Returns the exit code for a run. Incomplete cleanup in any pipeline stage takes precedence over the
+ * outcome: either a failed undo action (`leftUndone`) or a setting that is still overridden (`borrowed`).
+ */
 export function exitCodeOf(state: RunState): number {
   const outcome = outcomeOf(state);
   if (outcome === 'running' || !isOver(state))
     return waitsFor(state) ? exitCodes.waitingForApproval : exitCodes.done;
-  const undone = chaptersOf(state).some((c) => c.leftUndone.length > 0 || c.borrowed.length > 0);
-  if (undone) return exitCodes.compensationIncomplete;
+  const needsCleanup = chaptersOf(state).some((c) => c.leftUndone.length > 0 || c.borrowed.length > 0);
+  if (needsCleanup) return exitCodes.compensationIncomplete;
   if (outcome === 'rolled-back') return exitCodes.rolledBack;
   return outcome === 'completed' ? exitCodes.done : exitCodes.failed;
 }

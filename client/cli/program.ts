@@ -22,12 +22,9 @@ import { examples } from './examples.js';
 import { pluginOption } from './options.js';
 import { exitCodes, printError } from './print-error.js';
 
-/**
- * The command line on top of the client.
- *
- * @param argv without the program's own name
- * @returns the exit code
- */
+/* Assembles the commands, global options and help of the `rollgate` CLI. */
+
+/** Runs a command and returns its exit code. `argv` excludes the name of the executable. */
 export async function runCli(argv: readonly string[], context: CliContext): Promise<number> {
   const { program, cli } = buildProgram(context);
   try {
@@ -38,7 +35,7 @@ export async function runCli(argv: readonly string[], context: CliContext): Prom
     await program.parseAsync([...argv], { from: 'user' });
     return cli.exitCode();
   } catch (error) {
-    return printError(context, error, outputOf(argv));
+    return printError(context, error, findOutputFormat(argv));
   } finally {
     await cli.close();
   }
@@ -100,9 +97,9 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       .helpOption('-h, --help', 'Show help')
       .configureHelp({
         showGlobalOptions: true,
-        subcommandTerm: (each) => [each.name(), ...each.aliases()].join(', '),
+        subcommandTerm: (sub) => [sub.name(), ...sub.aliases()].join(', '),
         // The first line of a description is its summary in the command list.
-        subcommandDescription: (each) => each.description().replace(/\.?(\n[^]*)?$/, ''),
+        subcommandDescription: (sub) => sub.description().replace(/\.?(\n[^]*)?$/, ''),
         optionDescription(option) {
           const text = Help.prototype.optionDescription.call(this, option);
           return option.mandatory ? `${text} (required)` : text;
@@ -111,21 +108,23 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
       .configureOutput({
         writeOut: (text) => void context.stdout.write(text),
         writeErr: (text) => void context.stderr.write(text),
-        // Told by printError, in the same words and on the same stream as every other error.
+        // `printError` reports usage errors in the same format as all other errors.
         outputError: () => undefined,
       });
   }
   return { program, cli };
 }
 
-/** The format asked for, also where the arguments could not be parsed. */
-function outputOf(argv: readonly string[]): OutputFormat {
-  const found = argv.map(
+/**
+ * Finds the output format in the raw arguments, because errors need it even if Commander cannot parse them.
+ */
+function findOutputFormat(argv: readonly string[]): OutputFormat {
+  const values = argv.map(
     (arg, i) =>
       /^(?:-o|--output)(?:=?(.+))?$/.exec(arg)?.[1] ??
       (/^(?:-o|--output)$/.test(arg) ? argv[i + 1] : undefined),
   );
-  return outputFormats.find((format) => found.includes(format)) ?? 'text';
+  return outputFormats.find((format) => values.includes(format)) ?? 'text';
 }
 
 const exitCodeHelp = `

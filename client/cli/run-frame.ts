@@ -5,7 +5,9 @@ import { viewOf } from '../../core/run/view.js';
 import { aligned } from '../../core/format.js';
 import type { Paint } from './cli.js';
 
-const colours: Readonly<Partial<Record<Tone, Parameters<Paint>[0]>>> = {
+/* Renders a view, which consists of blocks of lines and tables, as colored terminal text (a frame). */
+
+const colors: Readonly<Partial<Record<Tone, Parameters<Paint>[0]>>> = {
   title: 'bold',
   quiet: 'dim',
   good: 'green',
@@ -14,7 +16,7 @@ const colours: Readonly<Partial<Record<Tone, Parameters<Paint>[0]>>> = {
   bad: 'red',
 };
 
-/** What a terminal shows at once. */
+/** The size of the terminal area that is available for a frame. */
 export interface Screen {
   readonly rows: number;
   readonly columns: number;
@@ -23,36 +25,35 @@ export interface Screen {
 }
 
 /**
- * The whole state of a run as text: what `status` prints and `watch` draws.
- *
- * @param at now, ISO 8601
- * @param screen leave out what does not fit: what matters least first
+ * Renders the state of a run for `status` and `watch`.
+ * @param now - The current time, in ISO 8601 format.
+ * @param screen - If given, the least important blocks are omitted until the frame fits.
  */
 export function runFrame(
   state: RunState,
   paint: Paint,
-  at: string = new Date().toISOString(),
+  now: string = new Date().toISOString(),
   screen?: Screen,
 ): string {
-  const blocks = viewOf(state, at).map(linesOf);
-  const text = (shown: readonly Lines[], between: string): string => painted(shown, paint, between);
+  const blocks = viewOf(state, now).map(linesOf);
+  const text = (shown: readonly Lines[], separator: string): string => paintBlocks(shown, paint, separator);
   if (!screen || heightOf(blocks, screen) + blocks.length - 1 <= (screen.preferredRows ?? screen.rows))
     return text(blocks, '\n\n');
-  return text(fitting(blocks, screen, `Full status: rollgate status ${clusterOfRun(state)}`), '\n');
+  return text(fitToScreen(blocks, screen, `Full status: rollgate status ${clusterOfRun(state)}`), '\n');
 }
 
 type Lines = readonly ViewLine[];
 
-/** Any view, whole. */
+/** Renders all blocks of a view, without a height limit. */
 export const frameOf = (blocks: readonly ViewBlock[], paint: Paint): string =>
-  painted(blocks.map(linesOf), paint, '\n\n');
+  paintBlocks(blocks.map(linesOf), paint, '\n\n');
 
-function painted(blocks: readonly Lines[], paint: Paint, between: string): string {
-  const inTone = ({ text, tone }: ViewLine): string => {
-    const colour = colours[tone];
-    return colour === undefined ? text : paint(colour, text);
+function paintBlocks(blocks: readonly Lines[], paint: Paint, separator: string): string {
+  const paintLine = ({ text, tone }: ViewLine): string => {
+    const color = colors[tone];
+    return color === undefined ? text : paint(color, text);
   };
-  return blocks.map((lines) => lines.map(inTone).join('\n')).join(between);
+  return blocks.map((lines) => lines.map(paintLine).join('\n')).join(separator);
 }
 
 /** Lays out a block as lines of text. */
@@ -72,16 +73,19 @@ const heightOf = (blocks: readonly Lines[], { columns: width }: Screen): number 
     .flatMap(({ text }) => text.split('\n'))
     .reduce((sum, text) => sum + Math.max(1, Math.ceil(text.length / width)), 0);
 
-/** The first block, nodes, and what somebody must see stay longest; the others go from the end. */
-function fitting(blocks: readonly Lines[], screen: Screen, more: string): readonly Lines[] {
-  const hint: Lines = [{ text: more, tone: 'quiet' }];
-  const matters = (lines: Lines): boolean => lines.some(({ tone }) => !['plain', 'good'].includes(tone));
-  const last = [...blocks.slice(1)].reverse();
-  let left = blocks;
-  for (const block of [...last.filter((b) => !matters(b)), ...last.filter(matters)]) {
-    const limit = matters(block) ? screen.rows : (screen.preferredRows ?? screen.rows);
-    if (heightOf([...left, hint], screen) <= limit) break;
-    left = left.filter((b) => b !== block);
+/**
+ * Drops blocks, last to first, until the rest fit the screen. Routine blocks are dropped before tables and
+ * highlighted blocks. The first block is always kept.
+ */
+function fitToScreen(blocks: readonly Lines[], screen: Screen, hintText: string): readonly Lines[] {
+  const hint: Lines = [{ text: hintText, tone: 'quiet' }];
+  const isImportant = (lines: Lines): boolean => lines.some(({ tone }) => !['plain', 'good'].includes(tone));
+  const droppable = [...blocks.slice(1)].reverse();
+  let kept = blocks;
+  for (const block of [...droppable.filter((b) => !isImportant(b)), ...droppable.filter(isImportant)]) {
+    const limit = isImportant(block) ? screen.rows : (screen.preferredRows ?? screen.rows);
+    if (heightOf([...kept, hint], screen) <= limit) break;
+    kept = kept.filter((b) => b !== block);
   }
-  return [...left, hint];
+  return [...kept, hint];
 }

@@ -5,7 +5,9 @@ import { phaseOf } from '../../core/run/status.js';
 import { writesText } from '../../core/run/view.js';
 import { stepName } from '../../core/plan/step-name.js';
 
-/** Everything that a run has reported, of a pipeline that of its stages before as well. */
+/* Formats the events, control replies and outcome of a run as single lines of text. */
+
+/** Returns all events of a run, including those of earlier pipeline stages. */
 export const timelineOf = (state: RunState): TimelineEvent[] => chaptersOf(state).flatMap((c) => c.timeline);
 
 const eventLabels: Readonly<Record<string, string>> = { migration: 'upgrade', compensation: 'cleanup' };
@@ -18,9 +20,9 @@ export function eventLine({
   node,
   text,
 }: Omit<TimelineEvent, 'kind'> & { readonly kind: TimelineEvent['kind'] | 'progress' }): string {
-  const place = step === undefined ? [] : [stepName(step)];
-  if (node !== undefined && step?.endsWith(`/${node}`) !== true) place.push(node);
-  return `${at}  ${(eventLabels[kind] ?? kind).padEnd(10)}  ${place.length === 0 ? '' : `[${place.join(' ')}] `}${text}`;
+  const scope = step === undefined ? [] : [stepName(step)];
+  if (node !== undefined && step?.endsWith(`/${node}`) !== true) scope.push(node);
+  return `${at}  ${(eventLabels[kind] ?? kind).padEnd(10)}  ${scope.length === 0 ? '' : `[${scope.join(' ')}] `}${text}`;
 }
 
 /** Confirms a control request, such as `pause`, and states when it takes effect. */
@@ -29,7 +31,7 @@ export const acceptedText = (action: string, { effect }: ControlReply): string =
     ? `The ${action} request is already in effect.`
     : `Accepted the ${action} request. It takes effect ${effect.replace(/^at once/, 'immediately')}.`;
 
-/** One line on how a run stands or ended. */
+/** Summarizes the status or outcome of a run in one line. */
 export function outcomeLine(state: RunState): string {
   const { run, status, writes } = state;
   const parts = [`${run.cluster}: ${phaseOf(state)}`];
@@ -43,23 +45,23 @@ export function outcomeLine(state: RunState): string {
 }
 
 /**
- * Tells each event of a timeline once. Long timelines are thinned in their middle, so events are reported by what they
- * say, not by their number.
+ * Returns a function that selects the events that it has not returned before. Events are identified by
+ * content instead of by index, because a long timeline drops events from its middle.
  */
 export function createEventTeller<
   E extends Omit<TimelineEvent, 'kind'> & { readonly kind: string } = TimelineEvent,
 >(): (timeline: readonly E[]) => E[] {
-  const told = new Map<string, number>();
+  const reported = new Map<string, number>();
   return (timeline) => {
-    const seen = new Map<string, number>();
+    const occurrences = new Map<string, number>();
     return timeline.filter((event) => {
       // The workflow may correct the time of a switchover event that was first read from a heartbeat.
       const at = event.kind === 'switchover' ? undefined : event.at;
       const key = JSON.stringify([at, event.kind, event.step, event.node, event.text]);
-      const nth = (seen.get(key) ?? 0) + 1;
-      seen.set(key, nth);
-      if (nth <= (told.get(key) ?? 0)) return false;
-      told.set(key, nth);
+      const nth = (occurrences.get(key) ?? 0) + 1;
+      occurrences.set(key, nth);
+      if (nth <= (reported.get(key) ?? 0)) return false;
+      reported.set(key, nth);
       return true;
     });
   };

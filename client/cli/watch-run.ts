@@ -13,14 +13,16 @@ import { exitCodeOf } from './print-error.js';
 import { runFrame, type Screen } from './run-frame.js';
 import { createEventTeller, eventLine, outcomeLine, timelineOf } from './run-lines.js';
 
-/** What is reported of a run while it is followed, and at its end. */
-interface Teller {
+/* Displays a run in progress, as a live status table on a terminal or as a stream of events otherwise. */
+
+/** Receives the updates of a watched run. `end` receives undefined if watching failed or was interrupted. */
+interface RunDisplay {
   state(state: RunState): void;
-  silence(error: RollgateError): void;
+  outage(error: RollgateError): void;
   end(state: RunState | undefined): void;
 }
 
-/** Follow a run and tell it in the form asked for; returns the exit code that its end means. */
+/** Watches a run in the selected output format and returns the exit code for its last state. */
 export async function watchRun(
   run: Invocation,
   handle: RunHandle,
@@ -29,10 +31,10 @@ export async function watchRun(
   files?: NamedFiles,
 ): Promise<number> {
   const { isTTY, columns } = run.context.stdout;
-  // Some programs give a terminal without a size, on which nothing can be drawn.
+  // Some pseudoterminals report a width of zero, so the table cannot be drawn on them.
   const live = run.output === 'text' && isTTY === true && columns !== 0;
-  const teller = live ? liveTable(run) : eventStream(run, role);
-  const shown = (state: RunState): RunState => (files ? stateWithFiles(state, files) : state);
+  const display = live ? liveTable(run) : eventStream(run, role);
+  const withPaths = (state: RunState): RunState => (files ? stateWithFiles(state, files) : state);
   let last: RunState | undefined;
   try {
     last = await follow({
@@ -42,11 +44,11 @@ export async function watchRun(
       remedy: `The run continues in the background. To watch it, use: rollgate watch ${handle.cluster}`,
       isEnd: (state) => isOver(state) || (options.exitOnApproval === true && waitsFor(state) !== undefined),
       pollMs: live ? 300 : 500,
-      onState: (state) => teller.state(shown(state)),
-      onOutage: (error) => teller.silence(error),
+      onState: (state) => display.state(withPaths(state)),
+      onOutage: (error) => display.outage(error),
     });
   } finally {
-    teller.end(last && shown(last));
+    display.end(last && withPaths(last));
   }
   return exitCodeOf(last);
 }
@@ -55,13 +57,13 @@ const retryingText = (error: RollgateError): string =>
   `Could not read the run status, retrying: ${error.message}`;
 
 /** On a terminal, events are printed above the status table and remain in the scrollback. */
-function liveTable(run: Invocation): Teller {
+function liveTable(run: Invocation): RunDisplay {
   const draw = createLogUpdate(run.context.stdout);
-  const tell = createEventTeller();
+  const newEvents = createEventTeller();
   let frame = '';
   return {
     state: (state) => {
-      const events = tell(timelineOf(state));
+      const events = newEvents(timelineOf(state));
       if (events.length > 0) {
         draw.clear();
         run.context.stdout.write(events.map((event) => `${eventLine(event)}\n`).join(''));
@@ -72,9 +74,9 @@ function liveTable(run: Invocation): Teller {
       frame = `\n${runFrame(state, run.paint, undefined, screen)}`;
       draw(frame);
     },
-    silence: (error) => draw(`${frame}\n\n${run.paint('yellow', retryingText(error))}`),
+    outage: (error) => draw(`${frame}\n\n${run.paint('yellow', retryingText(error))}`),
     end: (state) => {
-      // What stays on the screen may be longer than it.
+      // Replace the live table with the complete status, which can be taller than the screen.
       if (state) draw.clear();
       draw.done();
       if (state) run.context.stdout.write(`\n${runFrame(state, run.paint)}\n`);
@@ -83,10 +85,10 @@ function liveTable(run: Invocation): Teller {
 }
 
 /** Without a terminal, each event is printed on its own line, followed by the outcome. */
-function eventStream(run: Invocation, role: EventRole): Teller {
+function eventStream(run: Invocation, role: EventRole): RunDisplay {
   const newEvents = createEventTeller();
   let lastProgress = '';
-  let lastQuestion = '';
+  let lastWaitKey = '';
   return {
     state: (state) => {
       for (const event of newEvents(timelineOf(state))) printEvent(run, role, event, eventLine(event));
@@ -96,21 +98,21 @@ function eventStream(run: Invocation, role: EventRole): Teller {
         lastProgress = progress.part;
         run.log(eventLine({ at, kind: 'progress', text: progress.text }));
       }
-      const { key, lines } = questionOf(state);
-      if (key !== lastQuestion) for (const text of lines) run.log(text);
-      lastQuestion = key;
+      const { key, lines } = describeWait(state);
+      if (key !== lastWaitKey) for (const text of lines) run.log(text);
+      lastWaitKey = key;
     },
-    silence: (error) => run.log(retryingText(error)),
+    outage: (error) => run.log(retryingText(error)),
     end: (state) => {
       if (!state) return;
-      if (printsJsonEvents(run, role)) run.jsonLine(endOf(state));
+      if (printsJsonEvents(run, role)) run.jsonLine(endRecord(state));
       else run.data(state, role === 'data' ? outcomeLine(state) : runFrame(state, run.paint));
     },
   };
 }
 
-/** The last line of a stream of events. */
-const endOf = (state: RunState): Record<string, unknown> => ({
+/** Returns the last record of a JSON event stream. */
+const endRecord = (state: RunState): Record<string, unknown> => ({
   type: 'end',
   run: { ...state.run, kind: state.kind, endedAt: endedAtOf(state), outcome: outcomeOf(state) },
   phase: phaseOf(state),
@@ -125,12 +127,12 @@ const endOf = (state: RunState): Record<string, unknown> => ({
 });
 
 /** Explains what the run is waiting for, and which commands resolve it. `key` identifies the wait. */
-function questionOf(state: RunState): { readonly key: string; readonly lines: readonly string[] } {
+function describeWait(state: RunState): { readonly key: string; readonly lines: readonly string[] } {
   const command = approveCommand(state);
   const decision = decisionText(state);
   if (command !== undefined) {
     const stage = stageText(state);
-    const meanings = [
+    const explanations = [
       stage === undefined ? undefined : capitalized(stage),
       kindOf(state).approval?.(state),
       undoAcrossStages(state),
@@ -138,7 +140,7 @@ function questionOf(state: RunState): { readonly key: string; readonly lines: re
     return {
       key: `${waitsFor(state)?.step ?? ''} ${waitsFor(state)?.since ?? ''}`,
       lines: [
-        ...meanings.filter((text) => text !== undefined),
+        ...explanations.filter((text) => text !== undefined),
         `Waiting for approval. To approve, run: ${command}`,
       ],
     };

@@ -1,6 +1,6 @@
 import type { Codes } from './explained.js';
 
-/** Refusals of etcd clusters, and of the making of one. */
+/** The `rollgate explain` entries for failed checks of etcd upgrades and cluster formation. */
 export const ofEtcd: Codes = {
   FOREIGN_MEMBER: {
     means: 'The member list contains a member that is not declared in the cluster file.',

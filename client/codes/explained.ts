@@ -1,10 +1,12 @@
-/** What a code of a refusal or an error means. Texts may have Markdown's backticks. */
+/**
+ * The meaning and fix that `rollgate explain` prints for a code. The texts can contain Markdown code spans.
+ */
 export interface Explained {
   readonly means: string;
   readonly help: string;
-  /** The name under which the risk may be accepted instead. */
+  /** The name to pass to `--accept`, if the risk can be acknowledged. */
   readonly accept?: string;
-  /** Where more is said: a page, with its heading. */
+  /** The documentation page and heading that give more detail. */
   readonly see?: string;
 }
 

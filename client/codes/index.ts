@@ -8,7 +8,9 @@ import { ofPostgres } from './postgres.js';
 import { ofRouting } from './routing.js';
 import { ofRuns } from './runs.js';
 
-/** Every code of a refusal or an error that rollgate itself has. Adapters and plugins bring their own. */
+/**
+ * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
+ */
 export const codes: Codes = {
   ...ofRuns,
   ...ofPlans,

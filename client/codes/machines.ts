@@ -1,6 +1,6 @@
 import type { Codes } from './explained.js';
 
-/** Refusals that come from the machines of the nodes. */
+/** The `rollgate explain` entries for failed checks of hosts. */
 export const ofMachines: Codes = {
   HOST_RIGHTS: {
     means:

@@ -1,6 +1,6 @@
 import type { Codes } from './explained.js';
 
-/** Refusals of a major version upgrade of PostgreSQL (a StorageMigration). */
+/** The `rollgate explain` entries for failed checks of PostgreSQL major upgrades. */
 export const ofMigrations: Codes = {
   NO_MIGRATION: {
     means:

@@ -1,6 +1,6 @@
 import type { Codes } from './explained.js';
 
-/** Refusals of clusters that Patroni manages. */
+/** The `rollgate explain` entries for failed checks of clusters that Patroni manages. */
 export const ofPatroni: Codes = {
   PATRONI_UNKNOWN: {
     means: 'The Patroni REST API of a node is unreachable, or Patroni cannot reach its DCS.',

@@ -1,6 +1,8 @@
 import type { Codes } from './explained.js';
 
-/** Refusals of a plan that any system may have. Nothing has been changed when one of these is shown. */
+/**
+ * The `rollgate explain` entries for plan checks that apply to every system. These checks precede any change.
+ */
 export const ofPlans: Codes = {
   NODE_UNREACHABLE: {
     means:

@@ -1,6 +1,6 @@
 import type { Codes } from './explained.js';
 
-/** Refusals of an upgrade of PostgreSQL. */
+/** The `rollgate explain` entries for failed checks of PostgreSQL clusters. */
 export const ofPostgres: Codes = {
   PG_PRIVILEGES: {
     means: 'The role that rollgate connects as is not a superuser.',

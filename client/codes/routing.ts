@@ -1,6 +1,6 @@
 import type { Codes } from './explained.js';
 
-/** Refusals that come from what stands between clients and nodes. */
+/** The `rollgate explain` entries for failed checks of connection poolers and load balancers. */
 export const ofRouting: Codes = {
   ROUTER_LACKS_NAME: {
     means:

@@ -1,7 +1,10 @@
 import type { ErrorCode } from '../../core/index.js';
 import type { Explained } from './explained.js';
 
-/** Errors that end a command or fail the step of a run: one for each code of the catalogue. */
+/**
+ * The `rollgate explain` entries for errors that fail a command or a step, one for each code in
+ * `errorCatalogue`.
+ */
 export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
   SPEC_UNREADABLE: {
     means: 'An input file does not exist, is a directory, or is not readable.',

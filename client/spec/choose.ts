@@ -16,12 +16,19 @@ import { kindName } from './former-spellings.js';
 import { didYouMean } from './problems.js';
 import type { TrainSpecs } from './train-problems.js';
 
+/* Selects the document to run from the loaded files, together with the clusters that it refers to. */
+
 /**
- * One document of a kind: the one of this name, or the only one there is.
- * @param other what else may have been meant where there is none
- * @throws USAGE naming those there are
+ * Returns the document with the given name, or the only document of its kind if no name is given.
+ * @param hint - Additional advice for the case that there is no document of this kind.
+ * @throws `USAGE` if the document is missing or the selection is ambiguous.
  */
-function named<D>(kind: Kind, documents: ReadonlyMap<string, D>, name: string | undefined, other = ''): D {
+function selectDocument<D>(
+  kind: Kind,
+  documents: ReadonlyMap<string, D>,
+  name: string | undefined,
+  hint = '',
+): D {
   const { option = '', example = '' } = documentKinds[kind];
   const names = [...documents.keys()];
   const wanted = name ?? (names.length === 1 ? names[0] : undefined);
@@ -30,7 +37,7 @@ function named<D>(kind: Kind, documents: ReadonlyMap<string, D>, name: string | 
       ? new RollgateError(
           'USAGE',
           `the input files contain no ${kindName(kind)} document`,
-          `Also pass a file that contains a ${kindName(kind)} document. For an example, see docs/examples/${example}.${other}`,
+          `Also pass a file that contains a ${kindName(kind)} document. For an example, see docs/examples/${example}.${hint}`,
         )
       : new RollgateError(
           'USAGE',
@@ -49,15 +56,15 @@ function named<D>(kind: Kind, documents: ReadonlyMap<string, D>, name: string | 
   return document;
 }
 
-/** As {@link named}, of a kind that runs on a cluster; and its cluster. */
-function choose<D extends { readonly name: string; readonly cluster: string }>(
+/** Selects a document like {@link selectDocument}, and also returns its cluster. */
+function selectRun<D extends { readonly name: string; readonly cluster: string }>(
   { clusters }: Specs,
   kind: Kind,
   documents: ReadonlyMap<string, D>,
   name: string | undefined,
-  other = '',
+  hint = '',
 ): { cluster: ClusterSpec; document: D } {
-  const document = named(kind, documents, name, other);
+  const document = selectDocument(kind, documents, name, hint);
   const cluster = clusters.get(document.cluster);
   if (!cluster) {
     throw new RollgateError(
@@ -70,17 +77,16 @@ function choose<D extends { readonly name: string; readonly cluster: string }>(
 }
 
 /**
- * The only cluster in the files.
- * @param remedy what to do where there is another number of them
- * @throws USAGE
+ * Returns the only cluster in the files.
+ * @throws `USAGE` with the given remedy unless there is exactly one.
  */
 export function checkCluster({ clusters }: Specs, remedy: string): ClusterSpec {
   const [cluster, ...others] = [...clusters.values()];
   if (cluster && others.length === 0) return cluster;
-  const found = cluster ? String(others.length + 1) : 'none';
+  const count = cluster ? String(others.length + 1) : 'none';
   throw new RollgateError(
     'USAGE',
-    `expected exactly one Cluster document in the input files, but found ${found}`,
+    `expected exactly one Cluster document in the input files, but found ${count}`,
     remedy,
   );
 }
@@ -96,9 +102,9 @@ export function checkFormation(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; formation: ClusterFormationSpec } {
-  const other =
+  const hint =
     specs.upgrades.size === 0 ? '' : ' To run the RollingUpgrade in these files, use "rollgate start".';
-  const { cluster, document } = choose(specs, 'ClusterFormation', specs.formations, name, other);
+  const { cluster, document } = selectRun(specs, 'ClusterFormation', specs.formations, name, hint);
   return { cluster, formation: document };
 }
 
@@ -113,8 +119,8 @@ export function checkMigration(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; destination: ClusterSpec; migration: StorageMigrationSpec } {
-  const documents = new Map([...specs.migrations].map(([of, m]) => [of, { ...m, cluster: m.source }]));
-  const { cluster, document } = choose(specs, 'StorageMigration', documents, name);
+  const documents = new Map([...specs.migrations].map(([key, m]) => [key, { ...m, cluster: m.source }]));
+  const { cluster, document } = selectRun(specs, 'StorageMigration', documents, name);
   const destination = specs.clusters.get(document.destination);
   const migration = specs.migrations.get(document.name);
   if (!destination || !migration) {
@@ -138,7 +144,7 @@ export function checkPipeline(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; pipeline: PipelineSpec; stages: StageSpec[] } {
-  const { cluster, document } = choose(specs, 'Pipeline', specs.pipelines, name);
+  const { cluster, document } = selectRun(specs, 'Pipeline', specs.pipelines, name);
   const stages = document.stages.map((stage) => {
     if (specs.migrations.has(stage)) return checkMigration(specs, stage);
     return specs.switches.has(stage) ? checkSwitch(specs, stage) : checkTarget(specs, stage);
@@ -157,7 +163,7 @@ export function checkSwitch(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; versionSwitch: VersionSwitchSpec } {
-  const { cluster, document } = choose(specs, 'VersionSwitch', specs.switches, name);
+  const { cluster, document } = selectRun(specs, 'VersionSwitch', specs.switches, name);
   return { cluster, versionSwitch: document };
 }
 
@@ -177,11 +183,11 @@ export function checkTarget(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; upgrade: RollingUpgradeSpec } {
-  const other =
+  const hint =
     specs.formations.size === 0
       ? ' To plan and run an upgrade with only a cluster file, use: rollgate upgrade FILE --to VERSION'
       : ' To run the ClusterFormation in these files, use "rollgate form".';
-  const { cluster, document } = choose(specs, 'RollingUpgrade', specs.upgrades, name, other);
+  const { cluster, document } = selectRun(specs, 'RollingUpgrade', specs.upgrades, name, hint);
   return { cluster, upgrade: document };
 }
 
@@ -196,7 +202,7 @@ export function checkGrowth(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; growth: ClusterGrowthSpec } {
-  const { cluster, document } = choose(specs, 'ClusterGrowth', specs.growths, name);
+  const { cluster, document } = selectRun(specs, 'ClusterGrowth', specs.growths, name);
   return { cluster, growth: document };
 }
 
@@ -211,7 +217,7 @@ export function checkStorageChange(
   specs: Specs,
   name?: string,
 ): { cluster: ClusterSpec; storageChange: StorageChangeSpec } {
-  const { cluster, document } = choose(specs, 'StorageChange', specs.storageChanges, name);
+  const { cluster, document } = selectRun(specs, 'StorageChange', specs.storageChanges, name);
   return { cluster, storageChange: document };
 }
 
@@ -223,6 +229,6 @@ export function checkStorageChange(
  * ambiguous.
  */
 export const checkTrain = (specs: Specs, name?: string): TrainSpecs => ({
-  train: named('ReleaseTrain', specs.trains, name),
+  train: selectDocument('ReleaseTrain', specs.trains, name),
   clusters: [...specs.clusters.values()],
 });

@@ -35,17 +35,17 @@ export function clusterMistakes(cluster: ClusterSpec): Mistake[] {
   const owners = new Map<string, string>();
   const mistakes: Mistake[] = [];
   for (const [i, { id, address, host }] of cluster.nodes.entries()) {
-    const claim = (what: string, text: string, path: Path, normalized = text): void => {
-      const owner = owners.get(`${what} ${normalized}`);
-      if (owner === undefined) owners.set(`${what} ${normalized}`, id);
+    const claim = (label: string, text: string, path: Path, normalized = text): void => {
+      const owner = owners.get(`${label} ${normalized}`);
+      if (owner === undefined) owners.set(`${label} ${normalized}`, id);
       // A shared directory implies a shared default data directory, so report each path once.
       else if (!mistakes.some((mistake) => mistake.path.join('/') === path.join('/'))) {
-        const message = `${what} "${text}" is already used by ${owner === text ? 'another node' : `node ${owner}`}`;
-        mistakes.push({ path, message, remedy: `Use a unique ${what} for each node.` });
+        const message = `${label} "${text}" is already used by ${owner === text ? 'another node' : `node ${owner}`}`;
+        mistakes.push({ path, message, remedy: `Use a unique ${label} for each node.` });
       }
     };
-    const claimDirectory = (what: string, directory: string, key: string, machine = ''): void =>
-      claim(what, directory, ['nodes', i, 'host', key], `${machine} ${join(directory, '.')}`);
+    const claimDirectory = (label: string, directory: string, key: string, hostKey = ''): void =>
+      claim(label, directory, ['nodes', i, 'host', key], `${hostKey} ${join(directory, '.')}`);
 
     // Replication slot names are derived from node IDs. They ignore case, and "-" becomes "_".
     claim('id', id, ['nodes', i, 'id'], id.toLowerCase().replaceAll('_', '-'));
@@ -92,15 +92,15 @@ export function* upgradeMistakes({ strategy, install }: RollingUpgradeSpec): Ite
 }
 
 export function* growthMistakes({ add, rebuild }: ClusterGrowthSpec): Iterable<Mistake> {
-  const named = listedIn({ add, rebuild });
-  if (named.length === 0)
+  const references = listedIn({ add, rebuild });
+  if (references.length === 0)
     yield {
       path: [],
       message: 'no nodes to add or rebuild were specified',
       remedy: 'Specify new nodes with "add", or existing replicas with "rebuild".',
     };
-  for (const [i, { path, id }] of named.entries())
-    if (named.findIndex((other) => other.id === id) < i)
+  for (const [i, { path, id }] of references.entries())
+    if (references.findIndex((other) => other.id === id) < i)
       yield { path, message: `node "${id}" is listed more than once`, remedy: 'Remove the duplicate entry.' };
 }
 
@@ -165,9 +165,9 @@ export const listedIn = (keys: Readonly<Record<string, string | readonly string[
 
 /** Returns the old and new nodes in `spec.replacements`, with the path of each. */
 export const replacedIn = ({ replacements }: RollingUpgradeSpec): NodeReference[] =>
-  Object.entries(replacements).flatMap(([old, fresh]) => [
+  Object.entries(replacements).flatMap(([old, replacement]) => [
     { path: ['replacements', old], id: old, onKey: true },
-    { path: ['replacements', old], id: fresh },
+    { path: ['replacements', old], id: replacement },
   ]);
 
 export function unknownNodes(references: readonly NodeReference[], cluster: ClusterSpec): Mistake[] {
@@ -183,7 +183,7 @@ export function unknownNodes(references: readonly NodeReference[], cluster: Clus
     }));
 }
 
-/** The documents that stages may name. */
+/** The documents that pipeline stages can refer to. */
 interface StageDocuments {
   readonly upgrades: ReadonlyMap<string, RollingUpgradeSpec>;
   readonly switches: ReadonlyMap<string, VersionSwitchSpec>;
@@ -217,7 +217,7 @@ export function stageMistakes(
     } else if (migration) {
       if (migration.source !== cluster)
         report(
-          `MajorUpgrade "${name}" has source cluster ${migration.source}, but ${placeOf(cluster, start)}`,
+          `MajorUpgrade "${name}" has source cluster ${migration.source}, but ${describeStageCluster(cluster, start)}`,
           `Specify a MajorUpgrade whose source is ${cluster}.`,
         );
       cluster = migration.destination;
@@ -225,7 +225,7 @@ export function stageMistakes(
       const kind = upgrade ? 'RollingUpgrade' : 'VersionSwitch';
       if (inPlace.cluster !== cluster)
         report(
-          `${kind} "${name}" applies to cluster ${inPlace.cluster}, but ${placeOf(cluster, start)}`,
+          `${kind} "${name}" applies to cluster ${inPlace.cluster}, but ${describeStageCluster(cluster, start)}`,
           `Specify a ${kind} for cluster ${cluster}.`,
         );
       if (upgrade && upgrade.strategy !== 'in-place')
@@ -244,7 +244,7 @@ export function stageMistakes(
   return mistakes;
 }
 
-const placeOf = (cluster: string, start: string): string =>
+const describeStageCluster = (cluster: string, start: string): string =>
   cluster === start
     ? `the pipeline applies to cluster ${start}`
     : `an earlier stage cuts over to cluster ${cluster}`;

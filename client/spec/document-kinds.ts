@@ -27,6 +27,11 @@ import {
 } from './cross-checks.js';
 import { trainProblems } from './train-problems.js';
 
+/*
+ * Describes, for each kind of configuration document, where the parser stores it and which checks follow
+ * schema validation.
+ */
+
 /** The parsed documents from a set of files. Each map is keyed by `metadata.name`. */
 export interface Specs {
   /** The Cluster documents. */
@@ -49,90 +54,91 @@ export interface Specs {
   readonly trains: Map<string, ReleaseTrainSpec>;
 }
 
-/** A document of files, beside what its schema says of it. */
 interface DocumentKind<D> {
-  /** Where those that were read are. */
-  readonly kept: keyof Specs;
-  /** Of a run: its clusters, by key; how one of several is named; and where one is to be seen. */
+  /** The map in `Specs` that holds documents of this kind. */
+  readonly collection: keyof Specs;
+  /** The keys of the document that contain cluster names. */
   readonly clusters: readonly (keyof D & string)[];
+  /** The CLI flag that selects a document of this kind by name. */
   readonly option?: string;
+  /** The path of an example, relative to `docs/examples`. */
   readonly example?: string;
-  /** What is wrong with it by itself. */
+  /** Checks the document in isolation. */
   check?(value: D): Iterable<Mistake>;
-  /** What does not fit its cluster, or the other documents. */
-  fit?(value: D, cluster: ClusterSpec, specs: Specs): Iterable<Mistake>;
-  /** Of one that names no cluster and takes all: what does not fit them. */
-  fitAll?(value: D, clusters: readonly ClusterSpec[]): Iterable<Mistake>;
+  /** Checks the document against a cluster that it names, and against the other documents. */
+  checkAgainst?(value: D, cluster: ClusterSpec, specs: Specs): Iterable<Mistake>;
+  /** Checks a document that applies to all loaded clusters, such as a release train. */
+  checkFleet?(value: D, clusters: readonly ClusterSpec[]): Iterable<Mistake>;
 }
 
 const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } = {
   Cluster: {
-    kept: 'clusters',
+    collection: 'clusters',
     clusters: [],
     check: clusterMistakes,
   },
   RollingUpgrade: {
-    kept: 'upgrades',
+    collection: 'upgrades',
     clusters: ['cluster'],
     option: '--upgrade',
     example: 'postgres/upgrade.yaml',
     check: upgradeMistakes,
-    fit: (upgrade, cluster) => unknownNodes(replacedIn(upgrade), cluster),
+    checkAgainst: (upgrade, cluster) => unknownNodes(replacedIn(upgrade), cluster),
   },
   VersionSwitch: {
-    kept: 'switches',
+    collection: 'switches',
     clusters: ['cluster'],
     option: '--switch',
     example: 'version-switch.yaml',
   },
   ClusterFormation: {
-    kept: 'formations',
+    collection: 'formations',
     clusters: ['cluster'],
     option: '--formation',
     example: 'etcd/formation.yaml',
     check: formationMistakes,
-    fit: formationMismatches,
+    checkAgainst: formationMismatches,
   },
   ClusterGrowth: {
-    kept: 'growths',
+    collection: 'growths',
     clusters: ['cluster'],
     option: '--growth',
     example: 'postgres/growth.yaml',
     check: growthMistakes,
-    fit: ({ add, rebuild }, cluster) => unknownNodes(listedIn({ add, rebuild }), cluster),
+    checkAgainst: ({ add, rebuild }, cluster) => unknownNodes(listedIn({ add, rebuild }), cluster),
   },
   StorageChange: {
-    kept: 'storageChanges',
+    collection: 'storageChanges',
     clusters: ['cluster'],
     option: '--storage-change',
     example: 'postgres/storage-change.yaml',
     check: storageMistakes,
-    fit: ({ nodes = [] }, cluster) => unknownNodes(listedIn({ nodes }), cluster),
+    checkAgainst: ({ nodes = [] }, cluster) => unknownNodes(listedIn({ nodes }), cluster),
   },
   StorageMigration: {
-    kept: 'migrations',
+    collection: 'migrations',
     clusters: ['source', 'destination'],
     option: '--major-upgrade',
     example: 'postgres/migration.yaml',
   },
   Pipeline: {
-    kept: 'pipelines',
+    collection: 'pipelines',
     clusters: ['cluster'],
     option: '--pipeline',
     example: 'etcd/pipeline.yaml',
-    fit: (pipeline, _cluster, specs) => stageMistakes(pipeline, specs),
+    checkAgainst: (pipeline, _cluster, specs) => stageMistakes(pipeline, specs),
   },
   ReleaseTrain: {
-    kept: 'trains',
+    collection: 'trains',
     clusters: [],
     option: '--train',
     example: 'train/train.yaml',
-    fitAll: (train, clusters) => trainProblems({ train, clusters }),
+    checkFleet: (train, clusters) => trainProblems({ train, clusters }),
   },
 };
 
 /** The type of a parsed document whose kind is known only at run time. */
 export type AnyDocument = Readonly<Record<'name' | 'cluster', string>>;
 
-/** As they are used where the kind is not known before: each with its own documents. */
+/** The table without its per-kind types, for callers that know the kind only at run time. */
 export const documentKinds = table as unknown as Readonly<Record<Kind, DocumentKind<AnyDocument>>>;

@@ -22,17 +22,22 @@ import { hostSettings, routingSettings, systemSettings } from '../../registry/se
 import { kindName, spellingsOf } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 
+/*
+ * Builds the schemas of configuration documents, and maps key paths in a document to lines and columns for
+ * error messages.
+ */
+
 /**
- * The documents as users write them: the shapes of the contracts joined with the settings of every system,
- * host kind and router that rollgate or a plugin knows. What reads a file and what is written out for editors is this.
+ * The schema of each document kind, including the settings of every built-in or plugin system, host kind and
+ * router. Both validation and the JSON Schema for editors use these schemas.
  */
 export type DocumentSchemas = ReturnType<typeof makeSchemas>;
 
-const made = new WeakMap<Plugins, DocumentSchemas>();
+const schemaCache = new WeakMap<Plugins, DocumentSchemas>();
 
 export function documentSchemas(plugins: Plugins): DocumentSchemas {
-  const schemas = made.get(plugins) ?? makeSchemas(plugins);
-  made.set(plugins, schemas);
+  const schemas = schemaCache.get(plugins) ?? makeSchemas(plugins);
+  schemaCache.set(plugins, schemas);
   return schemas;
 }
 
@@ -55,7 +60,7 @@ function makeSchemas(plugins: Plugins) {
       'The connection pooler or load balancer that routes client traffic to the nodes. List multiple proxies in the order in which client connections pass through them. Default: `kind: none`.',
     );
 
-  const clusterOf = (system: string, settings: ZodType) =>
+  const clusterSchema = (system: string, settings: ZodType) =>
     ClusterSpec.omit({ name: true, labels: true }).extend({
       system: z.literal(system).describe('The database or service that the cluster runs.'),
       settings: (settings.safeParse({}).success ? settings.prefault({}) : settings).describe(
@@ -68,8 +73,8 @@ function makeSchemas(plugins: Plugins) {
   const cluster = z.discriminatedUnion(
     'system',
     oneOrMore([
-      ...Object.entries(systemSettings).map(([system, settings]) => clusterOf(system, settings)),
-      ...Object.entries(plugins.systems).map(([system, { settings }]) => clusterOf(system, settings)),
+      ...Object.entries(systemSettings).map(([system, settings]) => clusterSchema(system, settings)),
+      ...Object.entries(plugins.systems).map(([system, { settings }]) => clusterSchema(system, settings)),
     ]),
   );
 
@@ -77,57 +82,62 @@ function makeSchemas(plugins: Plugins) {
     'Labels that a release train uses to assign the cluster to a wave.',
   );
   return {
-    Cluster: documentOf('Cluster', 'Describes the nodes of a cluster and how to connect to them.', cluster, {
-      labels,
-    }),
+    Cluster: documentSchema(
+      'Cluster',
+      'Describes the nodes of a cluster and how to connect to them.',
+      cluster,
+      {
+        labels,
+      },
+    ),
     ...runSchemas,
   };
 }
 
 const runSchemas = {
-  RollingUpgrade: documentOf(
+  RollingUpgrade: documentSchema(
     'RollingUpgrade',
     'Upgrades a cluster to another version, one node at a time.',
     RollingUpgradeSpec.omit({ name: true }),
   ),
-  VersionSwitch: documentOf(
+  VersionSwitch: documentSchema(
     'VersionSwitch',
     'Changes the feature level (the cluster-wide compatibility version) with one replicated command. Every node must support both the current and the new level.',
     VersionSwitchSpec.omit({ name: true }),
   ),
-  ClusterFormation: documentOf(
+  ClusterFormation: documentSchema(
     'ClusterFormation',
     'Converts a standalone node to a cluster while keeping its data, and adds or removes members.',
     ClusterFormationSpec.omit({ name: true }),
   ),
-  ClusterGrowth: documentOf(
+  ClusterGrowth: documentSchema(
     'ClusterGrowth',
     'Adds nodes to a running cluster, or rebuilds replicas.',
     ClusterGrowthSpec.omit({ name: true }),
   ),
-  StorageChange: documentOf(
+  StorageChange: documentSchema(
     'StorageChange',
     'Moves a running cluster to new storage, one node at a time.',
     StorageChangeSpec.omit({ name: true }),
   ),
-  StorageMigration: documentOf(
+  StorageMigration: documentSchema(
     'StorageMigration',
     'Performs a blue/green major upgrade: replicates a live source cluster to a target cluster on the new version, then cuts over.',
     StorageMigrationSpec.omit({ name: true }),
   ),
-  Pipeline: documentOf(
+  Pipeline: documentSchema(
     'Pipeline',
     'Runs several upgrades of a cluster in sequence, for example when the target version requires an intermediate version.',
     PipelineSpec.omit({ name: true }),
   ),
-  ReleaseTrain: documentOf(
+  ReleaseTrain: documentSchema(
     'ReleaseTrain',
     'Upgrades many clusters to the same version in waves, with a separate rolling upgrade for each cluster.',
     ReleaseTrainSpec.omit({ name: true }),
   ),
 } as const satisfies Record<Exclude<Kind, 'Cluster'>, ZodType>;
 
-function documentOf<K extends Kind, S extends ZodType>(
+function documentSchema<K extends Kind, S extends ZodType>(
   kind: K,
   description: string,
   spec: S,
@@ -150,7 +160,10 @@ function documentOf<K extends Kind, S extends ZodType>(
     .describe(description);
 }
 
-/** Each has a literal `kind`: a plugin without one is refused when it is loaded. */
+/**
+ * Returns the settings schemas of plugins. The cast is safe, because the plugin loader requires a literal
+ * `kind`.
+ */
 const settingsOf = (
   parts: Readonly<Record<string, Pick<Plugins['hosts'][string], 'settings'>>>,
 ): KindSettings[] => Object.values(parts).map(({ settings }) => settings as KindSettings);
@@ -164,7 +177,7 @@ function oneOrMore<T>(all: readonly T[]): [T, ...T[]] {
 
 export type Path = readonly PropertyKey[];
 
-/** One YAML or JSON document of a file, with the places of everything in it. */
+/** One YAML or JSON document, with the syntax tree that locates its values in the file. */
 export interface SourceDocument {
   readonly file: string;
   readonly value: unknown;
@@ -172,7 +185,7 @@ export interface SourceDocument {
   readonly lines: LineCounter;
 }
 
-/** `['spec','nodes',1,'address']` → `spec.nodes[1].address`; keys that are no plain names are quoted. */
+/** Formats a path as in `spec.nodes[1].address`. Keys with special characters are quoted. */
 export function writePath(path: Path): string {
   return path.reduce<string>((text, part) => {
     if (typeof part === 'number') return `${text}[${part}]`;
@@ -182,33 +195,33 @@ export function writePath(path: Path): string {
   }, '');
 }
 
-/** The value at a path of plain data. */
+/** Returns the value at a path, or undefined if the path does not exist. */
 export function valueAt(value: unknown, path: Path): unknown {
-  let found = value;
+  let current = value;
   for (const part of path) {
-    if (typeof found !== 'object' || found === null) return undefined;
-    found = Object.entries(found).find(([key]) => key === String(part))?.[1];
+    if (typeof current !== 'object' || current === null) return undefined;
+    current = Object.entries(current).find(([key]) => key === String(part))?.[1];
   }
-  return found;
+  return current;
 }
 
-/** The scalar as it stands in the file: `17.10`, which YAML reads as 17.1. */
+/** Returns a scalar as it appears in the file, such as `17.10`, which YAML parses as 17.1. */
 export function sourceTextAt(document: SourceDocument, path: Path): string | undefined {
   const node = document.yaml.getIn([...path], true);
   return isScalar(node) ? node.source : undefined;
 }
 
 /**
- * A problem at the node of `path`, or at the nearest one around it that is there.
- * `onKey` points to the last key of the path instead of its value.
+ * Creates a problem located at `path`, or at its nearest existing ancestor. With `onKey`, the location is the
+ * last key of the path instead of its value.
  */
 export function problemAt(
   document: SourceDocument,
   path: Path,
-  what: { message: string; remedy: string; onKey?: boolean; shownPath?: string },
+  problem: { message: string; remedy: string; onKey?: boolean; shownPath?: string },
 ): SpecProblem {
-  const { offset, seen } = placeOf(document, path, what.onKey === true);
-  return { ...problemAtOffset(document, offset, what), path: what.shownPath ?? writePath(seen) };
+  const { offset, sourcePath } = locate(document, path, problem.onKey === true);
+  return { ...problemAtOffset(document, offset, problem), path: problem.shownPath ?? writePath(sourcePath) };
 }
 
 /** Creates a problem at a character offset in a file, without a key path. */
@@ -221,13 +234,13 @@ export function problemAtOffset(
   return { file, line, column: col, path: '', code: 'SPEC_INVALID', message, remedy };
 }
 
-/** @returns also the path with its keys as the file has them */
-function placeOf(
+/** Returns the character offset of a path, and the path with its keys spelled as in the file. */
+function locate(
   { yaml }: SourceDocument,
   path: Path,
   onKey: boolean,
-): { readonly offset: number; readonly seen: Path } {
-  const seen = [...path];
+): { readonly offset: number; readonly sourcePath: Path } {
+  const sourcePath = [...path];
   let node: unknown = yaml.contents;
   let offset = isNode(node) ? (node.range?.[0] ?? 0) : yaml.range[0];
   for (const [depth, part] of path.entries()) {
@@ -237,23 +250,24 @@ function placeOf(
       pairs.filter((p) => keyText(p.key) === name),
     );
     const key = isNode(pair?.key) ? pair.key.range?.[0] : undefined;
-    seen[depth] = pair ? keyText(pair.key) : part;
+    sourcePath[depth] = pair ? keyText(pair.key) : part;
     node = isMap(node) ? pair?.value : isSeq(node) && typeof part === 'number' ? node.items[part] : undefined;
     const value = isNode(node) && !isEmpty(node) ? node.range?.[0] : undefined;
     const last = depth === path.length - 1;
     const next = last && onKey ? (key ?? value) : (value ?? key);
     if (next === undefined) break;
-    // What is missing in a map is shown at the key that holds the map, which is easier to find than its first entry.
+    // Report a missing entry at the key of its parent map, which is easier to find than the map's first
+    // entry.
     offset = last ? next : (key ?? next);
   }
-  return { offset, seen };
+  return { offset, sourcePath };
 }
 
 const isEmpty = (node: Node): boolean => isScalar(node) && node.value === null && (node.source ?? '') === '';
 
 const keyText = (key: unknown): string => (isScalar(key) ? String(key.value) : '');
 
-/** Keys that YAML does not read as text, such as the version 17.10, which would silently become 17.1. */
+/** Reports keys that YAML does not parse as strings, such as the version 17.10, which would become 17.1. */
 export function keysThatAreNoText(document: SourceDocument): SpecProblem[] {
   const problems: SpecProblem[] = [];
   visit(document.yaml, {

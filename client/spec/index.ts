@@ -1,3 +1,5 @@
+/* Loads and validates configuration files, and selects the documents to run. */
+
 export {
   checkCluster,
   checkFormation,

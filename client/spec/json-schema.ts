@@ -16,8 +16,8 @@ import { addSpellings, kindName } from './former-spellings.js';
 export type JsonSchema = z.core.JSONSchema.BaseSchema;
 
 /**
- * JSON Schema (draft 2020-12) of documents as users write them: of one kind, or of all of them in one schema
- * for editors, which choose by `kind`.
+ * Returns the JSON Schema (draft 2020-12) that `rollgate schema` prints for one document kind. Without a
+ * kind, the schema is a union from which editors select by the `kind` key.
  */
 export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchema {
   const schemas = documentSchemas(plugins);
@@ -29,15 +29,15 @@ export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchem
   return { $schema, title: kind === undefined ? 'rollgate' : `rollgate ${kindName(kind)}`, ...rest };
 }
 
-/** The same of what an adapter program is asked and answers: a property for each verb, with `request` and `answer`. */
+/** Returns the JSON Schema of the adapter protocol. Each verb has a `request` and a response (`answer`). */
 export function adapterSchema(): JsonSchema {
   const verbs = Object.keys(answers) as Verb[];
   const exchange = (verb: Verb): ZodType => {
     const request = Question.extend({ verb: z.literal(verb) }).extend(requests[verb].shape);
-    const both = z.object({ request, answer: z.union([answers[verb], Refusal, Doubt]) });
+    const schema = z.object({ request, answer: z.union([answers[verb], Refusal, Doubt]) });
     const text = answers[verb].description ?? '';
     const isRequired = requiredVerbs.some((required) => required === verb);
-    return isRequired ? both.describe(text) : both.optional().describe(text);
+    return isRequired ? schema.describe(text) : schema.optional().describe(text);
   };
   const { $schema, ...rest } = z.toJSONSchema(
     z.object(Object.fromEntries(verbs.map((verb) => [verb, exchange(verb)]))),

@@ -30,13 +30,14 @@ export function parseSpecs(sources: readonly Source[], plugins: Plugins = noPlug
 }
 
 /**
- * As {@link parseSpecs}, with the problems beside what could be read.
- * @param isAll false: some file could not be read
+ * Returns the valid documents and all problems. The first pass validates each document separately. The second
+ * pass checks references between documents, which can be in any file and order.
+ * @param allFilesRead - False if a file was unreadable, in which case missing clusters are not reported.
  */
 function collectSpecs(
   sources: readonly Source[],
   plugins: Plugins,
-  isAll = true,
+  allFilesRead = true,
 ): { specs: Specs; problems: SpecProblem[] } {
   const schemas = documentSchemas(plugins);
   const specs: Specs = {
@@ -51,59 +52,60 @@ function collectSpecs(
     trains: new Map(),
   };
   const problems: SpecProblem[] = [];
-  const named = new Map<string, SpecProblem>();
-  const runs: {
+  const definitions = new Map<string, SpecProblem>();
+  const references: {
     document: SourceDocument;
     cluster: string;
-    /** Where it is named. */
+    /** The key in `spec` that names the cluster. */
     key: string;
-    fit: (cluster: ClusterSpec) => SpecProblem[];
+    checkAgainst: (cluster: ClusterSpec) => SpecProblem[];
   }[] = [];
-  const fleets: (() => SpecProblem[])[] = [];
-  let complete = isAll;
+  const fleetChecks: (() => SpecProblem[])[] = [];
+  let complete = allFilesRead;
   for (const source of sources) {
     const read = readDocuments(source);
     problems.push(...read.problems);
     if (read.problems.length > 0) complete = false;
     for (const document of read.documents) {
-      const kind = kindOf(document);
+      const kind = readKind(document);
       if (typeof kind !== 'string') {
         problems.push(...kind);
         complete = false;
         continue;
       }
-      const wrong = [
+      const errors = [
         ...keysThatAreNoText(document),
-        ...duplicateOf(document, kind, named),
-        ...check(document, schemas[kind]),
+        ...registerName(document, kind, definitions),
+        ...schemaProblems(document, schemas[kind]),
       ];
-      if (wrong.length === 0) {
+      if (errors.length === 0) {
         const value = { ...partOf(document, 'metadata'), ...partOf(document, 'spec') };
-        const { kept, clusters, check: more, fit, fitAll } = documentKinds[kind];
+        const { collection, clusters, check, checkAgainst, checkFleet } = documentKinds[kind];
         const parsed = kinds[kind].parse(value) as AnyDocument;
         const locate = (mistakes: Iterable<Mistake> = []): SpecProblem[] =>
           [...mistakes].map((mistake) => problemAt(document, ['spec', ...mistake.path], mistake));
-        wrong.push(...locate(more?.(parsed)));
+        errors.push(...locate(check?.(parsed)));
         for (const key of clusters) {
-          const fits = (cluster: ClusterSpec) => locate(fit?.(parsed, cluster, specs));
-          runs.push({ document, cluster: parsed[key], key, fit: fits });
+          const checkCluster = (cluster: ClusterSpec) => locate(checkAgainst?.(parsed, cluster, specs));
+          references.push({ document, cluster: parsed[key], key, checkAgainst: checkCluster });
         }
-        if (fitAll) fleets.push(() => locate(fitAll(parsed, [...specs.clusters.values()])));
-        (specs[kept] as Map<string, unknown>).set(parsed.name, parsed);
+        if (checkFleet) fleetChecks.push(() => locate(checkFleet(parsed, [...specs.clusters.values()])));
+        (specs[collection] as Map<string, unknown>).set(parsed.name, parsed);
       }
-      problems.push(...wrong);
+      problems.push(...errors);
     }
   }
-  // A document that could not be read may be the very cluster: then nothing is said about its absence.
-  if (complete) problems.push(...runs.flatMap((r) => missingCluster(r, [...named.keys()])));
+  // An unreadable document might define the cluster, so report missing clusters only if all were read.
+  if (complete) problems.push(...references.flatMap((r) => missingCluster(r, [...definitions.keys()])));
   problems.push(
-    ...runs.flatMap((run) => {
-      const cluster = specs.clusters.get(run.cluster);
-      return cluster ? run.fit(cluster) : [];
+    ...references.flatMap((reference) => {
+      const cluster = specs.clusters.get(reference.cluster);
+      return cluster ? reference.checkAgainst(cluster) : [];
     }),
   );
-  const written = [...named.keys()].filter((key) => key.startsWith('Cluster '));
-  if (complete && written.length === specs.clusters.size) problems.push(...fleets.flatMap((fit) => fit()));
+  const declaredClusters = [...definitions.keys()].filter((key) => key.startsWith('Cluster '));
+  if (complete && declaredClusters.length === specs.clusters.size)
+    problems.push(...fleetChecks.flatMap((check) => check()));
   return { specs, problems };
 }
 
@@ -114,8 +116,8 @@ const partOf = (document: SourceDocument, key: 'metadata' | 'spec'): object => {
 
 const isKind = (kind: string): kind is Kind => Object.hasOwn(kinds, kind);
 
-/** The kind of a document, or what keeps it from having one. */
-function kindOf(document: SourceDocument): Kind | SpecProblem[] {
+/** Returns the kind of a document, or the problems with its `apiVersion` or `kind`. */
+function readKind(document: SourceDocument): Kind | SpecProblem[] {
   const { value } = document;
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     const message = `found ${Array.isArray(value) ? 'a list' : 'a single value'}, but expected a document with apiVersion, kind, metadata and spec`;
@@ -134,38 +136,44 @@ function kindOf(document: SourceDocument): Kind | SpecProblem[] {
   const kind = valueAt(value, ['kind']);
   const known = Object.keys(kinds).map(kindName);
   if (typeof kind === 'string' && isKind(kind)) return kind;
-  const near = typeof kind === 'string' ? nearestWord(kind, [...known, ...Object.keys(kinds)]) : undefined;
+  const suggestion =
+    typeof kind === 'string' ? nearestWord(kind, [...known, ...Object.keys(kinds)]) : undefined;
   return [
     problemAt(document, ['kind'], {
       message: `${kind === undefined ? '"kind" is missing;' : `found ${showValue(kind, ['kind'])}, but`} expected one of ${known.join(', ')}`,
       remedy:
-        near === undefined
+        suggestion === undefined
           ? 'Set "kind" to one of the supported document kinds.'
-          : `Did you mean "${kindName(near)}"?`,
+          : `Did you mean "${kindName(suggestion)}"?`,
     }),
   ];
 }
 
-function check(document: SourceDocument, schema: ZodType): SpecProblem[] {
+function schemaProblems(document: SourceDocument, schema: ZodType): SpecProblem[] {
   const parsed = schema.safeParse(document.value);
   return parsed.success
     ? []
     : parsed.error.issues.flatMap((issue) => problemsOfIssue(document, schema, issue));
 }
 
-function duplicateOf(document: SourceDocument, kind: Kind, named: Map<string, SpecProblem>): SpecProblem[] {
+/** Records where a name is defined, and returns a problem if the name is already taken for this kind. */
+function registerName(
+  document: SourceDocument,
+  kind: Kind,
+  definitions: Map<string, SpecProblem>,
+): SpecProblem[] {
   const name = valueAt(document.value, ['metadata', 'name']);
   if (typeof name !== 'string') return [];
   const key = `${kind} ${name}`;
-  const here = problemAt(document, ['metadata', 'name'], { message: '', remedy: '' });
-  const first = named.get(key);
+  const location = problemAt(document, ['metadata', 'name'], { message: '', remedy: '' });
+  const first = definitions.get(key);
   if (!first) {
-    named.set(key, here);
+    definitions.set(key, location);
     return [];
   }
   return [
     {
-      ...here,
+      ...location,
       message: `${kindName(kind)} "${name}" is already defined at ${first.file}:${first.line}`,
       remedy: 'Remove or rename one of the two documents.',
     },
@@ -174,15 +182,15 @@ function duplicateOf(document: SourceDocument, kind: Kind, named: Map<string, Sp
 
 function missingCluster(
   { document, cluster, key }: { document: SourceDocument; cluster: string; key: string },
-  named: readonly string[],
+  definitions: readonly string[],
 ): SpecProblem[] {
-  const clusters = named.flatMap((n) => (n.startsWith('Cluster ') ? [n.slice('Cluster '.length)] : []));
+  const clusters = definitions.flatMap((n) => (n.startsWith('Cluster ') ? [n.slice('Cluster '.length)] : []));
   if (clusters.includes(cluster)) return [];
-  const near = nearestWord(cluster, clusters);
+  const suggestion = nearestWord(cluster, clusters);
   return [
     problemAt(document, ['spec', key], {
       message: `the input files do not define Cluster "${cluster}" (available: ${clusters.join(', ') || 'none'})`,
-      remedy: `${near === undefined ? 'Also' : `Did you mean "${near}"? If not, also`} pass the file that defines the cluster.`,
+      remedy: `${suggestion === undefined ? 'Also' : `Did you mean "${suggestion}"? If not, also`} pass the file that defines the cluster.`,
     }),
   ];
 }
@@ -214,6 +222,6 @@ export async function loadSpecs(files: readonly string[], modules: readonly stri
   const plugins = await loadPlugins(modules);
   const { sources, unreadable } = await readFiles(files);
   if (unreadable.length === 0) return parseSpecs(sources, plugins);
-  // What is wrong in the other files is reported as well, but not what the missing file may hold.
+  // Also report the problems in the readable files.
   throw new SpecError([...unreadable, ...collectSpecs(sources, plugins, false).problems]);
 }

@@ -5,21 +5,26 @@ import { problemAt, sourceTextAt, valueAt, writePath } from './document-schemas.
 import { addSpellings, spellingsOf } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 
+/*
+ * Converts Zod validation issues to problems with a file location and a suggested fix. Messages never include
+ * a value that could be a secret.
+ */
+
 type Issue = z.core.$ZodIssue;
 
-/** What zod found, in the words of the user's file. The values of secrets are never in it. */
+/** Converts one Zod issue. `parent` is the path of the enclosing issue, if any. */
 export function problemsOfIssue(
   document: SourceDocument,
   schema: ZodType,
   issue: Issue,
-  at: Path = [],
+  parent: Path = [],
 ): SpecProblem[] {
-  const path = [...at, ...issue.path];
+  const path = [...parent, ...issue.path];
   switch (issue.code) {
     case 'unrecognized_keys':
       return issue.keys.map((key) => unknownKey(document, schema, path, key));
     case 'invalid_union':
-      return ofUnion(document, schema, issue, path);
+      return unionProblems(document, schema, issue, path);
     case 'invalid_key':
       return [badKey(document, path, issue.issues[0]?.message ?? 'a different key')];
     case 'invalid_element':
@@ -31,26 +36,29 @@ export function problemsOfIssue(
     case 'too_big':
     case 'not_multiple_of':
     case 'custom':
-      return [badValue(document, path, needOf(issue))];
+      return [badValue(document, path, describeExpected(issue))];
   }
 }
 
 const mergeKey = '<<';
 
 function unknownKey(document: SourceDocument, schema: ZodType, parent: Path, key: string): SpecProblem {
-  const spaceless = /^[A-Za-z0-9_.-]+[:=]/.test(key);
+  const lacksSpace = /^[A-Za-z0-9_.-]+[:=]/.test(key);
   return problemAt(document, [...parent, key], {
     onKey: true,
     shownPath: writePath(parent),
     message: `unknown key ${showKey(key)}`,
-    remedy: spaceless
+    remedy: lacksSpace
       ? 'Separate the key from its value with a colon and a space.'
       : adviseOnKey(schema, document.value, parent, key),
   });
 }
 
-/** Of several shapes, the problems with the one that comes nearest: it has the deepest problems. */
-function ofUnion(
+/**
+ * Reports the issues of the first union branch whose outer type matches, or else lists the allowed
+ * alternatives.
+ */
+function unionProblems(
   document: SourceDocument,
   schema: ZodType,
   issue: Extract<Issue, { code: 'invalid_union' }>,
@@ -64,26 +72,26 @@ function ofUnion(
   }
   const wanted = discriminated
     ? options.map((o) => `"${o}"`)
-    : issue.errors.flatMap((branch) => branch.filter(isAtRoot).map(needOf));
+    : issue.errors.flatMap((branch) => branch.filter(isAtRoot).map(describeExpected));
   return [badValue(document, path, [...new Set(wanted)].join(' or '), options)];
 }
 
 const isAtRoot = (issue: Issue): boolean => issue.path.length === 0 && issue.code !== 'unrecognized_keys';
 
-function badKey(document: SourceDocument, path: Path, need: string): SpecProblem {
+function badKey(document: SourceDocument, path: Path, expected: string): SpecProblem {
   const key = String(path.at(-1));
   return problemAt(document, path, {
     onKey: true,
     shownPath: writePath(path.slice(0, -1)),
-    message: `invalid key ${showKey(key)}: expected ${need}`,
-    remedy: `Change the key to ${need}.`,
+    message: `invalid key ${showKey(key)}: expected ${expected}`,
+    remedy: `Change the key to ${expected}.`,
   });
 }
 
 function badValue(
   document: SourceDocument,
   path: Path,
-  need: string,
+  expected: string,
   options: readonly string[] = [],
 ): SpecProblem {
   const value = valueAt(document.value, path);
@@ -91,32 +99,33 @@ function badValue(
     const key = path.length === 0 ? 'the document' : `"${String(path.at(-1))}"`;
     return problemAt(document, path, {
       message: `${key} is missing`,
-      remedy: `Add the key and specify ${need}.`,
+      remedy: `Add the key and specify ${expected}.`,
     });
   }
-  if (typeof value === 'string' && need.includes(secretSyntax)) return plainSecret(document, path);
-  const asText = needsText(need) && (typeof value === 'number' || typeof value === 'boolean');
-  if (asText) return unquoted(document, path, value, need);
+  if (typeof value === 'string' && expected.includes(secretSyntax)) return plainSecret(document, path);
+  const asText = expectsString(expected) && (typeof value === 'number' || typeof value === 'boolean');
+  if (asText) return unquoted(document, path, value, expected);
   const suggestion = typeof value === 'string' ? didYouMean(value, options) : undefined;
   return problemAt(document, path, {
-    message: `found ${showValue(value, path)}, but expected ${need}`,
+    message: `found ${showValue(value, path)}, but expected ${expected}`,
     remedy:
       suggestion ??
-      `Specify ${need}${takesPlugins(path) ? ', or use --plugin <file> to load the plugin that defines this value' : ''}.`,
+      `Specify ${expected}${takesPlugins(path) ? ', or use --plugin <file> to load the plugin that defines this value' : ''}.`,
   });
 }
 
-/** Whether a system, host or router is named here. */
+/** Returns whether the path selects a system, host kind or router, all of which plugins can add. */
 const takesPlugins = (path: Path): boolean =>
   /^spec\.(system|nodes\[\d+\]\.host\.kind|routing(\[\d+\])?\.kind)$/.test(writePath(path));
 
 const stringType = 'a string';
-const needsText = (need: string): boolean => need === stringType || need.startsWith(`${stringType} or `);
+const expectsString = (expected: string): boolean =>
+  expected === stringType || expected.startsWith(`${stringType} or `);
 
 /** Every schema that accepts a secret reference shows this syntax in its error, including the schemas of plugins. */
 const secretSyntax = 'env:NAME';
 
-/** Says nothing of the value, not even its length. */
+/** Reports a literal secret without revealing its value or length. */
 function plainSecret(document: SourceDocument, path: Path): SpecProblem {
   const name = String(path.at(-1))
     .replaceAll(/[^A-Za-z0-9]+/g, '_')
@@ -127,37 +136,42 @@ function plainSecret(document: SourceDocument, path: Path): SpecProblem {
   });
 }
 
-/** `to: 17.10` is the number 17.1 for YAML: only quotes keep it. */
-function unquoted(document: SourceDocument, path: Path, value: number | boolean, need: string): SpecProblem {
+/** Reports a value that needs quotes. For example, YAML parses `to: 17.10` as the number 17.1. */
+function unquoted(
+  document: SourceDocument,
+  path: Path,
+  value: number | boolean,
+  expected: string,
+): SpecProblem {
   const hidden = looksSecret(path);
   const source = sourceTextAt(document, path) ?? String(value);
-  const read = source === String(value) ? '' : ` (written as ${source})`;
+  const sourceNote = source === String(value) ? '' : ` (written as ${source})`;
   return problemAt(document, path, {
     message: hidden
-      ? `found a ${typeof value} (value hidden), but expected ${need}`
-      : `found the unquoted ${typeof value} ${value}${read}, but expected ${need}`,
+      ? `found a ${typeof value} (value hidden), but expected ${expected}`
+      : `found the unquoted ${typeof value} ${value}${sourceNote}, but expected ${expected}`,
     remedy: hidden
       ? 'Put the value in quotes.'
       : `Put the value in quotes, as in ${String(path.at(-1))}: "${source}".`,
   });
 }
 
-/** What is needed, as a noun phrase that can follow "expected" or "Specify". */
-function needOf(issue: Issue): string {
+/** Describes the expected value as a noun phrase that can follow "expected" or "Specify". */
+function describeExpected(issue: Issue): string {
   switch (issue.code) {
     case 'invalid_type':
       // Replace zod's default message, but keep a custom message from the schema.
       return issue.message.startsWith('Invalid input')
-        ? (typeWords[issue.expected] ?? issue.expected)
+        ? (typeNames[issue.expected] ?? issue.expected)
         : issue.message;
     case 'invalid_value':
       return issue.values.length === 1
         ? `"${String(issue.values[0])}"`
         : `one of ${issue.values.map(String).join(', ')}`;
     case 'too_small':
-      return `${issue.inclusive === false ? 'more than' : 'at least'} ${countOf(issue.minimum, issue.origin)}`;
+      return `${issue.inclusive === false ? 'more than' : 'at least'} ${formatLimit(issue.minimum, issue.origin)}`;
     case 'too_big':
-      return `${issue.inclusive === false ? 'less than' : 'at most'} ${countOf(issue.maximum, issue.origin)}`;
+      return `${issue.inclusive === false ? 'less than' : 'at most'} ${formatLimit(issue.maximum, issue.origin)}`;
     case 'invalid_format':
     case 'custom':
     case 'not_multiple_of':
@@ -169,7 +183,7 @@ function needOf(issue: Issue): string {
   }
 }
 
-const typeWords: Readonly<Record<string, string>> = {
+const typeNames: Readonly<Record<string, string>> = {
   string: stringType,
   int: 'an integer',
   number: 'a number',
@@ -179,23 +193,25 @@ const typeWords: Readonly<Record<string, string>> = {
   record: 'a map',
 };
 
-function countOf(limit: number | bigint, origin: string): string {
+function formatLimit(limit: number | bigint, origin: string): string {
   if (origin === 'array' || origin === 'set') return counted(Number(limit), 'entry', 'entries');
   return origin === 'string' ? counted(Number(limit), 'character') : String(limit);
 }
 
 type Schema = z.core.JSONSchema.BaseSchema;
 
-/** What to say about a key that is not known at `parent`, judged by the schema of the document. */
+/**
+ * Returns the fix for an unknown key: a similar key, another location for the key, or the list of valid keys.
+ */
 function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string): string {
   if (key === mergeKey)
     return 'YAML merge keys are not supported. Use an alias for the whole value, or write out each key.';
-  const schema = schemaOf(type);
+  const schema = toJsonSchema(type);
   const map = schemaAt(schema, document, parent);
   const known = keysOf(map);
   const near = nearestWord(key, Object.keys(map.properties ?? {}));
   if (near !== undefined) return `Did you mean "${spellingsOf([...parent, near])[0]}"?`;
-  const elsewhere = placesOf(schema, key, []);
+  const elsewhere = findKeyPaths(schema, key, []);
   const first = elsewhere[0];
   if (first) return `Did you mean ${writePath(first)}?`;
   return known.length === 0
@@ -203,33 +219,35 @@ function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string
     : `Remove the key. Valid keys at this level: ${known.join(', ')}.`;
 }
 
-/** Every document kind as JSON Schema, made once: plain data is easier to walk than zod types. */
-const made = new WeakMap<ZodType, Schema>();
-function schemaOf(type: ZodType): Schema {
-  const cached = made.get(type);
+/** Caches the JSON Schema of each document kind, which is easier to traverse than its Zod type. */
+const schemaCache = new WeakMap<ZodType, Schema>();
+function toJsonSchema(type: ZodType): Schema {
+  const cached = schemaCache.get(type);
   if (cached) return cached;
   const schema = z.toJSONSchema(type, { io: 'input', unrepresentable: 'any' });
   addSpellings(schema);
-  made.set(type, schema);
+  schemaCache.set(type, schema);
   return schema;
 }
 
 function schemaAt(schema: Schema, document: unknown, path: Path): Schema {
-  let at = choose(schema, document);
+  let current = selectBranch(schema, document);
   for (const [depth, part] of path.entries()) {
     const next =
-      typeof part === 'number' ? at.items : (at.properties?.[String(part)] ?? at.additionalProperties);
+      typeof part === 'number'
+        ? current.items
+        : (current.properties?.[String(part)] ?? current.additionalProperties);
     if (typeof next !== 'object' || Array.isArray(next)) return {};
-    at = choose(next, valueAt(document, path.slice(0, depth + 1)));
+    current = selectBranch(next, valueAt(document, path.slice(0, depth + 1)));
   }
-  return at;
+  return current;
 }
 
-/** Of several shapes, the one whose constants are those of the value; otherwise one that is a map. */
-function choose(schema: Schema, value: unknown): Schema {
+/** Selects the union branch whose constants match the value, or else the first branch that is a map. */
+function selectBranch(schema: Schema, value: unknown): Schema {
   const options = (schema.oneOf ?? schema.anyOf ?? []).filter((o) => typeof o === 'object');
   if (options.length === 0) return schema;
-  const fitting = options.find((option) => {
+  const match = options.find((option) => {
     const constants = Object.entries(option.properties ?? {}).filter(
       ([, p]) => typeof p === 'object' && p.const !== undefined,
     );
@@ -238,7 +256,7 @@ function choose(schema: Schema, value: unknown): Schema {
       constants.every(([key, p]) => typeof p === 'object' && p.const === valueAt(value, [key]))
     );
   });
-  return fitting ?? options.find((o) => o.properties !== undefined) ?? schema;
+  return match ?? options.find((o) => o.properties !== undefined) ?? schema;
 }
 
 const keysOf = (schema: Schema): string[] =>
@@ -246,14 +264,14 @@ const keysOf = (schema: Schema): string[] =>
     typeof child === 'object' && child.deprecated === true ? [] : [key],
   );
 
-/** Where else in the document a key of this name belongs. */
-function placesOf(schema: Schema, key: string, path: Path): Path[] {
+/** Returns all paths at which the schema allows the key. */
+function findKeyPaths(schema: Schema, key: string, path: Path): Path[] {
   const here = schema.properties?.[key] === undefined ? [] : [[...path, spellingsOf([...path, key])[0]]];
   const below = Object.entries(schema.properties ?? {}).flatMap(([name, child]) =>
-    typeof child === 'object' ? placesOf(child, key, [...path, name]) : [],
+    typeof child === 'object' ? findKeyPaths(child, key, [...path, name]) : [],
   );
   const options = [...(schema.oneOf ?? []), ...(schema.anyOf ?? [])].flatMap((option) =>
-    typeof option === 'object' ? placesOf(option, key, path) : [],
+    typeof option === 'object' ? findKeyPaths(option, key, path) : [],
   );
   return [...here, ...below, ...options];
 }
@@ -264,20 +282,20 @@ export function didYouMean(word: string, known: readonly string[]): string | und
   return near === undefined ? undefined : `Did you mean "${near}"?`;
 }
 
-/** The word among `known` that was probably meant, or `undefined` when none is near. */
+/** Returns the closest known word, or undefined if it needs more than about one edit per three characters. */
 export function nearestWord(word: string, known: readonly string[]): string | undefined {
-  const wanted = normal(word);
+  const wanted = normalize(word);
   const ranked = known
-    .map((candidate) => ({ candidate, distance: editDistance(wanted, normal(candidate)) }))
+    .map((candidate) => ({ candidate, distance: editDistance(wanted, normalize(candidate)) }))
     .sort((a, b) => a.distance - b.distance);
   const best = ranked[0];
   const limit = Math.max(1, Math.floor(word.length / 3));
   return best && best.distance <= limit ? best.candidate : undefined;
 }
 
-const normal = (word: string): string => word.toLowerCase().replaceAll(/[-_]/g, '');
+const normalize = (word: string): string => word.toLowerCase().replaceAll(/[-_]/g, '');
 
-/** Insertions, deletions, replacements and swaps of neighbours. */
+/** Counts the insertions, deletions, substitutions and adjacent transpositions that turn `a` into `b`. */
 function editDistance(a: string, b: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, j) => j);
@@ -297,13 +315,13 @@ function editDistance(a: string, b: string): number {
 
 const secretWords = /pass(word|wd|phrase)?|pwd|secret|token|credential|key|private|auth|salt/i;
 
-/** Whether a value at this path may be a secret: such values are never shown. */
+/** Returns whether a key in the path suggests that the value is a secret. */
 const looksSecret = (path: Path): boolean =>
   path.some((part) => typeof part === 'string' && secretWords.test(part));
 
 /**
- * What was found, for a message. The value itself is shown only where it cannot be a secret: not below a key
- * that names one, and no text that could hold one (a URL with a password, a long opaque string).
+ * Describes a value for an error message. The value is hidden if its path suggests a secret, or if it could
+ * contain one, as a URL or a long string can.
  */
 export function showValue(value: unknown, path: Path): string {
   if (value === undefined) return 'nothing';
@@ -320,7 +338,9 @@ export function showValue(value: unknown, path: Path): string {
     : `${type} of ${value.length} characters`;
 }
 
-/** A key as it may be shown: `password:x` without a space is one key in YAML, and its end is not shown. */
+/**
+ * Describes a key for an error message. YAML parses `password:x` as a single key, so its suffix is hidden.
+ */
 function showKey(key: string): string {
   if (key === mergeKey || /^[A-Za-z0-9_.-]{1,40}$/.test(key)) return `"${key}"`;
   const name = /^([A-Za-z0-9_.-]{1,40})[:=]/.exec(key)?.[1];

@@ -4,24 +4,27 @@ import { withStoredSpellings } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 
 export interface Source {
-  /** As the user named it; only for messages. */
+  /** The path as the user specified it. It is used only in messages. */
   readonly file: string;
   readonly text: string;
 }
 
-/** The documents of one file, or what keeps it from being read as YAML (JSON is a part of YAML). */
+/**
+ * Splits a YAML or JSON file into documents, and converts renamed keys to their stored spellings. If the file
+ * has a syntax error, only problems are returned.
+ */
 export function readDocuments({ file, text }: Source): {
   documents: readonly SourceDocument[];
   problems: readonly SpecProblem[];
 } {
   const lines = new LineCounter();
   const parsed = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false, version: '1.2' });
-  const found = 'empty' in parsed ? [] : parsed.filter((d) => !isNothing(d.contents) || d.errors.length > 0);
-  // Messages of the parser may quote what stands there, which may be a secret: ours say what is wrong only.
-  const problems = found.flatMap((d) =>
-    [...d.errors, ...d.warnings].map((e) => problemAtOffset({ file, lines }, e.pos[0], syntax[e.code])),
+  const nonEmpty = 'empty' in parsed ? [] : parsed.filter((d) => !isEmpty(d.contents) || d.errors.length > 0);
+  // Replace the parser's messages, because they can quote source text that contains a secret.
+  const problems = nonEmpty.flatMap((d) =>
+    [...d.errors, ...d.warnings].map((e) => problemAtOffset({ file, lines }, e.pos[0], syntaxErrors[e.code])),
   );
-  if (found.length === 0) {
+  if (nonEmpty.length === 0) {
     problems.push({
       file,
       line: 1,
@@ -34,7 +37,7 @@ export function readDocuments({ file, text }: Source): {
     });
   }
   if (problems.length > 0) return { documents: [], problems };
-  const documents = found.flatMap((yaml) => {
+  const documents = nonEmpty.flatMap((yaml) => {
     try {
       const { value, conflicts } = withStoredSpellings(yaml.toJS());
       const document = { file, lines, yaml, value };
@@ -43,17 +46,17 @@ export function readDocuments({ file, text }: Source): {
       );
       return [document];
     } catch (error) {
-      // An alias without its anchor, or aliases that multiply without end; the reason names the alias.
+      // The parser throws `ReferenceError` for an alias without an anchor and for excessive alias expansion.
       if (!(error instanceof ReferenceError)) throw error;
-      problems.push(problemAtOffset({ file, lines }, yaml.range[0], syntax.BAD_ALIAS));
+      problems.push(problemAtOffset({ file, lines }, yaml.range[0], syntaxErrors.BAD_ALIAS));
       return [];
     }
   });
   return { documents, problems };
 }
 
-/** What stands between two `---`, or after the last: nothing, or comments only. */
-const isNothing = (contents: unknown): boolean =>
+/** Returns whether a document is empty or contains only comments, as after a trailing `---`. */
+const isEmpty = (contents: unknown): boolean =>
   contents === null || (isScalar(contents) && contents.value === null);
 
 const indentation = {
@@ -74,7 +77,7 @@ const anchors = {
   remedy: 'Use a literal value. If the value starts with "*", "&" or "!", put it in quotes.',
 };
 
-const syntax: Record<ErrorCode, { message: string; remedy: string }> = {
+const syntaxErrors: Record<ErrorCode, { message: string; remedy: string }> = {
   DUPLICATE_KEY: { message: 'duplicate key', remedy: 'Remove one of the two entries.' },
   TAB_AS_INDENT: { message: 'YAML does not allow tabs for indentation', remedy: 'Indent with spaces.' },
   BAD_INDENT: indentation,

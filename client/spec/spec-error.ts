@@ -31,22 +31,22 @@ export interface SpecProblem {
 export class SpecError extends RollgateError {
   constructor(readonly problems: readonly SpecProblem[]) {
     const codes = new Set(problems.map((p) => p.code));
-    const only = problems[0];
+    const first = problems[0];
     super(
-      codes.size === 1 && only ? only.code : 'SPEC_INVALID',
+      codes.size === 1 && first ? first.code : 'SPEC_INVALID',
       problems.map(describeProblem).join('\n'),
-      problems.length === 1 && only
-        ? only.remedy
-        : problems.map((p) => `${place(p)}: ${p.remedy}`).join('\n'),
+      problems.length === 1 && first
+        ? first.remedy
+        : problems.map((p) => `${formatLocation(p)}: ${p.remedy}`).join('\n'),
     );
   }
 }
 
-/** `cluster.yaml:12:9 spec.nodes[1].address: found "db", needs an address …` */
+/** Formats a problem as in `cluster.yaml:12:9 spec.nodes[1].address: <message>`. */
 export function describeProblem(problem: SpecProblem): string {
-  return `${place(problem)}${problem.path === '' ? '' : ` ${problem.path}`}: ${problem.message}`;
+  return `${formatLocation(problem)}${problem.path === '' ? '' : ` ${problem.path}`}: ${problem.message}`;
 }
 
-function place({ file, line, column }: SpecProblem): string {
+function formatLocation({ file, line, column }: SpecProblem): string {
   return line === 0 ? file : `${file}:${line}:${column}`;
 }

@@ -13,21 +13,24 @@ export interface TrainSpecs {
   readonly clusters: readonly ClusterSpec[];
 }
 
-/** What keeps a train from ever reaching its end, as far as the documents tell it. */
+/**
+ * Finds problems in the documents that would prevent a release train from finishing: a mismatch between the
+ * train and its clusters, maintenance windows that never overlap, or a state that is too large for Temporal.
+ */
 export function trainProblems({ train, clusters }: TrainSpecs): FleetProblem[] {
-  const found = fleetProblems(train, clusters);
-  if (found.length > 0) return found;
+  const problems = fleetProblems(train, clusters);
+  if (problems.length > 0) return problems;
   const documents = packTrain(train, clusters);
-  return [...neverOpen(documents), ...tooLarge(documents)];
+  return [...windowProblems(documents), ...sizeProblems(documents)];
 }
 
-function neverOpen({ spec, fleet }: TrainDocuments): FleetProblem[] {
-  // A year from now has both clock changes.
-  const isNever = fleet.calendars.map(({ windows }) => {
+function windowProblems({ spec, fleet }: TrainDocuments): FleetProblem[] {
+  // The search covers the next year, which includes both daylight saving time changes.
+  const neverOpens = fleet.calendars.map(({ windows }) => {
     const openness = opennessAt([{ windows: spec.windows }, { windows }], Date.now());
     return openness.kind === 'closed' && !openness.next;
   });
-  const names = fleet.clusters.filter((c) => isNever[c.calendar ?? -1]).map((c) => c.name);
+  const names = fleet.clusters.filter((c) => neverOpens[c.calendar ?? -1]).map((c) => c.name);
   if (names.length === 0) return [];
   return [
     {
@@ -39,19 +42,22 @@ function neverOpen({ spec, fleet }: TrainDocuments): FleetProblem[] {
   ];
 }
 
-/** Temporal takes 2 MiB a payload; the rest is for events, requests, messages and a codec. */
-const mostBytes = 1.5 * 1024 ** 2;
-/** What the train may come to note of one cluster, bytes. */
+/**
+ * Temporal limits a payload to 2 MiB. The remainder is reserved for events, requests, messages and codec
+ * overhead.
+ */
+const maxStateBytes = 1.5 * 1024 ** 2;
+/** The space reserved for the progress of each cluster. */
 const progressBytes = 600;
 
-function tooLarge(documents: TrainDocuments): FleetProblem[] {
+function sizeProblems(documents: TrainDocuments): FleetProblem[] {
   const count = documents.fleet.clusters.length;
   const bytes = Buffer.byteLength(JSON.stringify(documents)) + count * progressBytes;
-  if (bytes <= mostBytes) return [];
+  if (bytes <= maxStateBytes) return [];
   return [
     {
       path: ['only'],
-      message: `the configuration and progress data for ${count} clusters needs ${Math.ceil(bytes / 1024)} KiB, but a release train can store at most ${mostBytes / 1024} KiB in Temporal`,
+      message: `the configuration and progress data for ${count} clusters needs ${Math.ceil(bytes / 1024)} KiB, but a release train can store at most ${maxStateBytes / 1024} KiB in Temporal`,
       remedy: 'Split the clusters across several release trains with spec.only.labels.',
     },
   ];

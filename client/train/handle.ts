@@ -63,10 +63,11 @@ export interface TrainHandle {
   update(input: TrainAsker & TrainSpecs): Promise<ControlReply>;
 }
 
+/** Creates the handle for the release train whose first workflow execution is `runId`. */
 export function followTrain(sessions: SessionSource, name: string, runId: string): TrainHandle {
   const key = { workflowId: trainIdOf(name), runId };
   const commands = { status: `rollgate train status ${name}`, list: 'rollgate train list' };
-  const status = (): Promise<Train> => stateNow(sessions, key, endedInTemporal);
+  const status = (): Promise<Train> => stateNow(sessions, key, markTerminated);
   const control =
     (action: TrainControl) =>
     async (input: TrainControlInput = {}): Promise<ControlReply> =>
@@ -98,7 +99,10 @@ export function followTrain(sessions: SessionSource, name: string, runId: string
   };
 }
 
-/** @throws RollgateError `RUN_NOT_FOUND` */
+/**
+ * Returns a handle to an existing release train.
+ * @throws `RUN_NOT_FOUND` if there is no such train.
+ */
 export async function getTrain(
   sessions: SessionSource,
   nameOrId: string,
@@ -109,18 +113,18 @@ export async function getTrain(
     throw new RollgateError('USAGE', `invalid release train name "${name.slice(0, 80)}"`, listRemedy);
   const { client } = await sessions.open();
   const workflowId = trainIdOf(name);
-  const found = await describeIfExists(client.workflow.getHandle(workflowId, runId)).catch(
+  const description = await describeIfExists(client.workflow.getHandle(workflowId, runId)).catch(
     rethrowFor(workflowId),
   );
-  if (found) return followTrain(sessions, name, firstRunIdOf(found));
-  const which = runId === undefined ? name : `${name} with ID ${runId}`;
-  throw new RollgateError('RUN_NOT_FOUND', `release train ${which} was not found`, listRemedy);
+  if (description) return followTrain(sessions, name, firstRunIdOf(description));
+  const label = runId === undefined ? name : `${name} with ID ${runId}`;
+  throw new RollgateError('RUN_NOT_FOUND', `release train ${label} was not found`, listRemedy);
 }
 
 const listRemedy = 'Use "rollgate train list" to list the release trains in this namespace.';
 
-/** The last state says that it goes on, and nothing does any more but its runs. */
-function endedInTemporal(train: Train, { status, closeTime }: WorkflowExecutionDescription): Train {
+/** Marks a train as aborted after its workflow was closed externally. The runs that it started continue. */
+function markTerminated(train: Train, { status, closeTime }: WorkflowExecutionDescription): Train {
   const { wanted, progress } = train;
   if (progress.endedAt !== undefined) return train;
   const at = (closeTime ?? new Date()).toISOString();

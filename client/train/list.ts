@@ -27,26 +27,26 @@ export interface TrainListing {
   readonly endedAt?: string;
 }
 
-/** Those in progress first, then the newest. Temporal's list lags behind by up to a second or two. */
+/** Lists active trains, then finished ones, newest first. Temporal's list can lag by a second or two. */
 export async function listTrains(session: Session, limit: number): Promise<TrainListing[]> {
   const terms = [`WorkflowType = '${trainWorkflowType}'`];
   const workflows = await listWorkflows(session, terms, limit).catch(rethrowFor('the list of trains'));
-  return workflows.map((found) => {
-    const { workflowId, memo = {}, raw } = found;
-    const text = (key: string): string => (typeof memo[key] === 'string' ? memo[key] : '');
+  return workflows.map((info) => {
+    const { workflowId, memo = {}, raw } = info;
+    const memoText = (key: string): string => (typeof memo[key] === 'string' ? memo[key] : '');
     return {
       name: workflowId.slice(trainIdOf('').length),
       workflowId,
       // Not every server lists the first execution of a workflow that has continued as new.
-      runId: text('id') || (raw.firstRunId ?? '') || found.runId,
-      system: text('system'),
-      to: text('to'),
+      runId: memoText('id') || (raw.firstRunId ?? '') || info.runId,
+      system: memoText('system'),
+      to: memoText('to'),
       clusters: Number(memo['clusters'] ?? 0),
-      status: text('status'),
-      workflow: found.status.name.toLowerCase(),
-      // Its history begins anew every day.
-      startedAt: text('startedAt') || found.startTime.toISOString(),
-      endedAt: found.closeTime?.toISOString(),
+      status: memoText('status'),
+      workflow: info.status.name.toLowerCase(),
+      // A train continues as new every day, so only the memo has its original start time.
+      startedAt: memoText('startedAt') || info.startTime.toISOString(),
+      endedAt: info.closeTime?.toISOString(),
     };
   });
 }

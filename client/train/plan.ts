@@ -8,7 +8,12 @@ import { hasCode } from '../../temporal/errors.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
 import { documentsOf } from './start.js';
 
-/** What the plan of one cluster says. */
+/*
+ * Plans a release train, which upgrades many clusters in waves. The client requests a plan for each cluster,
+ * then simulates the schedule to estimate start times.
+ */
+
+/** The summary of the plan for one cluster. */
 interface Verdict {
   /**
    * The result of planning. `busy` means that the cluster was not planned because it has a run in progress,
@@ -89,29 +94,29 @@ interface Planner {
   plan(cluster: ClusterSpec, upgrade: RollingUpgradeSpec): Promise<Plan>;
 }
 
-/** Each plan opens connections to every node and machine of its cluster. */
-const plansAtOnce = 8;
+/** Concurrency is limited because each plan connects to every node and host of its cluster. */
+const maxConcurrentPlans = 8;
 
 export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Date.now): Promise<TrainPlan> {
   const documents = documentsOf(specs);
   const { spec, fleet } = documents;
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, spec.waves.find((w) => w.name === c.wave)]));
-  const waiting = specs.clusters.filter((c) => waveOf.has(c.name));
+  const queue = specs.clusters.filter((c) => waveOf.has(c.name));
   const verdicts = new Map<string, Verdict>();
-  const work = async (): Promise<void> => {
-    for (let cluster = waiting.shift(); cluster; cluster = waiting.shift()) {
+  const planQueued = async (): Promise<void> => {
+    for (let cluster = queue.shift(); cluster; cluster = queue.shift()) {
       const upgrade = upgradeOf(spec, cluster.name, waveOf.get(cluster.name)?.approval === true);
-      verdicts.set(cluster.name, await verdictOf(planner, cluster, upgrade));
+      verdicts.set(cluster.name, await planCluster(planner, cluster, upgrade));
     }
   };
-  // After an error that is of all clusters nothing more is asked.
-  await Promise.all(Array.from({ length: plansAtOnce }, work)).finally(() => waiting.splice(0));
+  // Only errors that affect all clusters are thrown. Empty the queue so that the other loops stop too.
+  await Promise.all(Array.from({ length: maxConcurrentPlans }, planQueued)).finally(() => queue.splice(0));
 
   const now = clock();
-  const times = (takesMs: (cluster: TrainCluster) => number) =>
-    forecast(documents, now, (c) => (verdicts.get(c.name)?.verdict === 'done' ? undefined : takesMs(c)));
-  const earliest = times((c) => c.nodes * spec.upgrade.soak);
-  const likely = times((c) => guessedMs(spec, c));
+  const simulate = (durationMs: (cluster: TrainCluster) => number) =>
+    forecast(documents, now, (c) => (verdicts.get(c.name)?.verdict === 'done' ? undefined : durationMs(c)));
+  const earliest = simulate((c) => c.nodes * spec.upgrade.soak);
+  const likely = simulate((c) => guessedMs(spec, c));
   const deadline = deadlineOf(documents);
   const clusters = fleet.clusters.map(({ name, wave }): PlannedCluster => {
     const run = likely.runs.get(name);
@@ -150,8 +155,8 @@ const iso = (time = Infinity): string | undefined =>
 
 const busy: Verdict = { verdict: 'busy', from: [], refusals: [], risks: [], approvals: [] };
 
-/** The plan of a cluster does not know that it is of a train, which has neither `--accept` nor `spec.accept`. */
-function forTrain(remedy: string): string {
+/** Rewrites a remedy for a train, which acknowledges risks in `upgrade.accept` instead of with `--accept`. */
+function trainRemedy(remedy: string): string {
   const acceptAs = [...remedy.matchAll(/--accept ([\w-]+)/g)].at(-1)?.[1];
   const setting = (name: string): string => `\`upgrade: { accept: [${name}] }\` in the ReleaseTrain spec`;
   const adapted =
@@ -165,7 +170,7 @@ function forTrain(remedy: string): string {
   return adapted.replaceAll(/`?--accept ([\w-]+)`?(?:, or in spec\.accept of your file)?/g, setting('$1'));
 }
 
-async function verdictOf(
+async function planCluster(
   planner: Planner,
   cluster: ClusterSpec,
   upgrade: RollingUpgradeSpec,
@@ -177,7 +182,7 @@ async function verdictOf(
     return {
       verdict: kind,
       ...termsIn(plan),
-      refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy: forTrain(remedy) })),
+      refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy: trainRemedy(remedy) })),
       approvals: steps.filter((step) => step.approval).map((step) => step.id),
     };
   } catch (error) {

@@ -8,7 +8,11 @@ import type { Session } from '../session.js';
 import { writePath } from '../spec/document-schemas.js';
 import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';
 
-/** Specs that a program has made have not passed the checks of files. @throws RollgateError `SPEC_INVALID` */
+/**
+ * Validates the specs of a release train and packs them as workflow input. Specs that were built in code have
+ * not passed the checks of `loadSpecs`.
+ * @throws `SPEC_INVALID` if the train is not valid for the clusters.
+ */
 export function documentsOf(specs: TrainSpecs): TrainDocuments {
   const { train, clusters } = specs;
   const names = new Set<string>();
@@ -31,8 +35,8 @@ export function documentsOf(specs: TrainSpecs): TrainDocuments {
 }
 
 /**
- * @returns the id of the train: that of the first execution
- * @throws RollgateError `RUN_ALREADY_RUNNING`
+ * Starts a release train and returns the ID of its first workflow execution.
+ * @throws `RUN_ALREADY_RUNNING` if a train with the same name is in progress.
  */
 export async function startTrain(session: Session, documents: TrainDocuments): Promise<string> {
   const { name, to } = documents.spec;

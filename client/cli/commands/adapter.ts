@@ -10,6 +10,11 @@ import { type Cli, Interrupted, type Paint } from '../cli.js';
 import { fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
+/*
+ * Implements `rollgate adapter test` and `rollgate adapter init`. An adapter is a user's executable through
+ * which rollgate observes and controls a custom service.
+ */
+
 export function adapterCommand(cli: Cli): Command {
   return new Command('adapter')
     .description(
@@ -44,7 +49,7 @@ function testCommand(cli: Cli): Command {
           'Pass the file of a single test cluster that is safe to disrupt.',
         );
         const { signal } = run.context;
-        // Loaded here alone, as for the command `worker`.
+        // Import the worker lazily, because it loads the native Temporal module and the database drivers.
         const { testAdapter } = await import('../../../worker/index.js');
         try {
           const checks = await testAdapter({
@@ -54,13 +59,13 @@ function testCommand(cli: Cli): Command {
             breakNodes: options.breakNodes === true,
             announce: run.log,
             accept: options.accept,
-            onTried: (tried) => {
-              if (run.output !== 'json') run.data(tried, triedLines(tried, run.paint).join('\n'));
+            onTried: (result) => {
+              if (run.output !== 'json') run.data(result, resultLines(result, run.paint).join('\n'));
             },
           });
           const ok = checks.every((c) => c.kind !== 'fails' && c.kind !== 'blocked');
           if (run.output === 'json') run.data({ ok, checks }, '');
-          run.log(summary(checks));
+          run.log(summarize(checks));
           return ok ? exitCodes.done : exitCodes.failed;
         } catch (error) {
           if (!signal.aborted) throw error;
@@ -72,7 +77,7 @@ function testCommand(cli: Cli): Command {
     );
 }
 
-const words: Readonly<Record<Tried['kind'], string>> = {
+const resultLabels: Readonly<Record<Tried['kind'], string>> = {
   holds: 'ok',
   fails: 'failed',
   blocked: 'blocked',
@@ -81,7 +86,7 @@ const words: Readonly<Record<Tried['kind'], string>> = {
   'not-put-back': 'not restored',
 };
 
-function triedLines(tried: Tried, paint: Paint): string[] {
+function resultLines(result: Tried, paint: Paint): string[] {
   const mark = {
     holds: paint('green', 'ok  '),
     fails: paint('red', 'FAIL'),
@@ -89,29 +94,29 @@ function triedLines(tried: Tried, paint: Paint): string[] {
     'not-offered': '-   ',
     'not-tried': '-   ',
     'not-put-back': paint('yellow', 'note'),
-  }[tried.kind];
+  }[result.kind];
   return [
-    `${mark}  ${tried.name}: ${tried.claim}`,
-    `      ${tried.kind === 'holds' ? '' : `${words[tried.kind]}: `}${tried.seen}`,
-    ...(tried.slow === undefined ? [] : [`      ${paint('yellow', 'slow')}: ${tried.slow}`]),
-    ...('remedy' in tried && tried.remedy !== '' ? [`      Fix: ${tried.remedy}`] : []),
+    `${mark}  ${result.name}: ${result.claim}`,
+    `      ${result.kind === 'holds' ? '' : `${resultLabels[result.kind]}: `}${result.seen}`,
+    ...(result.slow === undefined ? [] : [`      ${paint('yellow', 'slow')}: ${result.slow}`]),
+    ...('remedy' in result && result.remedy !== '' ? [`      Fix: ${result.remedy}`] : []),
   ];
 }
 
-/** `6 ok, 5 not tried` */
-const summary = (checks: readonly Tried[]): string =>
-  Object.entries(words)
-    .map(([kind, word]) => ({ word, count: checks.filter((c) => c.kind === kind).length }))
-    .flatMap(({ word, count }) => (count > 0 ? [`${count} ${word}`] : []))
+/** Counts the results by kind, as in `6 ok, 5 skipped`. */
+const summarize = (checks: readonly Tried[]): string =>
+  Object.entries(resultLabels)
+    .map(([kind, label]) => ({ label, count: checks.filter((c) => c.kind === kind).length }))
+    .flatMap(({ label, count }) => (count > 0 ? [`${count} ${label}`] : []))
     .join(', ');
 
-/** Each file works as it is, for a service that is made up. */
+/** The template for each language. `program` is the command line that runs the adapter. */
 const templates = {
   python: { file: 'adapter.py', program: ['adapter.py'] },
   bash: { file: 'adapter.sh', program: ['adapter.sh'] },
   typescript: {
     file: 'adapter.mts',
-    // Node 20 does not run TypeScript itself.
+    // Node.js 20 cannot run TypeScript without a build step.
     build: 'npx -p typescript -p @types/node tsc --module nodenext --target es2022 --types node adapter.mts',
     program: ['node', 'adapter.mjs'],
   },
@@ -132,14 +137,14 @@ function initCommand(cli: Cli): Command {
     .addArgument(new Argument('<language>', 'Template language').choices(Object.keys(templates)))
     .argument('[directory]', 'Output directory, created if it does not exist', '.')
     .action(
-      cli.action(async (run, language: Language, into: string) => {
+      cli.action(async (run, language: Language, outDir: string) => {
         const template = templates[language];
-        const directory = resolve(into);
+        const directory = resolve(outDir);
         const path = join(directory, template.file);
-        await writeNew(join(templateDirectory, template.file), path);
+        await copyWithoutOverwrite(join(templateDirectory, template.file), path);
         const build = 'build' in template ? template.build : undefined;
-        const program = template.program.map((word) => (word === 'node' ? word : join(directory, word)));
-        const settings = { adapter: program, process: 'your-program' };
+        const argv = template.program.map((arg) => (arg === 'node' ? arg : join(directory, arg)));
+        const settings = { adapter: argv, process: 'your-program' };
         run.data(
           { path, build, settings },
           [
@@ -151,7 +156,7 @@ function initCommand(cli: Cli): Command {
             'Add these settings to the cluster file:',
             '  system: program',
             '  settings:',
-            `    adapter: ${JSON.stringify(program)}`,
+            `    adapter: ${JSON.stringify(argv)}`,
             `    process: ${settings.process} # The process name shown by \`ps -o comm\``,
             '',
             'Edit the sections marked YOURS, then test the adapter: rollgate adapter test -f cluster.yaml',
@@ -162,7 +167,7 @@ function initCommand(cli: Cli): Command {
     );
 }
 
-async function writeNew(from: string, to: string): Promise<void> {
+async function copyWithoutOverwrite(from: string, to: string): Promise<void> {
   try {
     await mkdir(dirname(to), { recursive: true });
     await copyFile(from, to, constants.COPYFILE_EXCL);

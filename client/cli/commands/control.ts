@@ -20,7 +20,15 @@ import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
 import { upgradeAsked } from './upgrade.js';
 
-/** Whoever gives a node back waits for what becomes of it, and calendars come from files: those are commands of their own. */
+/*
+ * Implements the commands that send a control request to a run, such as `pause`, `approve` and `rollback`. If
+ * the run has already completed, `rollback` starts a downgrade instead.
+ */
+
+/**
+ * Excludes the controls that have their own commands: `rejoin` waits for the node, and `reschedule` reads
+ * files.
+ */
 type PlainControl = Exclude<ControlAction, 'rejoin' | 'reschedule'>;
 
 export const plainControls = controlActions.filter(
@@ -44,8 +52,8 @@ const descriptions: Readonly<Record<PlainControl, string>> = {
     'Start one step outside the maintenance window.\n\nThe step that is waiting for a maintenance window or for the end of a change freeze starts immediately. Later steps still follow the schedule.',
 };
 
-/** Controls that are about one step. */
-const ofStep: readonly ControlAction[] = ['approve', 'reject', 'skip', 'proceed'];
+/** The controls that accept `--step`. */
+const stepControls: readonly ControlAction[] = ['approve', 'reject', 'skip', 'proceed'];
 
 export function controlCommand(cli: Cli, action: PlainControl): Command {
   const command = new Command(action)
@@ -57,7 +65,8 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
       ),
     )
     .addOption(byOption());
-  if (ofStep.includes(action)) command.option('--step <id>', 'ID of the step that this request applies to');
+  if (stepControls.includes(action))
+    command.option('--step <id>', 'ID of the step that this request applies to');
   if (action === 'approve') command.option('--plan-hash <hash>', 'Hash of the plan that you reviewed');
   if (action === 'skip')
     command.option(
@@ -73,11 +82,11 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   return command.action(
     toAction(async (run, cluster: string, options: ControlInput & AskedOptions) => {
       const handle = await run.client.get(cluster).catch((error: unknown) => {
-        throw action === 'rollback' ? orByFile(error) : error;
+        throw action === 'rollback' ? withDowngradeAdvice(error) : error;
       });
       const { by, reason, step, planHash } = options;
       if (action === 'approve' && (step === undefined || planHash === undefined)) {
-        throw approveWhat(await handle.status());
+        throw incompleteApprovalError(await handle.status());
       }
       if (action === 'skip' && run.context.ask && options.yes !== true) {
         const { kind } = await handle.status();
@@ -89,7 +98,7 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
         }
       }
       const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
-        const ended = action === 'rollback' ? await endedState(handle, error) : undefined;
+        const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
         if (!ended) throw error;
         return wayBack(ended);
       });
@@ -100,22 +109,24 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   );
 }
 
-/** Temporal may have forgotten the run, or be another one since. */
-function orByFile(error: unknown): unknown {
+/** Adds advice to `RUN_NOT_FOUND`. The history may have expired, or may be on a different Temporal server. */
+function withDowngradeAdvice(error: unknown): unknown {
   if (!(error instanceof RollgateError) || error.code !== 'RUN_NOT_FOUND') return error;
   const remedy = `${error.remedy} Check that you are connected to the Temporal server that ran the upgrade. If you restarted a Temporal development server, it must use the same --db-filename as before. If the run history is no longer available, downgrade with: rollgate upgrade FILE --to PREVIOUS-VERSION --downgrade`;
   return new RollgateError(error.code, error.message, remedy, { cause: error });
 }
 
-/** The state of a run that refuses a control because it is over. */
-async function endedState(handle: RunHandle, refusal: unknown): Promise<RunState | undefined> {
-  if (!hasCode(refusal, 'CONTROL_REFUSED', 'RUN_NOT_FOUND')) return undefined;
+/**
+ * Returns the final state if a control was rejected because the run has finished, and undefined otherwise.
+ */
+async function stateIfFinished(handle: RunHandle, error: unknown): Promise<RunState | undefined> {
+  if (!hasCode(error, 'CONTROL_REFUSED', 'RUN_NOT_FOUND')) return undefined;
   const state = await handle.status();
   return isOver(state) ? state : undefined;
 }
 
-/** An approval must name what was read; say what there is to read. */
-function approveWhat(state: RunState): RollgateError {
+/** Creates the error for an `approve` without a step or plan hash. The remedy shows the complete command. */
+function incompleteApprovalError(state: RunState): RollgateError {
   const command = approveCommand(state);
   const waiting = waitsFor(state);
   if (!waiting || command === undefined) {

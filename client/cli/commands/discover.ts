@@ -9,6 +9,12 @@ import { kindName, selectedTargetHosts } from '../../spec/former-spellings.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 
+/*
+ * Implements `rollgate discover`. This module parses the arguments and renders the YAML, and `discovery/`
+ * inspects the cluster. In its result, `decide` lists the items that the operator must review, and `between`
+ * describes the clients and proxies that were detected.
+ */
+
 interface DiscoverOptions {
   readonly name?: string;
   readonly login?: string;
@@ -48,7 +54,7 @@ export function discoverCommand(cli: Cli): Command {
     .option('--cert <file>', 'Client certificate for HTTPS')
     .option('--key <file>', 'Client private key for HTTPS')
     .action(
-      cli.action(async (run, words: readonly string[], options: DiscoverOptions) => {
+      cli.action(async (run, args: readonly string[], options: DiscoverOptions) => {
         const { name, login, sshConfig, to, major, ca, cert, key } = options;
         if (major === undefined && options.targetHosts !== undefined)
           throw new RollgateError(
@@ -56,54 +62,54 @@ export function discoverCommand(cli: Cli): Command {
             '--target-hosts requires --major',
             'Specify the target major version, such as --major 18.',
           );
-        // Workers run in a directory of their own.
+        // Use absolute paths, because workers have a different working directory.
         const tls = Object.fromEntries(
-          Object.entries({ ca, cert, key }).flatMap(([what, file]) =>
-            file === undefined ? [] : [[what, resolve(file)]],
+          Object.entries({ ca, cert, key }).flatMap(([option, file]) =>
+            file === undefined ? [] : [[option, resolve(file)]],
           ),
         );
-        // Loaded here alone, as for the command `worker`.
+        // Import the worker lazily, because it loads the native Temporal module and the database drivers.
         const { discoverCluster, discoverUpgrade } = await import('../../../worker/index.js');
-        const asked = {
-          url: addressIn(words),
+        const request = {
+          url: parseAddress(args),
           tls,
           login,
           sshConfig,
           signal: run.context.signal,
           name: name === undefined ? undefined : checkName(name),
         };
-        let open: number;
+        let todoCount: number;
         if (major === undefined) {
-          const found = await discoverCluster({ ...asked, to: checkVersion(to) });
-          run.data(found, clusterFile(found).trimEnd());
-          open = questionsIn(found);
+          const result = await discoverCluster({ ...request, to: checkVersion(to) });
+          run.data(result, clusterFile(result).trimEnd());
+          todoCount = countTodos(result);
         } else {
-          const found = await discoverUpgrade({
-            ...asked,
+          const result = await discoverUpgrade({
+            ...request,
             major: checkMajor(major),
-            machines: machinesIn(selectedTargetHosts(options)),
+            machines: parseTargetHosts(selectedTargetHosts(options)),
           });
-          run.data(found, upgradeFile(found).trimEnd());
-          open = questionsIn(found.source) + questionsIn(found.destination) + found.decide.length;
+          run.data(result, upgradeFile(result).trimEnd());
+          todoCount = countTodos(result.source) + countTodos(result.destination) + result.decide.length;
         }
-        if (open > 0)
+        if (todoCount > 0)
           run.log(
-            `${counted(open, 'item needs', 'items need')} your review. See the TODO comments in the generated file.`,
+            `${counted(todoCount, 'item needs', 'items need')} your review. See the TODO comments in the generated file.`,
           );
         return exitCodes.done;
       }),
     );
 }
 
-/** `etcd https://db-1:2379` says the same as the URL alone. */
-function addressIn(words: readonly string[]): URL | string {
-  const text = words.at(-1) ?? '';
-  // As psql takes it, also with several hosts.
-  if (/^(postgres(ql)?:\/\/|\w+ *= *\S)/.test(text) && words.length <= 2) return text;
-  if (URL.canParse(text) && words.length <= 2) return new URL(text);
+/** Parses the address argument. A leading system name, as in `etcd https://db-1:2379`, is ignored. */
+function parseAddress(args: readonly string[]): URL | string {
+  const text = args.at(-1) ?? '';
+  // A libpq URI or `key=value` string stays unparsed, because it can list several hosts.
+  if (/^(postgres(ql)?:\/\/|\w+ *= *\S)/.test(text) && args.length <= 2) return text;
+  if (URL.canParse(text) && args.length <= 2) return new URL(text);
   throw new RollgateError(
     'USAGE',
-    `invalid address "${words.join(' ')}"`,
+    `invalid address "${args.join(' ')}"`,
     'Specify a PostgreSQL URI (postgres://user@host:5432), a Patroni REST API URL (http://host:8008) or an etcd client URL (https://host:2379).',
   );
 }
@@ -136,17 +142,18 @@ function checkMajor(text: string): number {
   );
 }
 
-const machine = /^(?:([^=]+)=)?([a-z0-9](?:[\w.-]*[a-z0-9])?|\[[0-9a-f:]+\])(?::([1-9]\d{0,4}))?$/i;
+/** Matches `[name=]host[:port]`, where the host can be an IPv6 address in brackets. */
+const targetHostPattern = /^(?:([^=]+)=)?([a-z0-9](?:[\w.-]*[a-z0-9])?|\[[0-9a-f:]+\])(?::([1-9]\d{0,4}))?$/i;
 
-function machinesIn(
-  to: string | undefined,
+function parseTargetHosts(
+  list: string | undefined,
 ): { id: string | undefined; host: string; port: number | undefined }[] {
   const remedy =
     'List the hosts of the target cluster, such as --target-hosts db-4,db-5,db-6. Each entry can include a node name and a port, as in new-1=10.0.1.4:5433.';
-  if (to === undefined) throw new RollgateError('USAGE', '--major requires --target-hosts', remedy);
-  return to.split(',').map((text) => {
-    const [, id, host, port] = machine.exec(text.trim()) ?? [];
-    // A version is what --to takes without --major.
+  if (list === undefined) throw new RollgateError('USAGE', '--major requires --target-hosts', remedy);
+  return list.split(',').map((text) => {
+    const [, id, host, port] = targetHostPattern.exec(text.trim()) ?? [];
+    // Reject a version number. `--to` takes a version, but with `--major` it is an alias of `--target-hosts`.
     if (
       host === undefined ||
       /^\d+(\.\d+){0,2}$/.test(host) ||
@@ -158,13 +165,14 @@ function machinesIn(
   });
 }
 
-const questionsIn = (found: Discovered): number => found.decide.flat().length + (isAsked(found) ? 1 : 0);
+const countTodos = (result: Discovered): number =>
+  result.decide.flat().length + (needsRoutingReview(result) ? 1 : 0);
 
-/** What servers have said may have several lines. */
+/** Formats each note as a one-line YAML comment. A note can quote server output that spans several lines. */
 const asComment = (notes: readonly string[]): string =>
   notes.map((note) => ` TODO: ${note.replace(/[\s\p{Cc}]+/gu, ' ')}`).join('\n');
 
-/** Both clusters and the upgrade between them. */
+/** Renders the source and target Cluster documents and the MajorUpgrade document. */
 function upgradeFile({ name, source, destination, spec, decide }: DiscoveredUpgrade): string {
   const document = new Document({ apiVersion, kind: kindName('StorageMigration'), metadata: { name }, spec });
   if (decide.length > 0) document.commentBefore = asComment(decide);
@@ -172,11 +180,11 @@ function upgradeFile({ name, source, destination, spec, decide }: DiscoveredUpgr
 }
 
 /**
- * With a comment wherever somebody has to decide.
- * @param ifSingle what is said of a cluster that has one node
+ * Renders a Cluster document with a TODO comment for each item that needs review.
+ * @param singleNodeNote - The comment to add if the cluster has only one node.
  */
-export function clusterFile(found: Discovered, ifSingle: string | null = ofSingleNode): string {
-  const { name, spec, decide } = found;
+export function clusterFile(result: Discovered, singleNodeNote: string | null = addReplicasNote): string {
+  const { name, spec, decide } = result;
   const document = new Document({ apiVersion, kind: 'Cluster', metadata: { name }, spec });
   const nodes = document.getIn(['spec', 'nodes']);
   if (isSeq(nodes)) {
@@ -184,26 +192,26 @@ export function clusterFile(found: Discovered, ifSingle: string | null = ofSingl
       const notes = decide[i] ?? [];
       if (isMap(node) && notes.length > 0) node.commentBefore = asComment(notes);
     });
-    if (nodes.items.length === 1) nodes.comment = ifSingle;
+    if (nodes.items.length === 1) nodes.comment = singleNodeNote;
   }
-  if (isAsked(found)) document.comment = routingQuestion(found);
+  if (needsRoutingReview(result)) document.comment = routingComment(result);
   return document.toString(layout);
 }
 
-const ofSingleNode =
+const addReplicasNote =
   ' A single node cannot be upgraded in place without downtime. To add replicas, copy the node entry for each new host, then run: rollgate grow FILE --add NODE NODE';
 
 const layout = { lineWidth: 0, singleQuote: true };
 
-const isAsked = ({ between: { clients, routers } }: Discovered): boolean =>
+const needsRoutingReview = ({ between: { clients, routers } }: Discovered): boolean =>
   clients.length + routers.length > 0;
 
-/** With lines that are taken over without their `#`. */
-function routingQuestion({ between: { clients, routers, isGuess } }: Discovered): string {
+/** Returns a YAML comment about proxies, with a `routing` section that the operator can uncomment. */
+function routingComment({ between: { clients, routers, isGuess } }: Discovered): string {
   const [first = '', ...others] = clients;
   const from = others.length > 3 ? `${first} and ${others.length} other hosts` : listed(clients);
   const kinds = [...new Set(routers.map((r) => (r.kind === 'haproxy' ? 'HAProxy' : 'PgBouncer')))];
-  const seen = [
+  const findings = [
     ...(clients.length > 0 ? [`Clients connect from ${from}.`] : []),
     ...(kinds.length > 0
       ? [`${listed(kinds)} ${plural(kinds.length, 'is', 'are')} running on the database hosts.`]
@@ -212,7 +220,7 @@ function routingQuestion({ between: { clients, routers, isGuess } }: Discovered)
   const example = { kind: 'pgbouncer', machine: { kind: 'ssh', destination: first }, writes: ['*'] };
   const routing = new Document({ routing: routers.length > 0 ? routers : [example] }).toString(layout);
   return [
-    ` TODO: Check whether clients connect through PgBouncer, HAProxy or another proxy. ${seen.join(' ')}`,
+    ` TODO: Check whether clients connect through PgBouncer, HAProxy or another proxy. ${findings.join(' ')}`,
     ' If you list the proxy under `routing`, rollgate stops routing traffic to each node before stopping the node, and pauses PgBouncer clients during a switchover. An unlisted proxy may keep sending clients to the old primary. See docs/routing.md.',
     ...(isGuess
       ? [

@@ -4,6 +4,11 @@ import type { Cli } from '../cli.js';
 import { byOption, durationOption, fileOption, timeoutOption } from '../options.js';
 import { exitCodeOf, exitCodes } from '../print-error.js';
 
+/*
+ * Implements `rollgate drain` and `rollgate rejoin`, which scripts call before and after they maintain a
+ * node.
+ */
+
 interface DrainOptions {
   readonly file: readonly string[];
   readonly within?: number;
@@ -35,7 +40,7 @@ export function drainCommand(cli: Cli): Command {
           'Pass only the file of the cluster that contains the node.',
         );
         const { within: withinMs, poll: pollMs, accept } = options;
-        const timeoutMs = timeoutOf(options);
+        const timeoutMs = commandTimeoutMs(options);
         const handle = await run.client.drain({ cluster, node, withinMs, pollMs, accept }, { timeoutMs });
         const { workflowId, runId } = handle;
         const rejoin = `rollgate rejoin ${cluster.name} ${node}`;
@@ -48,8 +53,11 @@ export function drainCommand(cli: Cli): Command {
     );
 }
 
-/** Nobody looks at a script that waits for a worker for ever. What is not about the node itself has ten minutes. */
-const timeoutOf = ({ timeout, within = 60_000 }: { timeout?: number; within?: number }): number =>
+/**
+ * Returns the timeout of the command, so that an unattended script never waits forever for a worker. The
+ * default is the node's time limit plus ten minutes for the rest of the run.
+ */
+const commandTimeoutMs = ({ timeout, within = 60_000 }: { timeout?: number; within?: number }): number =>
   timeout ?? within + 600_000;
 
 interface RejoinOptions {
@@ -73,13 +81,14 @@ export function rejoinCommand(cli: Cli): Command {
     .action(
       cli.action(async (run, cluster: string, node: string, options: RejoinOptions) => {
         const { within: withinMs, by, reason } = options;
-        const timeoutMs = timeoutOf(options);
+        const timeoutMs = commandTimeoutMs(options);
         const state = await run.client.rejoin(cluster, node, { withinMs, timeoutMs, by, reason });
         run.data(
           { cluster: state.run.cluster, node, serves: true, runId: state.run.id },
           `${node} is back in service`,
         );
-        // An upgrade goes on with its other nodes.
+        // A drain finishes when its node rejoins. An upgrade continues with other nodes and has no outcome
+        // yet.
         return 'drain' in state.spec ? exitCodeOf(state) : exitCodes.done;
       }),
     );

@@ -5,6 +5,7 @@ import type { Explained } from '../../codes/explained.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 
+/** Creates `rollgate explain`, which prints entries from the error code reference in `client/codes`. */
 export function explainCommand(cli: Cli): Command {
   return new Command('explain')
     .description(
@@ -12,29 +13,31 @@ export function explainCommand(cli: Cli): Command {
     )
     .argument('[code]', 'Error code, such as GATE_HELD, or a risk name used with --accept')
     .action(
-      cli.action((run, word: string | undefined) => {
-        const found = Object.entries(codes).filter(
-          ([code, { accept }]) => word === undefined || code === word.toUpperCase() || accept === word,
+      cli.action((run, term: string | undefined) => {
+        const matches = Object.entries(codes).filter(
+          ([code, { accept }]) => term === undefined || code === term.toUpperCase() || accept === term,
         );
-        if (found.length === 0) {
+        if (matches.length === 0) {
           throw new RollgateError(
             'USAGE',
-            `unknown error code or risk name "${word ?? ''}"`,
+            `unknown error code or risk name "${term ?? ''}"`,
             'Run "rollgate explain" to list all built-in codes. Adapters and plugins can define additional codes.',
           );
         }
         const text =
-          word === undefined ? found.map(([code, { means }]) => `${code}: ${means}`) : found.map(whole);
+          term === undefined
+            ? matches.map(([code, { means }]) => `${code}: ${means}`)
+            : matches.map(formatEntry);
         run.data(
-          found.map(([code, explained]) => ({ code, ...explained })),
-          text.join(word === undefined ? '\n' : '\n\n'),
+          matches.map(([code, entry]) => ({ code, ...entry })),
+          text.join(term === undefined ? '\n' : '\n\n'),
         );
         return Promise.resolve(exitCodes.done);
       }),
     );
 }
 
-const whole = ([code, { means, help, accept, see }]: [string, Explained]): string =>
+const formatEntry = ([code, { means, help, accept, see }]: [string, Explained]): string =>
   [
     `${code}: ${means}`,
     `  Fix: ${help}`,

@@ -7,6 +7,11 @@ import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 import { kindName, storedKind } from '../../spec/former-spellings.js';
 
+/*
+ * Implements `rollgate schema` and `rollgate digest`, which help to write configuration files and do not need
+ * Temporal.
+ */
+
 const schemaNames = [...Object.keys(kinds).map(kindName), 'adapter'];
 
 function parseSchemaName(name: string): string {

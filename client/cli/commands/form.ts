@@ -23,7 +23,9 @@ import { acceptedText } from '../run-lines.js';
 import { watchRun } from '../watch-run.js';
 import { addReportOptions, type ReportOptions, writeReport } from './runs.js';
 
-/** From a standalone to a cluster, in one run or stage by stage. */
+/**
+ * Creates `rollgate form`, which converts a standalone etcd node to a cluster in one run or stage by stage.
+ */
 export function formCommand(cli: Cli): Command {
   const form = new Command('form').description(
     'Convert a single etcd node to a cluster.\n\nThis operation is called cluster formation. You can run all stages together, or use individual stages to add and remove members.',
@@ -39,14 +41,17 @@ export function formCommand(cli: Cli): Command {
   return form;
 }
 
-/** A command on the ClusterFormation of the files that are named. */
+/** Creates a subcommand with the options that select a ClusterFormation document. */
 const formationCommand = (name: string): Command =>
   new Command(name)
     .addOption(fileOption('the Cluster and ClusterFormation documents').makeOptionMandatory())
     .option('--formation <name>', 'Select a ClusterFormation document by name');
 
-/** @throws SpecError; RollgateError `USAGE` */
-const formationOf = async (
+/**
+ * Loads the selected ClusterFormation and its cluster.
+ * @throws `SpecError` or `USAGE`.
+ */
+const loadFormation = async (
   run: Invocation,
   options: NamedFiles,
 ): Promise<{ cluster: ClusterSpec; formation: ClusterFormationSpec }> =>
@@ -66,7 +71,7 @@ function planFormationCommand(cli: Cli): Command {
     .addOption(verboseOption())
     .action(
       cli.action(async (run, options: PlanOptions) => {
-        const { cluster, formation } = await formationOf(run, options);
+        const { cluster, formation } = await loadFormation(run, options);
         return printPlan(run, { cluster, formation, stages: options.stage }, options.verbose);
       }),
     );
@@ -74,7 +79,7 @@ function planFormationCommand(cli: Cli): Command {
 
 type FormationReportOptions = ReportOptions & Partial<NamedFiles>;
 
-/** As `rollgate report`; the cluster may also be that of the files. */
+/** Creates `form report`, which is like `rollgate report` but can read the cluster name from files. */
 function formationReportCommand(cli: Cli): Command {
   const command = new Command('report')
     .description(
@@ -85,13 +90,16 @@ function formationReportCommand(cli: Cli): Command {
     .option('--formation <name>', 'Select a ClusterFormation document by name');
   return addReportOptions(command).action(
     cli.action(async (run, cluster: string | undefined, options: FormationReportOptions) =>
-      writeReport(run, cluster ?? (await clusterOf(run, options)), options),
+      writeReport(run, cluster ?? (await loadClusterName(run, options)), options),
     ),
   );
 }
 
-async function clusterOf(run: Invocation, { file, formation }: FormationReportOptions): Promise<string> {
-  if (file) return (await formationOf(run, { file, formation })).cluster.name;
+async function loadClusterName(
+  run: Invocation,
+  { file, formation }: FormationReportOptions,
+): Promise<string> {
+  if (file) return (await loadFormation(run, { file, formation })).cluster.name;
   throw new RollgateError(
     'USAGE',
     '"form report" requires a cluster',
@@ -104,7 +112,10 @@ interface RollbackOptions extends NamedFiles, FollowOptions {
   readonly reason?: string;
 }
 
-/** Tells the run in progress to go back, or starts one that does nothing else. */
+/**
+ * Creates `form rollback`. It rolls back the run in progress, or starts a run that only performs the
+ * rollback.
+ */
 function rollbackFormationCommand(cli: Cli): Command {
   const command = formationCommand('rollback')
     .description(
@@ -114,23 +125,23 @@ function rollbackFormationCommand(cli: Cli): Command {
     .addOption(byOption());
   return addFollowOptions(command).action(
     cli.gracefulAction(async (run, options: RollbackOptions) => {
-      const { cluster, formation } = await formationOf(run, options);
-      const living = await activeRun(run.client.get, cluster.name);
-      if (!living) {
+      const { cluster, formation } = await loadFormation(run, options);
+      const active = await activeRun(run.client.get, cluster.name);
+      if (!active) {
         const input = { cluster, formation, stages: formationStages, rollback: true };
         return launch(run, input, options, options);
       }
-      const { handle, state } = living;
+      const { handle, state } = active;
       requireFormation(cluster, state);
       const { by, reason, wait } = options;
       const reply = await handle.rollback({ by, reason });
-      const said = acceptedText('rollback', reply);
+      const message = acceptedText('rollback', reply);
       if (wait === true) {
-        run.log(said);
+        run.log(message);
         return watchRun(run, handle, options, 'log', options);
       }
       const { workflowId, runId } = handle;
-      run.data({ action: 'rollback', cluster: cluster.name, workflowId, runId, ...reply }, said);
+      run.data({ action: 'rollback', cluster: cluster.name, workflowId, runId, ...reply }, message);
       return exitCodes.done;
     }),
   );
@@ -154,7 +165,10 @@ const descriptions: Readonly<Record<FormationStage, string>> = {
   'remove-member': 'Remove the members listed in spec.remove.',
 };
 
-/** One command for each stage, and one that takes them all. Each goes on from where the data stands. */
+/**
+ * Creates one command per stage, and `run` for all stages. Each resumes from the progress recorded on the
+ * nodes.
+ */
 const runFormationCommands = (cli: Cli): Command[] => [
   ...formationStages.map((stage) => runCommand(cli, stage, descriptions[stage], [stage])),
   runCommand(cli, 'run', 'Run all remaining stages of a cluster formation.', formationStages),
@@ -164,7 +178,7 @@ function runCommand(cli: Cli, name: string, description: string, stages: readonl
   const command = formationCommand(name).description(description).addOption(planHashOption());
   return addFollowOptions(command).action(
     cli.gracefulAction(async (run, options: NamedFiles & LaunchOptions) => {
-      const { cluster, formation } = await formationOf(run, options);
+      const { cluster, formation } = await loadFormation(run, options);
       return launch(run, { cluster, formation, stages }, options, options);
     }),
   );
@@ -177,10 +191,10 @@ function formationStatusCommand(cli: Cli): Command {
     )
     .action(
       cli.action(async (run, files: NamedFiles) => {
-        const { cluster, formation } = await formationOf(run, files);
+        const { cluster, formation } = await loadFormation(run, files);
         const view = await run.client.inspectFormation(cluster, formation);
-        const look = await lookAtRun(run.client, cluster);
-        const status = formationStatus({ cluster, formation, view, look, files });
+        const observedRun = await observeRun(run.client, cluster);
+        const status = formationStatus({ cluster, formation, view, observedRun, files });
         run.data(status, formationFrame(status, run.paint));
         if (!isLearned(status)) return exitCodes.failed;
         return status.run ? exitCodeOf(status.run) : exitCodes.done;
@@ -188,11 +202,13 @@ function formationStatusCommand(cli: Cli): Command {
     );
 }
 
-/** A run that does not answer hides nothing of what the data says. */
-async function lookAtRun(client: RollgateClient, cluster: ClusterSpec): Promise<RunLook> {
+/**
+ * Reads the state of the active run. An error becomes `unknown`, so that the node status is still printed.
+ */
+async function observeRun(client: RollgateClient, cluster: ClusterSpec): Promise<RunLook> {
   try {
-    const living = await activeRun(client.get, cluster.name);
-    return known(living?.state);
+    const active = await activeRun(client.get, cluster.name);
+    return known(active?.state);
   } catch (error) {
     if (!(error instanceof RollgateError)) throw error;
     return unknown(error.message);

@@ -6,6 +6,11 @@ import { growthMistakes, type Mistake, storageMistakes } from '../../spec/cross-
 import type { Cli } from '../cli.js';
 import { addAskedOptions, type AskedOptions, clusterIn, confirmAndLaunch } from '../launch.js';
 
+/*
+ * Implements `rollgate grow` and `rollgate change-storage`. Each builds the document for its run from flags,
+ * so the user needs only a cluster file.
+ */
+
 interface GrowOptions extends AskedOptions {
   readonly add?: readonly string[];
   readonly rebuild?: readonly string[];
@@ -38,7 +43,7 @@ export function growCommand(cli: Cli): Command {
       const { add = [], rebuild = [], synchronous, maxRate, restart } = options;
       requireNodes(cluster, [...add, ...rebuild], `Add an entry for each new node to spec.nodes in ${file}.`);
       const fields = { name: 'grow', add, rebuild, synchronous, maxRate, restart };
-      const growth = documentOf(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
+      const growth = documentFromFlags(ClusterGrowthSpec, growthMistakes, cluster, fields, options);
       return confirmAndLaunch(run, { cluster, growth }, 'Apply this plan?', options);
     }),
   );
@@ -71,18 +76,18 @@ export function changeStorageCommand(cli: Cli): Command {
       const cluster = await clusterIn(run, file, 'StorageChange');
       const { checksums, engine, nodes, feedFor } = options;
       requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
-      // A shell completes a directory with a slash.
+      // Remove the trailing slash that shell completion adds.
       const to = { directory: options.directory?.replace(/(?<=.)\/$/, ''), checksums, engine };
       const fields = { name: 'change-storage', to, nodes, feedFor };
-      const storageChange = documentOf(StorageChangeSpec, storageMistakes, cluster, fields, options);
+      const storageChange = documentFromFlags(StorageChangeSpec, storageMistakes, cluster, fields, options);
       return confirmAndLaunch(run, { cluster, storageChange }, 'Start this storage change?', options);
     }),
   );
 }
 
-function requireNodes({ name, nodes }: ClusterSpec, named: readonly string[], remedy: string): void {
+function requireNodes({ name, nodes }: ClusterSpec, requested: readonly string[], remedy: string): void {
   const ids = nodes.map((n) => n.id);
-  const unknown = named.filter((id) => !ids.includes(id));
+  const unknown = requested.filter((id) => !ids.includes(id));
   if (unknown.length > 0)
     throw new RollgateError(
       'USAGE',
@@ -91,10 +96,13 @@ function requireNodes({ name, nodes }: ClusterSpec, named: readonly string[], re
     );
 }
 
-/** The document that a command line stands for: each key has a flag of its name. @throws USAGE */
-function documentOf<D>(
+/**
+ * Builds and validates a document. Errors name the flag of each key, such as `--max-rate` for `maxRate`.
+ * @throws `USAGE` if a value is invalid.
+ */
+function documentFromFlags<D>(
   schema: ZodType<D>,
-  mistakesOf: (document: D) => Iterable<Mistake>,
+  findMistakes: (document: D) => Iterable<Mistake>,
   cluster: ClusterSpec,
   fields: { readonly name: string },
   { accept, approveBefore: before }: AskedOptions,
@@ -105,13 +113,13 @@ function documentOf<D>(
     { reportInput: true },
   );
   if (!parsed.success) {
-    const wrong = parsed.error.issues.map(({ path, input, message }) => {
+    const messages = parsed.error.issues.map(({ path, input, message }) => {
       const flag = String(path.at(-1)).replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
       return `invalid value ${JSON.stringify(input)} for --${flag}: expected ${message}`;
     });
-    throw new RollgateError('USAGE', wrong.join('; '), help);
+    throw new RollgateError('USAGE', messages.join('; '), help);
   }
-  const [mistake] = mistakesOf(parsed.data);
+  const [mistake] = findMistakes(parsed.data);
   if (mistake) throw new RollgateError('USAGE', mistake.message, `${mistake.remedy} ${help}`);
   return parsed.data;
 }

@@ -9,14 +9,19 @@ import type { Cli } from '../cli.js';
 import { fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
-type Machine = z.infer<typeof hostSettings.installed>['machine'];
+/*
+ * Implements `rollgate host-access`, which derives sudoers rules from the cluster files without contacting
+ * any host. Hosts that need identical rules share one section of the output.
+ */
 
-/** What somebody needs who logs in on a machine, and for what. */
-interface Access {
+type HostConnection = z.infer<typeof hostSettings.installed>['machine'];
+
+/** The sudoers lines that the SSH user needs on one host, and the nodes and proxies that require them. */
+interface HostAccess {
   readonly nodes: string[];
   readonly routers: string[];
   readonly lines: Set<string>;
-  /** What is to be done there once, beside the file. */
+  /** Instructions for one-time setup in addition to the sudoers file. */
   readonly once: Set<string>;
 }
 
@@ -29,15 +34,15 @@ export function hostAccessCommand(cli: Cli): Command {
     .option('--login <user>', 'SSH user for hosts that do not specify one in the cluster file', 'rollgate')
     .action(
       cli.action(async (run, options: { readonly file: readonly string[]; readonly login: string }) => {
-        const files = new Map<string, Pick<Access, 'nodes' | 'routers' | 'once'>>();
+        const files = new Map<string, Pick<HostAccess, 'nodes' | 'routers' | 'once'>>();
         const { clusters } = await loadSpecs(options.file, run.plugins);
-        for (const { nodes, routers, lines, once } of accessTo([...clusters.values()], options.login)) {
+        for (const { nodes, routers, lines, once } of collectAccess([...clusters.values()], options.login)) {
           const text = [...lines].map((line) => `${line}\n`).join('');
-          const same = files.get(text) ?? { nodes: [], routers: [], once: new Set() };
-          same.nodes.push(...nodes);
-          same.routers.push(...routers);
-          for (const each of once) same.once.add(each);
-          files.set(text, same);
+          const group = files.get(text) ?? { nodes: [], routers: [], once: new Set() };
+          group.nodes.push(...nodes);
+          group.routers.push(...routers);
+          for (const note of once) group.once.add(note);
+          files.set(text, group);
         }
         if (files.size === 0) {
           throw new RollgateError(
@@ -46,67 +51,69 @@ export function hostAccessCommand(cli: Cli): Command {
             'Use this command only for hosts of kind "installed". Nodes on "local" hosts run as the same user as the worker.',
           );
         }
-        const found = [...files].map(([text, { nodes, routers, once }]) => ({
+        const sections = [...files].map(([text, { nodes, routers, once }]) => ({
           nodes,
           text,
           ...(once.size > 0 && { once: [...once] }),
           ...(routers.length > 0 && { routers }),
         }));
-        const shown = found.map(
+        const texts = sections.map(
           ({ nodes, routers = [], text, once = [] }) =>
-            `${once.map((each) => `# ${each}\n`).join('')}${
+            `${once.map((note) => `# ${note}\n`).join('')}${
               text === ''
                 ? ''
                 : `# Install as /etc/sudoers.d/rollgate (mode 0440) on each host that runs: ${[...nodes, ...new Set(routers)].join(', ')}\n${text}`
             }`,
         );
-        run.data(found, shown.join('\n').trimEnd());
+        run.data(sections, texts.join('\n').trimEnd());
         return exitCodes.done;
       }),
     );
 }
 
-/** One for each machine: a router may stand beside a node. */
-function accessTo(clusters: readonly ClusterSpec[], login: string): Iterable<Access> {
-  const machines = new Map<string, Access>();
-  const add = (machine: Machine, text: (who: string) => string): Access => {
-    const at = JSON.stringify(machine);
-    const access = machines.get(at) ?? { nodes: [], routers: [], lines: new Set(), once: new Set() };
-    for (const line of text(loginTo(machine) ?? login).split('\n')) if (line !== '') access.lines.add(line);
-    machines.set(at, access);
+/** Collects the required permissions by host, because a proxy can share a host with a node. */
+function collectAccess(clusters: readonly ClusterSpec[], login: string): Iterable<HostAccess> {
+  const byHost = new Map<string, HostAccess>();
+  const add = (machine: HostConnection, rulesFor: (sshUser: string) => string): HostAccess => {
+    const key = JSON.stringify(machine);
+    const access = byHost.get(key) ?? { nodes: [], routers: [], lines: new Set(), once: new Set() };
+    for (const line of rulesFor(sshUserOf(machine) ?? login).split('\n'))
+      if (line !== '') access.lines.add(line);
+    byHost.set(key, access);
     return access;
   };
   for (const { nodes, artifacts, routing, settings } of clusters) {
     const { manager, patroni } = PostgresSettings.safeParse(settings).data ?? {};
-    const borrowsRoutes = manager === 'patroni' && patroni?.quickAcknowledgements === true;
+    const enablesQuickAck = manager === 'patroni' && patroni?.quickAcknowledgements === true;
     for (const node of nodes) {
       const { data: host } = hostSettings.installed.safeParse(node.host);
       if (!host) continue;
-      add(host.machine, (who) => sudoers(who, host, artifacts)).nodes.push(node.id);
-      if (borrowsRoutes) add(host.machine, routeRule);
+      add(host.machine, (sshUser) => sudoers(sshUser, host, artifacts)).nodes.push(node.id);
+      if (enablesQuickAck) add(host.machine, routeRule);
     }
     for (const router of [routing].flat()) {
       const { data: pgbouncer } = routingSettings.pgbouncer.safeParse(router);
       const { data: haproxy } = routingSettings.haproxy.safeParse(router);
-      if (pgbouncer) add(pgbouncer.machine, (who) => asUser(who, pgbouncer.user)).routers.push('PgBouncer');
+      if (pgbouncer)
+        add(pgbouncer.machine, (sshUser) => runAsRule(sshUser, pgbouncer.user)).routers.push('PgBouncer');
       if (haproxy) {
         const { user, machine } = haproxy;
-        const access = add(machine, (who) => (user === undefined ? '' : asUser(who, user)));
-        // Its socket belongs to a group, and sudo has no part in that.
-        const where = machine.kind === 'ssh' ? machine.destination : 'the HAProxy host';
+        const access = add(machine, (sshUser) => (user === undefined ? '' : runAsRule(sshUser, user)));
+        // Without `user`, rollgate accesses the HAProxy socket through group membership instead of sudo.
+        const hostName = machine.kind === 'ssh' ? machine.destination : 'the HAProxy host';
         if (user === undefined)
           access.once.add(
-            `To grant access to the HAProxy socket, run once on ${where}: usermod -aG haproxy ${loginTo(machine) ?? login}`,
+            `To grant access to the HAProxy socket, run once on ${hostName}: usermod -aG haproxy ${sshUserOf(machine) ?? login}`,
           );
         else access.routers.push('HAProxy');
       }
     }
   }
-  return machines.values();
+  return byHost.values();
 }
 
-const loginTo = (machine: Machine): string | undefined =>
+const sshUserOf = (machine: HostConnection): string | undefined =>
   machine.kind === 'ssh' ? /^(.+)@/.exec(machine.destination)?.[1] : undefined;
 
-const asUser = (who: string, user: string): string =>
-  `${user === 'root' ? '# The next rule grants full root access, because the routing configuration sets `user: root`.\n' : ''}${who} ALL=(${user}) NOPASSWD: ALL`;
+const runAsRule = (sshUser: string, user: string): string =>
+  `${user === 'root' ? '# The next rule grants full root access, because the routing configuration sets `user: root`.\n' : ''}${sshUser} ALL=(${user}) NOPASSWD: ALL`;

@@ -11,6 +11,11 @@ import { addAskedOptions, type AskedOptions, confirmAndLaunch } from '../launch.
 import { addMajorUpgradeOption, fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
+/*
+ * Implements `rollgate major` and its subcommands. In released and stored names, `migration` is the major
+ * upgrade, `cluster` is its source and `destination` is its target.
+ */
+
 export const majorCommand = (cli: Cli): Command =>
   new Command('major')
     .description(
@@ -42,8 +47,8 @@ function upgradeCommand(cli: Cli): Command {
         const { accept, approvals } = input.migration;
         const migration = {
           ...input.migration,
-          accept: extended(accept, options.accept),
-          approvals: { ...approvals, before: extended(approvals.before, options.approveBefore) },
+          accept: union(accept, options.accept),
+          approvals: { ...approvals, before: union(approvals.before, options.approveBefore) },
         };
         return confirmAndLaunch(run, { ...input, migration }, 'Start this major upgrade?', options);
       },
@@ -51,7 +56,7 @@ function upgradeCommand(cli: Cli): Command {
   );
 }
 
-const extended = (fromFile: readonly string[], fromFlags: readonly string[] = []): string[] => [
+const union = (fromFile: readonly string[], fromFlags: readonly string[] = []): string[] => [
   ...new Set([...fromFile, ...fromFlags]),
 ];
 
@@ -85,25 +90,25 @@ function validateCommand(cli: Cli): Command {
       'Compare the source and target clusters row by row.\n\nA major upgrade must be in progress. Writes pause briefly so that both clusters can be compared at a consistent point.\n\nExit codes: 0 if the data matches, 1 if it differs.',
     )
     .argument('<cluster>', 'Source cluster name or workflow ID')
-    .option('--sample <n>', 'Maximum number of mismatched rows to list and count per table', rows)
+    .option('--sample <n>', 'Maximum number of mismatched rows to list and count per table', parseSampleSize)
     .option(
       '--values',
       'Also show the mismatched values, which are then stored in the Temporal workflow history',
     )
     .action(
       cli.action(async (run, cluster: string, options: { sample?: number; values?: boolean }) => {
-        const found = await run.client.validate(cluster, options);
+        const result = await run.client.validate(cluster, options);
         const note =
-          found.mismatches === 0
+          result.mismatches === 0
             ? ''
             : '\nMore rows may differ, because --sample limits the number of rows listed and counted per table.';
-        run.data(found, describeValidation(found) + note);
-        return found.mismatches === 0 ? exitCodes.done : exitCodes.failed;
+        run.data(result, describeValidation(result) + note);
+        return result.mismatches === 0 ? exitCodes.done : exitCodes.failed;
       }),
     );
 }
 
-function rows(text: string): number {
+function parseSampleSize(text: string): number {
   const n = Number(text);
   if (Number.isInteger(n) && n >= 1 && n <= 1000) return n;
   throw new InvalidArgumentError('Expected an integer from 1 to 1000.');

@@ -16,6 +16,11 @@ interface RescheduleOptions {
   readonly reason?: string;
 }
 
+/**
+ * Creates `rollgate reschedule`. A run has two calendars of maintenance windows and change freezes: one from
+ * its Cluster document and one from its own document. The latter is kept if the files do not define that
+ * document.
+ */
 export function rescheduleCommand(cli: Cli): Command {
   return new Command('reschedule')
     .description(
@@ -32,16 +37,17 @@ export function rescheduleCommand(cli: Cli): Command {
         const state = await handle.status();
         const cluster = specs.clusters.get(clusterOfRun(state));
         if (!cluster) {
-          const seen = `the input files do not define Cluster "${clusterOfRun(state)}"`;
-          throw new RollgateError('USAGE', seen, 'Pass the cluster file with -f.');
+          const message = `the input files do not define Cluster "${clusterOfRun(state)}"`;
+          throw new RollgateError('USAGE', message, 'Pass the cluster file with -f.');
         }
-        const documents = state.kind === 'NodeDrain' ? undefined : specs[documentKinds[state.kind].kept];
-        const own = documentOf(state.spec).name;
-        const document = documents?.get(own) as Calendar | undefined;
+        const documents =
+          state.kind === 'NodeDrain' ? undefined : specs[documentKinds[state.kind].collection];
+        const documentName = documentOf(state.spec).name;
+        const document = documents?.get(documentName) as Calendar | undefined;
         if (!document)
           run.log(
             handle.train === undefined
-              ? `The input files do not define ${kindName(state.kind)} "${own}", so only the maintenance windows and change freezes in the Cluster document are updated.`
+              ? `The input files do not define ${kindName(state.kind)} "${documentName}", so only the maintenance windows and change freezes in the Cluster document are updated.`
               : `The run keeps the maintenance windows and change freezes of release train ${handle.train}. To change them, use: rollgate train update -f FILE`,
           );
         const calendars = {

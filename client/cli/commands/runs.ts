@@ -9,6 +9,8 @@ import { exitCodeOf, exitCodes } from '../print-error.js';
 import { runFrame } from '../run-frame.js';
 import { watchRun } from '../watch-run.js';
 
+/* Implements the commands that monitor runs: `list`, `status`, `watch` and `report`. */
+
 const phases = [
   'planning',
   'rolling',
@@ -30,13 +32,16 @@ const phases = [
   finished,
 ] as const satisfies readonly (Phase | FormerPhase)[];
 
-/** Of a pipeline the whole way, not its last stage alone. */
+/** Returns the TARGET column, which lists all stages for a pipeline. */
 const targetOf = ({ target, pipeline }: RunListing): string =>
   pipeline ? `pipeline ${pipeline.name}: ${pipeline.stages.join(', ')}` : target;
 
-/** Its phase, unless somebody has ended the workflow in Temporal, e.g. `terminated while rolling`. */
+/**
+ * Returns the STATUS column: the phase, or text such as `terminated while rolling` if the workflow was closed
+ * externally.
+ */
 const statusOf = ({ phase, workflow }: RunListing): string =>
-  // In Temporal all endings but the first are failures.
+  // Temporal reports aborted and rolled-back runs as failed, so a final phase is more precise.
   ['running', 'paused', 'completed'].includes(workflow) || endings.some((ending) => ending === phase)
     ? phase
     : `${workflow} while ${phase}`;
@@ -73,11 +78,11 @@ export function statusCommand(cli: Cli): Command {
         const handle = await run.client.get(cluster, options.runId);
         const state = await handle.status();
         const { train } = handle;
-        const of =
+        const trainNote =
           train === undefined
             ? ''
             : `\n\nThis run was started by release train ${train}. For details, use: rollgate train status ${train}`;
-        run.data({ ...state, train }, `${runFrame(state, run.paint)}${of}`);
+        run.data({ ...state, train }, `${runFrame(state, run.paint)}${trainNote}`);
         return exitCodeOf(state);
       }),
     );
@@ -119,7 +124,7 @@ export const addReportOptions = (command: Command): Command =>
     .option('--run-id <id>', 'ID of an earlier run (default: the latest run)')
     .option('--out <directory>', 'Output directory; each run has its own subdirectory', 'artifacts');
 
-/** Write the artifacts of a run and print their paths; returns the exit code. */
+/** Writes the report files of a run, prints their paths and returns the exit code. */
 export async function writeReport(
   run: Invocation,
   cluster: string,

@@ -28,12 +28,16 @@ import { frameOf } from '../run-frame.js';
 import { viewOfTrainPlan } from '../train/plan-view.js';
 import { tellTrainStarted } from '../train/watch.js';
 
+/*
+ * Implements `rollgate start` and `rollgate plan`, which take the operation from documents and never prompt.
+ */
+
 export function startCommand(cli: Cli): Command {
   const command = new Command('start').description(
     'Start a run or release train without prompting.\n\nThe command returns as soon as the run has started. With --wait, it displays progress until the run finishes, and the exit code reflects the outcome.',
   );
   return addFollowOptions(addDocumentOptions(command).addOption(planHashOption())).action(
-    cli.gracefulAction(async (run, options: NamedRun & LaunchOptions) => {
+    cli.gracefulAction(async (run, options: DocumentSelection & LaunchOptions) => {
       const input = await selectInput(run, options);
       if (!('train' in input)) return launch(run, input, options);
       if (options.planHash !== undefined) {
@@ -57,8 +61,8 @@ export function planCommand(cli: Cli): Command {
   return addDocumentOptions(command)
     .addOption(verboseOption())
     .action(
-      cli.action(async (run, { verbose, ...named }: NamedRun & { readonly verbose?: boolean }) => {
-        const input = await selectInput(run, named);
+      cli.action(async (run, { verbose, ...flags }: DocumentSelection & { readonly verbose?: boolean }) => {
+        const input = await selectInput(run, flags);
         if (!('train' in input)) return printPlan(run, input, verbose);
         const plan = await run.client.planTrain(input);
         run.data(plan, frameOf(viewOfTrainPlan(plan, { verbose }), run.paint));
@@ -67,8 +71,8 @@ export function planCommand(cli: Cli): Command {
     );
 }
 
-/** What a user may name where the files hold several documents that can be run. */
-interface NamedRun extends MajorUpgradeSelection {
+/** The input files, and the flags that select a document if the files define several operations. */
+interface DocumentSelection extends MajorUpgradeSelection {
   readonly file: readonly string[];
   readonly upgrade?: string;
   readonly pipeline?: string;
@@ -100,16 +104,16 @@ const addDocumentOptions = (command: Command): Command =>
  *
  * @throws `USAGE` if the selection is ambiguous.
  */
-async function selectInput(run: Invocation, named: NamedRun): Promise<Launchable | TrainSpecs> {
-  const specs = await loadSpecs(named.file, run.plugins);
-  const majorUpgrade = selectedMajorUpgrade(named);
-  if (named.pipeline !== undefined) return checkPipeline(specs, named.pipeline);
+async function selectInput(run: Invocation, flags: DocumentSelection): Promise<Launchable | TrainSpecs> {
+  const specs = await loadSpecs(flags.file, run.plugins);
+  const majorUpgrade = selectedMajorUpgrade(flags);
+  if (flags.pipeline !== undefined) return checkPipeline(specs, flags.pipeline);
   if (majorUpgrade !== undefined) return checkMigration(specs, majorUpgrade);
-  if (named.switch !== undefined) return checkSwitch(specs, named.switch);
-  if (named.upgrade !== undefined) return checkTarget(specs, named.upgrade);
-  if (named.growth !== undefined) return checkGrowth(specs, named.growth);
-  if (named.storageChange !== undefined) return checkStorageChange(specs, named.storageChange);
-  if (named.train !== undefined) return checkTrain(specs, named.train);
+  if (flags.switch !== undefined) return checkSwitch(specs, flags.switch);
+  if (flags.upgrade !== undefined) return checkTarget(specs, flags.upgrade);
+  if (flags.growth !== undefined) return checkGrowth(specs, flags.growth);
+  if (flags.storageChange !== undefined) return checkStorageChange(specs, flags.storageChange);
+  if (flags.train !== undefined) return checkTrain(specs, flags.train);
   // These kinds cannot be pipeline stages, so no other document takes precedence over them.
   if (specs.growths.size + specs.storageChanges.size + specs.trains.size > 0) requireSingleKind(specs);
   if (specs.trains.size > 0) return checkTrain(specs);
@@ -127,13 +131,14 @@ async function selectInput(run: Invocation, named: NamedRun): Promise<Launchable
 }
 
 function requireSingleKind(specs: Specs): void {
-  const held = Object.entries(documentKinds).filter(
-    ([, { kept }]) => kept !== 'clusters' && kept !== 'formations' && specs[kept].size > 0,
+  const present = Object.entries(documentKinds).filter(
+    ([, { collection }]) =>
+      collection !== 'clusters' && collection !== 'formations' && specs[collection].size > 0,
   );
-  if (held.length === 1) return;
+  if (present.length === 1) return;
   throw new RollgateError(
     'USAGE',
-    `the input files contain more than one operation: ${held.map(([kind]) => `a ${kindName(kind)}`).join(' and ')}`,
-    `Select one operation with ${held.map(([, { option }]) => option).join(' or ')}.`,
+    `the input files contain more than one operation: ${present.map(([kind]) => `a ${kindName(kind)}`).join(' and ')}`,
+    `Select one operation with ${present.map(([, { option }]) => option).join(' or ')}.`,
   );
 }

@@ -13,19 +13,24 @@ import { exitCodes } from '../print-error.js';
 import { frameOf } from '../run-frame.js';
 import { exitCodeOfTrain, watchTrain } from '../train/watch.js';
 
+/*
+ * Implements `rollgate train`, which monitors and controls release trains. A release train upgrades many
+ * clusters in waves, with one run per cluster.
+ */
+
 export function trainCommand(cli: Cli): Command {
   const train = new Command('train').description(
     'Monitor and control a release train (fleet upgrade).\n\nA release train upgrades many clusters in waves. To plan or start a train, pass its files to "rollgate plan" or "rollgate start".',
   );
-  const queries = [status(cli), watch(cli), list(cli), report(cli)];
+  const queries = [statusCommand(cli), watchCommand(cli), listCommand(cli), reportCommand(cli)];
   const controls = [
-    ofTrain(cli, 'pause'),
-    ofTrain(cli, 'resume'),
-    approve(cli),
-    ofCluster(cli, 'retry'),
-    ofCluster(cli, 'skip'),
-    update(cli),
-    ofTrain(cli, 'abort'),
+    trainControl(cli, 'pause'),
+    trainControl(cli, 'resume'),
+    approveCommand(cli),
+    clusterControl(cli, 'retry'),
+    clusterControl(cli, 'skip'),
+    updateCommand(cli),
+    trainControl(cli, 'abort'),
   ];
   for (const command of [...queries, ...controls]) train.addCommand(command);
   return train;
@@ -41,57 +46,60 @@ const descriptions = {
   abort: 'Stop a release train.\n\nNo new runs start. The train stops after the runs in progress finish.',
 };
 
-interface Which {
+interface RunIdOption {
   readonly runId?: string;
 }
 
-const named = (name: string, description: string): Command =>
+const subcommand = (name: string, description: string): Command =>
   new Command(name).description(description).argument('<train>', 'Release train name');
 
-const shown = (name: string, description: string): Command =>
-  named(name, description).option(
+const queryCommand = (name: string, description: string): Command =>
+  subcommand(name, description).option(
     '--run-id <id>',
     'ID of an earlier train with this name (default: the latest train)',
   );
 
-const asked = (command: Command, needsReason = false): Command =>
+const addAuditOptions = (command: Command, needsReason = false): Command =>
   command
     .addOption(
       new Option('--reason <text>', 'Reason to record in the train history').makeOptionMandatory(needsReason),
     )
     .addOption(byOption('train'));
 
-const status = (cli: Cli): Command =>
-  shown(
+const statusCommand = (cli: Cli): Command =>
+  queryCommand(
     'status',
     'Show the status of a release train.\n\nExit codes: 0 if the train is in progress or completed, 5 if a wave is waiting for approval, 1 if the train was aborted or is incomplete.',
   )
     .option('--all', 'List every cluster')
     .action(
-      cli.action(async (run, name: string, { runId, all }: Which & { readonly all?: boolean }) => {
+      cli.action(async (run, name: string, { runId, all }: RunIdOption & { readonly all?: boolean }) => {
         const train = await (await run.client.getTrain(name, runId)).status();
         run.data(train, frameOf(viewOfTrain(train, { all }), run.paint));
         return exitCodeOfTrain(train);
       }),
     );
 
-const watch = (cli: Cli): Command =>
-  shown('watch', 'Watch a release train until it finishes.\n\nrollgate prints one line per event.')
+const watchCommand = (cli: Cli): Command =>
+  queryCommand('watch', 'Watch a release train until it finishes.\n\nrollgate prints one line per event.')
     .addOption(timeoutOption())
     .option('--exit-on-approval', 'Exit with code 5 when a wave is waiting for approval')
     .action(
-      cli.gracefulAction(async (run, name: string, options: Which & FollowOptions) =>
+      cli.gracefulAction(async (run, name: string, options: RunIdOption & FollowOptions) =>
         watchTrain(run, await run.client.getTrain(name, options.runId), options, 'data'),
       ),
     );
 
-/** In Temporal all endings but the first are failures. */
-const statusOf = ({ status: said, workflow }: TrainListing): string =>
-  workflow === 'running' || ['completed', 'incomplete', 'aborted'].includes(said)
-    ? said
-    : `${workflow} while ${said}`;
+/**
+ * Returns the STATUS column. Temporal reports incomplete and aborted trains as failed, so the workflow status
+ * appears only if the workflow is not running and the train has no final status.
+ */
+const statusOf = ({ status, workflow }: TrainListing): string =>
+  workflow === 'running' || ['completed', 'incomplete', 'aborted'].includes(status)
+    ? status
+    : `${workflow} while ${status}`;
 
-const list = (cli: Cli): Command =>
+const listCommand = (cli: Cli): Command =>
   new Command('list')
     .description('List release trains, newest first.')
     .addOption(
@@ -117,36 +125,36 @@ const list = (cli: Cli): Command =>
       }),
     );
 
-const report = (cli: Cli): Command =>
-  shown(
+const reportCommand = (cli: Cli): Command =>
+  queryCommand(
     'report',
     'Write the HTML report for a release train.\n\nThe train can be finished or still in progress.',
   )
     .option('--out <directory>', 'Output directory; each train has its own subdirectory', 'artifacts')
     .action(
-      cli.action(async (run, name: string, { runId, out }: Which & { readonly out: string }) => {
+      cli.action(async (run, name: string, { runId, out }: RunIdOption & { readonly out: string }) => {
         const written = await writeTrainReport(await (await run.client.getTrain(name, runId)).status(), out);
         run.data(written, written.files.join('\n'));
         return exitCodes.done;
       }),
     );
 
-function accepted(run: Invocation, action: string, { name }: TrainHandle, reply: ControlReply): number {
+function printAccepted(run: Invocation, action: string, { name }: TrainHandle, reply: ControlReply): number {
   run.data({ action, train: name, ...reply }, `Accepted the ${action} request: ${reply.effect}`);
   return exitCodes.done;
 }
 
-const ofTrain = (cli: Cli, action: 'pause' | 'resume' | 'abort'): Command =>
-  asked(named(action, descriptions[action])).action(
+const trainControl = (cli: Cli, action: 'pause' | 'resume' | 'abort'): Command =>
+  addAuditOptions(subcommand(action, descriptions[action])).action(
     cli.action(async (run, name: string, { by, reason }: TrainAsker) => {
       const handle = await run.client.getTrain(name);
-      return accepted(run, action, handle, await handle[action]({ by, reason }));
+      return printAccepted(run, action, handle, await handle[action]({ by, reason }));
     }),
   );
 
-const ofCluster = (cli: Cli, action: 'skip' | 'retry'): Command =>
-  asked(
-    named(action, descriptions[action]).argument(
+const clusterControl = (cli: Cli, action: 'skip' | 'retry'): Command =>
+  addAuditOptions(
+    subcommand(action, descriptions[action]).argument(
       '<cluster>',
       'Cluster name; the cluster must not have a run in progress',
     ),
@@ -154,12 +162,12 @@ const ofCluster = (cli: Cli, action: 'skip' | 'retry'): Command =>
   ).action(
     cli.action(async (run, name: string, cluster: string, { by, reason = '' }: TrainAsker) => {
       const handle = await run.client.getTrain(name);
-      return accepted(run, action, handle, await handle[action]({ by, reason, cluster }));
+      return printAccepted(run, action, handle, await handle[action]({ by, reason, cluster }));
     }),
   );
 
-const update = (cli: Cli): Command =>
-  asked(
+const updateCommand = (cli: Cli): Command =>
+  addAuditOptions(
     new Command('update')
       .description(
         'Apply changed configuration to a release train.\n\nYou can change maintenance windows, change freezes, limits, waves and Cluster documents.',
@@ -174,7 +182,7 @@ const update = (cli: Cli): Command =>
         const specs = checkTrain(await loadSpecs(options.file, run.plugins), options.train);
         const handle = await run.client.getTrain(specs.train.name);
         const { by, reason } = options;
-        return accepted(run, 'update', handle, await handle.update({ ...specs, by, reason }));
+        return printAccepted(run, 'update', handle, await handle.update({ ...specs, by, reason }));
       },
     ),
   );
@@ -184,9 +192,9 @@ interface ApproveOptions extends TrainAsker {
   readonly planHash?: string;
 }
 
-const approve = (cli: Cli): Command =>
-  asked(
-    named(
+const approveCommand = (cli: Cli): Command =>
+  addAuditOptions(
+    subcommand(
       'approve',
       'Approve the wave that is waiting for approval.\n\nWithout --plan-hash, rollgate shows the planned upgrades and prompts for confirmation.',
     ),
@@ -196,16 +204,19 @@ const approve = (cli: Cli): Command =>
     .action(
       cli.action(async (run, name: string, { by, reason, wave, planHash: given }: ApproveOptions) => {
         const handle = await run.client.getTrain(name);
-        const planHash = given ?? (await agreedHash(run, handle, wave));
+        const planHash = given ?? (await confirmWave(run, handle, wave));
         if (planHash !== undefined)
-          return accepted(run, 'approve', handle, await handle.approve({ by, reason, wave, planHash }));
+          return printAccepted(run, 'approve', handle, await handle.approve({ by, reason, wave, planHash }));
         run.log('Canceled. The wave was not approved.');
         return exitCodes.failed;
       }),
     );
 
-/** Show what waits, and ask. @returns the hash of what was shown; `undefined`: the answer is no */
-async function agreedHash(
+/**
+ * Shows the pending wave and prompts for confirmation. Returns its plan hash, or undefined if the user
+ * declines.
+ */
+async function confirmWave(
   run: Invocation,
   handle: TrainHandle,
   wave: string | undefined,

@@ -12,6 +12,7 @@ interface UpgradeOptions extends AskedOptions {
   readonly restart?: boolean;
 }
 
+/** Creates `rollgate upgrade`, which builds a RollingUpgrade document from its flags and runs it. */
 export function upgradeCommand(cli: Cli): Command {
   const command = new Command('upgrade')
     .description(
@@ -38,7 +39,7 @@ export function upgradeCommand(cli: Cli): Command {
         );
       }
       const { to, accept = [], approveBefore: before = [], downgrade, restart } = options;
-      const about = {
+      const fields = {
         name: `to-${to}`,
         cluster: cluster.name,
         to,
@@ -47,7 +48,7 @@ export function upgradeCommand(cli: Cli): Command {
         downgrade,
         restart,
       };
-      return upgradeAsked(run, { cluster, upgrade: RollingUpgradeSpec.parse(about) }, options);
+      return upgradeAsked(run, { cluster, upgrade: RollingUpgradeSpec.parse(fields) }, options);
     }),
   );
 }
@@ -59,21 +60,21 @@ export function upgradeAsked(run: Invocation, input: StartInput, options: AskedO
   return confirmAndLaunch(run, input, question, options, (plan) => {
     if (!upgrade.downgrade && plan.rollback === undefined && plan.pointOfNoReturn === undefined)
       return [`To roll back this upgrade later, run: rollgate rollback ${cluster.name}`];
-    const holds = upgrade.downgrade ? holdsOf(cluster) : [];
-    if (holds.length === 0) return [];
+    const pins = upgrade.downgrade ? pinCommands(cluster) : [];
+    if (pins.length === 0) return [];
     return [
-      `A routine package update would reinstall the newer version. To pin the current version, run on each host: ${holds.join('; ')}`,
+      `A routine package update would reinstall the newer version. To pin the current version, run on each host: ${pins.join('; ')}`,
     ];
   });
 }
 
-/** What keeps packages as they are. */
-function holdsOf({ nodes }: ClusterSpec): readonly string[] {
-  const holds = nodes.flatMap(({ host }) => {
+/** Returns the apt or dnf commands that pin the packages of a cluster at their installed version. */
+function pinCommands({ nodes }: ClusterSpec): readonly string[] {
+  const pins = nodes.flatMap(({ host }) => {
     const installer = hostSettings.installed.safeParse(host).data?.package;
     if (installer?.kind === 'apt') return [`apt-mark hold ${installer.name}`];
     const lock = "dnf install -y 'dnf-command(versionlock)' && dnf versionlock add";
     return installer?.kind === 'dnf' ? [`${lock} ${installer.name}`] : [];
   });
-  return [...new Set(holds)];
+  return [...new Set(pins)];
 }

@@ -7,6 +7,8 @@ import type { Cli, Paint } from '../cli.js';
 import { fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
+/* Implements `rollgate worker`, and `rollgate doctor`, which checks Temporal, the workers and the nodes. */
+
 export function workerCommand(cli: Cli): Command {
   return new Command('worker')
     .description(
@@ -19,7 +21,8 @@ export function workerCommand(cli: Cli): Command {
     )
     .action(
       cli.gracefulAction(async (run, options: { readonly artifacts: string; readonly metrics?: string }) => {
-        // Loaded here alone: the other commands need neither the SDK's native part nor the adapters.
+        // Import the worker lazily, because most commands need neither the native Temporal module nor the
+        // drivers.
         const { runWorker } = await import('../../../worker/index.js');
         await runWorker({
           taskQueue: run.taskQueue,
@@ -53,7 +56,7 @@ export function doctorCommand(cli: Cli): Command {
         const reachable = checks.every((c) => c.ok);
         for (const cluster of clusters) {
           checks.push(
-            ...(reachable ? await nodeChecks(run.client, cluster, accepted) : [notLookedAt(cluster)]),
+            ...(reachable ? await nodeChecks(run.client, cluster, accepted) : [skippedCheck(cluster)]),
           );
         }
         const ok = checks.every((c) => c.ok);
@@ -78,7 +81,7 @@ async function nodeChecks(
   }
 }
 
-const notLookedAt = (cluster: ClusterSpec): Check => ({
+const skippedCheck = (cluster: ClusterSpec): Check => ({
   name: cluster.name,
   ok: false,
   observed: 'not checked, because inspecting nodes requires Temporal and a running worker',

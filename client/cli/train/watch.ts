@@ -9,19 +9,27 @@ import { exitCodes } from '../print-error.js';
 import { frameOf } from '../run-frame.js';
 import { createEventTeller } from '../run-lines.js';
 
-/** As that of a run: one that is halted, like one that is blocked, is still in progress. */
+/*
+ * Displays the progress of a release train (an upgrade of many clusters) for `train watch` and `start
+ * --wait`.
+ */
+
+/** Returns the exit code for a train. Like a blocked run, a halted train counts as in progress. */
 export function exitCodeOfTrain({ progress }: Train): number {
   if (progress.endedAt === undefined)
     return progress.approval ? exitCodes.waitingForApproval : exitCodes.done;
   return progress.status === 'completed' ? exitCodes.done : exitCodes.failed;
 }
 
-/** Its state may have hundreds of kilobytes, and changes by the minute. */
+/**
+ * Trains are polled less often than runs, because their state changes slowly and can be hundreds of
+ * kilobytes.
+ */
 const pollMs = 1000;
 
 /**
- * Tell what happens, and what answers a wait, until the train has ended.
- * @returns the exit code
+ * Prints new events, and the commands that resolve each wait, until the train finishes. Returns the exit
+ * code.
  */
 export async function watchTrain(
   run: Invocation,
@@ -29,8 +37,8 @@ export async function watchTrain(
   options: FollowOptions,
   role: EventRole,
 ): Promise<number> {
-  const news = createEventTeller<TrainEvent>();
-  let said: readonly string[] = [];
+  const newEvents = createEventTeller<TrainEvent>();
+  let printedWaits: readonly string[] = [];
   const last = await follow({
     handle,
     signal: run.context.signal,
@@ -41,14 +49,15 @@ export async function watchTrain(
       progress.endedAt !== undefined || (options.exitOnApproval === true && progress.approval !== undefined),
     onOutage: (error) => run.log(`Could not read the train status, retrying: ${error.message}`),
     onState: (train) => {
-      for (const event of news(eventsOf(train))) printEvent(run, role, event, `${event.at}  ${event.text}`);
+      for (const event of newEvents(eventsOf(train)))
+        printEvent(run, role, event, `${event.at}  ${event.text}`);
       const waits = waitsOf(train).map((wait) =>
         waitLines(wait)
           .map((l) => l.text)
           .join('\n'),
       );
-      for (const text of waits) if (!said.includes(text)) run.log(text);
-      said = waits;
+      for (const text of waits) if (!printedWaits.includes(text)) run.log(text);
+      printedWaits = waits;
     },
   });
   const exitCode = exitCodeOfTrain(last);
@@ -59,7 +68,7 @@ export async function watchTrain(
   return exitCode;
 }
 
-/** Say how to go on with a train that has been started, or with `--wait` follow it. @returns the exit code */
+/** Prints the commands that monitor a new train, or watches it with `--wait`. Returns the exit code. */
 export async function tellTrainStarted(
   run: Invocation,
   handle: TrainHandle,
