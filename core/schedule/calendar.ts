@@ -1,18 +1,21 @@
 import type { FreezeSpec, WindowSpec } from '../spec.js';
 
-/** What one document says of when clients may be disturbed. Where there are several, all must be open. */
+/**
+ * The maintenance windows and change freezes of one configuration document. A step that affects clients can
+ * start only when every applicable calendar allows it.
+ */
 export interface Calendar {
   readonly windows?: readonly WindowSpec[];
   readonly freezes?: readonly FreezeSpec[];
 }
 
-/** What `reschedule` replaces. */
+/** The calendars that apply to a run. A `reschedule` request replaces both. */
 export interface RunCalendars {
   readonly run: Calendar;
   readonly cluster: Calendar;
 }
 
-/** The calendar alone, of a document that has one. */
+/** Extracts the calendar fields from a document. */
 export const calendarOf = ({ windows, freezes }: Calendar): Calendar => ({
   ...(windows && { windows }),
   ...(freezes && freezes.length > 0 && { freezes }),
@@ -21,7 +24,7 @@ export const calendarOf = ({ windows, freezes }: Calendar): Calendar => ({
 export const isAlwaysOpen = ({ windows, freezes = [] }: Calendar): boolean =>
   windows === undefined && freezes.length === 0;
 
-/** In which times are told to people. */
+/** Returns the time zone for display: that of the first window, otherwise that of a freeze, otherwise UTC. */
 export const timeZoneOf = (calendars: readonly Calendar[]): string =>
   calendars.flatMap((c) => c.windows ?? [])[0]?.timezone ??
   calendars.flatMap((c) => c.freezes ?? []).find((f) => f.timezone !== undefined)?.timezone ??

@@ -5,28 +5,30 @@ import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.
 import { opennessAt, wallTime } from './openings.js';
 
 /*
- * For activities alone, as `openings.ts`. The hash stays what it was: windows say when a plan is followed, not what it does.
+ * Adds maintenance window information to plans. Only activities may use this module, because it depends on
+ * the worker's time zone data. The plan hash is unaffected: windows determine when steps run, not what they
+ * do.
  */
 
 type Document = Calendar & Partial<Pick<StorageMigrationSpec, 'cutover'>>;
 
 /**
- * The plan with a note on when its steps may begin; refused where they never may.
- * @param documents of the run, then of its clusters
+ * Adds a note that states when the steps can start, or refuses the plan if its windows never overlap.
+ * @param documents The run's document, followed by its Cluster documents.
  */
 export function withCalendars(plan: Plan, documents: readonly Document[], now: number): Plan {
   const calendars = documents.map(calendarOf).filter((calendar) => !isAlwaysOpen(calendar));
   if (calendars.length === 0 || plan.kind === 'done') return plan;
-  // A freeze is over one day.
-  const windows = [...calendars.map((c) => c.windows), ...documents.map(cutoverHours)].filter(
+  // Change freezes are temporary, so only recurring windows can make a plan impossible.
+  const windows = [...calendars.map((c) => c.windows), ...documents.map(cutoverWindows)].filter(
     (w) => w !== undefined,
   );
-  const together = opennessAt(
-    windows.map((of) => ({ windows: of })),
+  const overlap = opennessAt(
+    windows.map((list) => ({ windows: list })),
     now,
   );
-  if (together.kind === 'open' || together.next)
-    return { ...plan, notes: [...plan.notes, noteOn(calendars, now)] };
+  if (overlap.kind === 'open' || overlap.next)
+    return { ...plan, notes: [...plan.notes, scheduleNote(calendars, now)] };
   const refusal = {
     code: 'WINDOWS_NEVER_MEET',
     message: `these maintenance windows do not overlap within the next year (not counting the \`reserve\` period at the end of each window): ${windows.map(windowsText).join('; ')}`,
@@ -36,18 +38,27 @@ export function withCalendars(plan: Plan, documents: readonly Document[], now: n
   return { ...plan, kind: 'refused', refusals: [...plan.refusals, refusal] };
 }
 
-/** @param documents of each stage */
+/** Applies {@link withCalendars} to each pipeline stage. `documents` contains one list per stage. */
 export function withCalendarsOfStages(
-  whole: PipelinePlan,
+  pipeline: PipelinePlan,
   documents: readonly (readonly Document[])[],
   now: number,
 ): PipelinePlan {
-  const stages = whole.stages.map((s, i) => ({ ...s, plan: withCalendars(s.plan, documents[i] ?? [], now) }));
-  return { ...whole, stages, kind: stages.some((s) => s.plan.kind === 'refused') ? 'refused' : whole.kind };
+  const stages = pipeline.stages.map((s, i) => ({
+    ...s,
+    plan: withCalendars(s.plan, documents[i] ?? [], now),
+  }));
+  return {
+    ...pipeline,
+    stages,
+    kind: stages.some((s) => s.plan.kind === 'refused') ? 'refused' : pipeline.kind,
+  };
 }
 
-/** Its last minute belongs to it. */
-function cutoverHours({ cutover }: Document): WindowSpec[] | undefined {
+/**
+ * Converts the cutover window of a major upgrade, which includes its last minute, to a maintenance window.
+ */
+function cutoverWindows({ cutover }: Document): WindowSpec[] | undefined {
   const { window } = cutover ?? {};
   return window && [{ from: window.from, to: `${window.to}:59`, timezone: 'UTC' }];
 }
@@ -55,12 +66,12 @@ function cutoverHours({ cutover }: Document): WindowSpec[] | undefined {
 const windowsText = (windows: readonly WindowSpec[]): string =>
   windows
     .map(({ days, from, to, timezone, reserve = 0 }) => {
-      const spare = reserve % 60_000 === 0 ? `${reserve / 60_000} min` : `${reserve / 1000} s`;
-      return `${days?.join(', ') ?? 'daily'} ${from}–${to} ${timezone}${reserve > 0 ? ` (excluding the last ${spare})` : ''}`;
+      const reserveText = reserve % 60_000 === 0 ? `${reserve / 60_000} min` : `${reserve / 1000} s`;
+      return `${days?.join(', ') ?? 'daily'} ${from}–${to} ${timezone}${reserve > 0 ? ` (excluding the last ${reserveText})` : ''}`;
     })
     .join(' or ');
 
-function noteOn(calendars: readonly Calendar[], now: number): string {
+function scheduleNote(calendars: readonly Calendar[], now: number): string {
   const windows = calendars.flatMap((c) => (c.windows ? [windowsText(c.windows)] : []));
   const freezes = calendars.flatMap((c) => c.freezes ?? []).map((f) => `from ${f.from} to ${f.to}`);
   const rule = [
@@ -71,11 +82,11 @@ function noteOn(calendars: readonly Calendar[], now: number): string {
       ? [`only outside the change ${plural(freezes.length, 'freeze')} ${freezes.join(' and ')}`]
       : []),
   ].join(', and ');
-  const seen = opennessAt(calendars, now);
-  const at = (time: number): string => wallTime(time, timeZoneOf(calendars));
-  const stands =
-    seen.kind === 'open'
-      ? `such steps can start now${Number.isFinite(seen.to) ? `, until ${at(seen.to)}` : ''}`
-      : `the current time is ${seen.why}, and ${seen.next ? `the earliest start is ${at(seen.next.from)}` : 'no start is possible within the next year'}`;
-  return `steps that affect clients start ${rule}; ${stands}`;
+  const openness = opennessAt(calendars, now);
+  const format = (time: number): string => wallTime(time, timeZoneOf(calendars));
+  const outlook =
+    openness.kind === 'open'
+      ? `such steps can start now${Number.isFinite(openness.to) ? `, until ${format(openness.to)}` : ''}`
+      : `the current time is ${openness.why}, and ${openness.next ? `the earliest start is ${format(openness.next.from)}` : 'no start is possible within the next year'}`;
+  return `steps that affect clients start ${rule}; ${outlook}`;
 }

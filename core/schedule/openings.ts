@@ -3,10 +3,15 @@ import type { FreezeSpec, WindowSpec } from '../spec.js';
 import type { Calendar } from './calendar.js';
 
 /*
- * For activities alone: the rules of time zones are those of the worker that is asked. Times are ms since 1970.
+ * Calculates when maintenance windows and change freezes allow a step to start. Only activities may use this
+ * module, because time zone data can differ between workers and would break replay. Times are Unix
+ * milliseconds.
  */
 
-/** From `from` on, and before `to`, a step may begin: the reserve is taken off. `to` is infinite where nothing closes it. */
+/**
+ * An interval `[from, to)` in which a step can start. It excludes the `reserve` period at the end of a
+ * window. `to` is infinite if no window or freeze ends the interval.
+ */
 interface Opening {
   readonly from: number;
   readonly to: number;
@@ -14,24 +19,26 @@ interface Opening {
 
 export type Openness =
   | ({ readonly kind: 'open' } & Opening)
-  /** `why`: completes "the current time is …". `next` absent: it does not open within a year. */
+  /**
+   * `why` completes the sentence "the current time is …". `next` is omitted if nothing opens within a year.
+   */
   | { readonly kind: 'closed'; readonly why: string; readonly next?: Opening };
 
 const dayMs = 86_400_000;
 const horizonMs = 366 * dayMs;
 
-/** Whether a step may begin now by all of these calendars, and if not, when. */
+/** Returns whether all calendars allow a step to start at `now` and, if not, the next opening. */
 export function opennessAt(calendars: readonly Calendar[], now: number): Openness {
-  const zoneOf = (own: Calendar): string =>
-    [own, ...calendars].find((c) => c.windows)?.windows?.[0]?.timezone ?? 'UTC';
-  const freezes = calendars.flatMap((own) =>
-    (own.freezes ?? []).map((freeze) => frozen(freeze, zoneOf(own))),
+  const zoneOf = (calendar: Calendar): string =>
+    [calendar, ...calendars].find((c) => c.windows)?.windows?.[0]?.timezone ?? 'UTC';
+  const freezes = calendars.flatMap((calendar) =>
+    (calendar.freezes ?? []).map((freeze) => freezeInterval(freeze, zoneOf(calendar))),
   );
   const windows = calendars.flatMap((c) => (c.windows ? [c.windows] : []));
   const frozenAt = (time: number) => freezes.find((f) => f.from <= time && time < f.to);
   let next: Opening | undefined;
   for (let time = now; !next && time < now + horizonMs;) {
-    const open = windows.map((of) => nextWindow(of, time));
+    const open = windows.map((list) => nextWindow(list, time));
     const earliest = Math.max(time, frozenAt(time)?.to ?? time, ...open.map((o) => o.from));
     if (earliest === time) {
       next = {
@@ -43,91 +50,107 @@ export function opennessAt(calendars: readonly Calendar[], now: number): Opennes
   }
   if (next && next.from <= now) return { kind: 'open', ...next };
   const freeze = frozenAt(now);
-  const why = !freeze
+  const reason = !freeze
     ? 'outside the maintenance window'
     : freeze.reason === undefined
       ? 'within a change freeze'
       : `within the change freeze "${freeze.reason}"`;
-  return { kind: 'closed', why, ...(next && { next }) };
+  return { kind: 'closed', why: reason, ...(next && { next }) };
 }
 
-/** The opening that `time` lies in, or the next one. Windows that touch are one, with the reserve of the last. */
+/**
+ * Returns the opening that contains `time`, or the next one. Adjacent and overlapping windows are merged, so
+ * only the last reserve applies.
+ */
 function nextWindow(windows: readonly WindowSpec[], time: number): Opening {
-  let joined: Span | undefined;
+  let merged: Span | undefined;
   for (const span of spansAround(windows, Math.floor(time / dayMs))) {
-    if (joined && span.from <= joined.closes) {
-      joined = {
-        from: joined.from,
-        to: Math.max(joined.to, span.to),
-        closes: Math.max(joined.closes, span.closes),
+    if (merged && span.from <= merged.closes) {
+      merged = {
+        from: merged.from,
+        to: Math.max(merged.to, span.to),
+        closes: Math.max(merged.closes, span.closes),
       };
-    } else if (joined && joined.to > Math.max(time, joined.from)) break;
-    else joined = span;
+    } else if (merged && merged.to > Math.max(time, merged.from)) break;
+    else merged = span;
   }
-  return joined && joined.to > time ? { from: joined.from, to: joined.to } : { from: Infinity, to: Infinity };
+  return merged && merged.to > time ? { from: merged.from, to: merged.to } : { from: Infinity, to: Infinity };
 }
 
+/** One occurrence of a window. `closes` is its end including the reserve period. */
 interface Span extends Opening {
   readonly closes: number;
 }
 
-/** A forecast asks about the same days for each of hundreds of clusters. */
-const spansOfDays = new WeakMap<readonly WindowSpec[], Map<number, readonly Span[]>>();
+/** Caches `spansAround`, because a train forecast queries the same days for hundreds of clusters. */
+const spanCache = new WeakMap<readonly WindowSpec[], Map<number, readonly Span[]>>();
 
-/** By the days of UTC, with some to spare for any zone. A window whose hour the clock skips comes a week later. */
+/**
+ * Returns the occurrences of the windows from 2 days before to 16 days after the UTC day `today`. The range
+ * allows for any UTC offset, and for a weekly window that a daylight saving change skips once.
+ */
 function spansAround(windows: readonly WindowSpec[], today: number): readonly Span[] {
-  const known = spansOfDays.get(windows) ?? new Map<number, readonly Span[]>();
+  const byDay = spanCache.get(windows) ?? new Map<number, readonly Span[]>();
   const spans =
-    known.get(today) ??
+    byDay.get(today) ??
     windows
       .flatMap((window) => Array.from({ length: 19 }, (_, i) => spanOn(window, today - 2 + i) ?? []).flat())
       .sort((a, b) => a.from - b.from);
-  spansOfDays.set(windows, known.set(today, spans));
+  spanCache.set(windows, byDay.set(today, spans));
   return spans;
 }
 
-/** 1 January 1970 was a Thursday. */
+/** Indexed by days since the Unix epoch, which was a Thursday. */
 const weekdays = ['thu', 'fri', 'sat', 'sun', 'mon', 'tue', 'wed'] as const;
 
-/** @param day since 1970, by the calendar on the wall */
+/** Returns the occurrence of a window on a local date (in days since the epoch), if there is one. */
 function spanOn({ days, from, to, timezone, reserve = 0 }: WindowSpec, day: number): Span | undefined {
   if (days?.some((name) => name === weekdays[day % 7]) === false) return undefined;
-  const closes = instant(to < from ? day + 1 : day, to, timezone);
-  return { from: instant(day, from, timezone), to: closes - reserve, closes };
+  const closes = toTimestamp(to < from ? day + 1 : day, to, timezone);
+  return { from: toTimestamp(day, from, timezone), to: closes - reserve, closes };
 }
 
-const frozen = ({ from, to, timezone, reason }: FreezeSpec, usual: string) => ({
-  from: momentOf(from, timezone ?? usual, 'begin'),
-  to: momentOf(to, timezone ?? usual, 'end'),
+const freezeInterval = ({ from, to, timezone, reason }: FreezeSpec, defaultZone: string) => ({
+  from: momentOf(from, timezone ?? defaultZone, 'begin'),
+  to: momentOf(to, timezone ?? defaultZone, 'end'),
   reason,
 });
 
-/** @param date `2026-12-18 17:00`; of a day without a time its beginning or its end is meant */
-export function momentOf(date: string, zone: string, which: 'begin' | 'end'): number {
-  const [day = '', time = which === 'begin' ? '00:00' : '24:00'] = date.split(' ');
-  return instant(Date.parse(day) / dayMs, time, zone);
+/**
+ * Parses a local date such as `2026-12-18 17:00`. If the time is omitted, `boundary` selects the start or end
+ * of the day.
+ */
+export function momentOf(date: string, zone: string, boundary: 'begin' | 'end'): number {
+  const [day = '', time = boundary === 'begin' ? '00:00' : '24:00'] = date.split(' ');
+  return toTimestamp(Date.parse(day) / dayMs, time, zone);
 }
 
-/** Asking a time zone takes a thousand times as long as this, and a train asks for the same days again and again. */
-const instants = new Map<string, number>();
+/**
+ * Caches `toTimestamp`. A time zone conversion is about 1,000 times slower than a lookup, and trains repeat
+ * the same ones.
+ */
+const timestampCache = new Map<string, number>();
 
-/** A time that the clock skips is as much later as it skips; of one that comes twice the first is taken. */
-function instant(day: number, time: string, zone: string): number {
-  if (time === '24:00') return instant(day + 1, '00:00', zone);
+/**
+ * Converts a local date and time to a timestamp. A time skipped by a daylight saving change moves forward by
+ * the length of the gap. A time that occurs twice resolves to its first occurrence.
+ */
+function toTimestamp(day: number, time: string, zone: string): number {
+  if (time === '24:00') return toTimestamp(day + 1, '00:00', zone);
   const key = `${day} ${time} ${zone}`;
-  let found = instants.get(key);
-  if (found === undefined) {
-    const wall = DateTime.fromISO(`${new Date(day * dayMs).toISOString().slice(0, 10)}T${time}`, { zone });
-    if (!wall.isValid) throw new RangeError(`time zone ${zone} is not recognized on this worker`);
-    found = Math.min(...wall.getPossibleOffsets().map((each) => each.toMillis()));
-    if (instants.size > 100_000) instants.clear();
-    instants.set(key, found);
+  let timestamp = timestampCache.get(key);
+  if (timestamp === undefined) {
+    const local = DateTime.fromISO(`${new Date(day * dayMs).toISOString().slice(0, 10)}T${time}`, { zone });
+    if (!local.isValid) throw new RangeError(`time zone ${zone} is not recognized on this worker`);
+    timestamp = Math.min(...local.getPossibleOffsets().map((candidate) => candidate.toMillis()));
+    if (timestampCache.size > 100_000) timestampCache.clear();
+    timestampCache.set(key, timestamp);
   }
-  return found;
+  return timestamp;
 }
 
-/** `Tue 2027-01-05 10:00 Europe/Berlin`; with the seconds where there are some. */
+/** Formats a time as `Tue 2027-01-05 10:00 Europe/Berlin`. Seconds appear only if they are not zero. */
 export function wallTime(time: number, zone: string): string {
-  const wall = DateTime.fromMillis(time, { zone, locale: 'en' });
-  return `${wall.toFormat(wall.second === 0 ? 'ccc yyyy-MM-dd HH:mm' : 'ccc yyyy-MM-dd HH:mm:ss')} ${zone}`;
+  const local = DateTime.fromMillis(time, { zone, locale: 'en' });
+  return `${local.toFormat(local.second === 0 ? 'ccc yyyy-MM-dd HH:mm' : 'ccc yyyy-MM-dd HH:mm:ss')} ${zone}`;
 }

@@ -2,7 +2,8 @@ import type { FreezeSpec, WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, type RunCalendars } from './calendar.js';
 
 /*
- * Anybody can send a signal, and workflows have no zod. Whether there is such a time zone only a worker can say.
+ * Validates the calendars in a `reschedule` request. A signal can carry arbitrary JSON, and workflow code
+ * cannot use Zod. Time zones are checked only for syntax, because looking one up requires an activity.
  */
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -19,9 +20,9 @@ const optional =
   (value) =>
     value === undefined || check(value);
 const listOf =
-  (check: Check, least: number, most: number): Check =>
+  (check: Check, min: number, max: number): Check =>
   (value) =>
-    Array.isArray(value) && value.length >= least && value.length <= most && value.every(check);
+    Array.isArray(value) && value.length >= min && value.length <= max && value.every(check);
 const objectOf =
   (fields: Readonly<Record<string, Check>>): Check =>
   (value) =>
@@ -53,13 +54,13 @@ const calendar = objectOf({
   freezes: optional(listOf(freeze, 0, 100)),
 } satisfies Record<keyof Calendar, Check>);
 
-export const areCalendars = (told: unknown): told is RunCalendars =>
-  objectOf({ run: calendar, cluster: calendar })(told);
+export const areCalendars = (value: unknown): value is RunCalendars =>
+  objectOf({ run: calendar, cluster: calendar })(value);
 
 const keys = ['windows', 'freezes', 'days', 'from', 'to', 'timezone', 'reserve', 'reason'];
 
-/** In whichever order their keys are. */
-export const areSame = (one: RunCalendars, other: RunCalendars): boolean =>
+/** Compares calendars regardless of key order. */
+export const areSame = (a: RunCalendars, b: RunCalendars): boolean =>
   (['run', 'cluster'] as const).every(
-    (of) => JSON.stringify(calendarOf(one[of]), keys) === JSON.stringify(calendarOf(other[of]), keys),
+    (scope) => JSON.stringify(calendarOf(a[scope]), keys) === JSON.stringify(calendarOf(b[scope]), keys),
   );

@@ -13,24 +13,30 @@ import {
 import { counted } from '../format.js';
 import { clipped, clusterStatusLabels, some } from './words.js';
 
-/** Names of updates and signals. */
+/*
+ * Validates and applies operator requests to a release train, which upgrades many clusters in waves. Requests
+ * change `wanted` or the documents, and the next decision acts on them. This code runs in the workflow, so
+ * changes must be compatible with replay.
+ */
+
+/** The names of the Temporal updates and signals that control a train. */
 export const trainControls = ['pause', 'resume', 'approve', 'skip', 'retry', 'abort', 'update'] as const;
 export type TrainControl = (typeof trainControls)[number];
 
 export interface TrainControlInput {
   readonly by?: string;
   readonly reason?: string;
-  /** skip, retry */
+  /** The cluster to `skip` or `retry`. */
   readonly cluster?: string;
-  /** approve: the wave that is meant; default the one that waits. */
+  /** The wave to `approve`. The default is the wave that is waiting for approval. */
   readonly wave?: string;
-  /** approve: the hash that was shown with what is approved. */
+  /** For `approve`, the hash of the plan that the operator reviewed. */
   readonly planHash?: string;
-  /** update */
+  /** The new documents for `update`. */
   readonly documents?: TrainDocuments;
 }
 
-/** Why a request cannot take effect now, or `undefined`. */
+/** Returns the reason for rejecting a request, or `undefined` if it can be applied. */
 export function objectionToTrain(
   train: Train,
   action: TrainControl,
@@ -57,20 +63,20 @@ export function objectionToTrain(
     }
     case 'skip':
     case 'retry':
-      return clusterObjection(train, action, input);
+      return whyClusterRequestRejected(train, action, input);
     case 'abort':
       return undefined;
     case 'update': {
-      // Anybody can send one.
+      // Any Temporal client can send this request, so the documents may be incomplete.
       const { spec, fleet, packs }: Partial<TrainDocuments> = input.documents ?? {};
       return spec && fleet && packs
-        ? updateObjection(train, { spec, fleet, packs })
+        ? whyUpdateRejected(train, { spec, fleet, packs })
         : 'the update request must include the ReleaseTrain and Cluster documents';
     }
   }
 }
 
-function clusterObjection(
+function whyClusterRequestRejected(
   train: Train,
   action: 'skip' | 'retry',
   { cluster, reason = '' }: TrainControlInput,
@@ -91,31 +97,36 @@ function clusterObjection(
   return reason.trim() === '' ? `skipping cluster ${cluster} requires --reason` : undefined;
 }
 
-/** What has happened stays as it was. */
-function updateObjection(train: Train, { spec, fleet }: TrainDocuments): string | undefined {
-  const was = train.spec;
-  if (spec.name !== was.name) return `the document defines train ${spec.name}, not ${was.name}`;
-  if (spec.to !== was.to || fleet.system !== train.fleet.system)
-    return `cannot change the train's target from ${train.fleet.system} ${was.to} to ${fleet.system} ${spec.to}; abort this train and start a new train`;
-  const touched = train.fleet.clusters.filter((c) => progressIn(train, c.name).status !== 'pending');
+/**
+ * Rejects new documents that change the train's name or target, or conflict with work that has already
+ * started.
+ */
+function whyUpdateRejected(train: Train, { spec, fleet }: TrainDocuments): string | undefined {
+  const current = train.spec;
+  if (spec.name !== current.name) return `the document defines train ${spec.name}, not ${current.name}`;
+  if (spec.to !== current.to || fleet.system !== train.fleet.system)
+    return `cannot change the train's target from ${train.fleet.system} ${current.to} to ${fleet.system} ${spec.to}; abort this train and start a new train`;
+  const startedClusters = train.fleet.clusters.filter((c) => progressIn(train, c.name).status !== 'pending');
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, c.wave]));
-  const moved = touched.filter((c) => waveOf.get(c.name) !== c.wave).map((c) => c.name);
+  const moved = startedClusters.filter((c) => waveOf.get(c.name) !== c.wave).map((c) => c.name);
   if (moved.length > 0)
     return `cannot remove a cluster or move it to another wave if its upgrade has already started (${some(moved)}); to exclude a cluster, use rollgate train skip`;
-  const lastBegun = was.waves.findLastIndex(({ name }) => own(train.progress.waves, name) !== undefined);
-  const begun = was.waves.slice(0, lastBegun + 1).map((w) => w.name);
-  if (begun.some((name, i) => spec.waves[i]?.name !== name))
-    return `cannot rename, reorder or remove waves that have already started: ${begun.join(', ')}`;
-  const before = new Map(train.fleet.clusters.map((c) => [c.name, c.wave]));
+  const lastStarted = current.waves.findLastIndex(
+    ({ name }) => own(train.progress.waves, name) !== undefined,
+  );
+  const startedWaves = current.waves.slice(0, lastStarted + 1).map((w) => w.name);
+  if (startedWaves.some((name, i) => spec.waves[i]?.name !== name))
+    return `cannot rename, reorder or remove waves that have already started: ${startedWaves.join(', ')}`;
+  const previousWaves = new Map(train.fleet.clusters.map((c) => [c.name, c.wave]));
   const late = fleet.clusters.filter(
-    (c) => before.get(c.name) !== c.wave && own(train.progress.waves, c.wave)?.doneAt !== undefined,
+    (c) => previousWaves.get(c.name) !== c.wave && own(train.progress.waves, c.wave)?.doneAt !== undefined,
   );
   return late.length === 0
     ? undefined
     : `cannot add ${some(late.map((c) => c.name))} to a wave that has already finished; choose a later wave`;
 }
 
-/** Do what a request without an objection asks for. @returns what comes of it, in words */
+/** Applies a validated request and returns a description of its effect. */
 export function takeControl(
   train: TrainState,
   action: TrainControl,
@@ -123,21 +134,21 @@ export function takeControl(
   at: string,
 ): string {
   const { wanted, progress } = train;
-  const said = saidIn(input, at);
+  const origin = requestOrigin(input, at);
   const { cluster = '' } = input;
   wanted.revision += 1;
   switch (action) {
     case 'pause':
-      wanted.paused = { ...said, revision: wanted.revision };
+      wanted.paused = { ...origin, revision: wanted.revision };
       return 'no new runs will start, and runs in progress will pause before their next step';
     case 'resume': {
-      const ended = [
+      const cleared = [
         ...(isHalted(train) ? ['the halt'] : []),
         ...(wanted.paused ? [`the pause requested by ${wanted.paused.by}`] : []),
       ];
       wanted.paused = undefined;
       wanted.endedHalt = progress.halt?.number ?? 0;
-      return `cleared ${ended.join(' and ')}; runs that an operator paused individually remain paused`;
+      return `cleared ${cleared.join(' and ')}; runs that an operator paused individually remain paused`;
     }
     case 'approve': {
       const { clusters = [], wave = '' } = progress.approval ?? {};
@@ -145,19 +156,19 @@ export function takeControl(
       return `approved the upgrade of ${counted(clusters.length, 'cluster')} in wave ${wave}`;
     }
     case 'skip':
-      wanted.skipped[cluster] = { ...said, reason: clipped(said.reason, 120) };
-      return `the train will continue without cluster ${cluster}${onceResumed(train)}`;
+      wanted.skipped[cluster] = { ...origin, reason: clipped(origin.reason, 120) };
+      return `the train will continue without cluster ${cluster}${resumeHint(train)}`;
     case 'retry':
       Reflect.deleteProperty(wanted.skipped, cluster);
       if (progressIn(train, cluster).status !== 'pending')
         wanted.retried[cluster] = progressIn(train, cluster).attempt ?? 1;
-      return `the train will schedule a new run for cluster ${cluster}${onceResumed(train)}`;
+      return `the train will schedule a new run for cluster ${cluster}${resumeHint(train)}`;
     case 'abort':
-      wanted.aborted = said;
+      wanted.aborted = origin;
       return 'no new runs will start; the train will end when every run in progress has finished or is waiting for an operator';
     case 'update': {
       const { spec, fleet, packs } = input.documents ?? train;
-      // A file that was forgotten takes its cluster out of the train, which then completes without it.
+      // List the differences, because accidentally omitting a file removes its cluster from the train.
       const changes = namesOnlyIn(train.fleet, fleet, 'removed') + namesOnlyIn(fleet, train.fleet, 'added');
       Object.assign(train, { spec, fleet, packs });
       return `the train now has ${counted(fleet.clusters.length, 'cluster')} in ${counted(spec.waves.length, 'wave')}${changes}; its maintenance windows and change freezes also apply to runs in progress`;
@@ -165,35 +176,36 @@ export function takeControl(
   }
 }
 
-function namesOnlyIn(one: Train['fleet'], other: Train['fleet'], words: string): string {
+function namesOnlyIn(fleet: Train['fleet'], other: Train['fleet'], label: string): string {
   const others = new Set(other.clusters.map((c) => c.name));
-  const names = one.clusters.map((c) => c.name).filter((name) => !others.has(name));
-  return names.length === 0 ? '' : `; ${words}: ${some(names)}`;
+  const names = fleet.clusters.map((c) => c.name).filter((name) => !others.has(name));
+  return names.length === 0 ? '' : `; ${label}: ${some(names)}`;
 }
 
-const onceResumed = (train: Train): string =>
+const resumeHint = (train: Train): string =>
   isHalted(train) || train.wanted.paused
     ? ` after you resume the train: rollgate train resume ${train.spec.name}`
     : '';
 
-const saidIn = ({ by, reason }: TrainControlInput, at: string): Said => ({
+const requestOrigin = ({ by, reason }: TrainControlInput, at: string): Said => ({
   by: clipped(by ?? 'anonymous signal', 80),
   reason: clipped(reason ?? ''),
   at,
 });
 
-const keptRequests = 100;
+const maxRequests = 100;
 
-/** @param what what came of it, or why nothing did */
+/** Appends a request to the audit log. `result` describes its effect or the reason for its rejection. */
 export function recordRequest(
   train: Train,
   action: TrainControl,
   input: TrainControlInput,
   at: string,
   accepted: boolean,
-  what: string,
+  result: string,
 ): void {
-  train.requests = [...train.requests, { ...saidIn(input, at), action, accepted, what: clipped(what) }].slice(
-    -keptRequests,
-  );
+  train.requests = [
+    ...train.requests,
+    { ...requestOrigin(input, at), action, accepted, what: clipped(result) },
+  ].slice(-maxRequests);
 }

@@ -4,7 +4,12 @@ import type { ReleaseTrainSpec, WaveSpec } from './spec.js';
 import { own, perPack, type TrainCluster, type TrainDocuments } from './state.js';
 import { some } from './words.js';
 
-/** What is wrong between a train and its clusters; `path` leads to the key below its `spec`. */
+/*
+ * Assigns Cluster documents to the waves of a release train, validates the assignment, and builds the compact
+ * input of the train's workflow.
+ */
+
+/** A mismatch between a train and its clusters. `path` locates the key within the train's `spec`. */
 export interface FleetProblem {
   readonly path: readonly (string | number)[];
   readonly message: string;
@@ -15,45 +20,51 @@ type AddProblem = (path: FleetProblem['path'], message: string, remedy: string) 
 
 type Labels = Readonly<Record<string, string>>;
 
-const hasAll = ({ labels = {} }: ClusterSpec, wanted: Labels = {}): boolean =>
+const hasLabels = ({ labels = {} }: ClusterSpec, wanted: Labels = {}): boolean =>
   Object.entries(wanted).every(([name, value]) => own(labels, name) === value);
 
-const namesIn = ({ clusters }: WaveSpec): readonly string[] | undefined =>
+const listedNames = ({ clusters }: WaveSpec): readonly string[] | undefined =>
   Array.isArray(clusters) ? clusters : undefined;
 
-const fits = (cluster: ClusterSpec, { clusters }: WaveSpec): boolean =>
+const matchesWave = (cluster: ClusterSpec, { clusters }: WaveSpec): boolean =>
   clusters === 'others' ||
-  (Array.isArray(clusters) ? clusters.includes(cluster.name) : hasAll(cluster, clusters));
+  (Array.isArray(clusters) ? clusters.includes(cluster.name) : hasLabels(cluster, clusters));
 
-/** The clusters that a train takes, wave by wave; those of a list in its order. */
-function wavesOf({ only, waves }: ReleaseTrainSpec, given: readonly ClusterSpec[]) {
-  const chosen = given.filter((c) => (only.system ?? c.system) === c.system && hasAll(c, only.labels));
+/**
+ * Applies `spec.only` and assigns each cluster to the first matching wave. A wave that lists names keeps
+ * their order.
+ */
+function assignWaves({ only, waves }: ReleaseTrainSpec, documents: readonly ClusterSpec[]) {
+  const chosen = documents.filter((c) => (only.system ?? c.system) === c.system && hasLabels(c, only.labels));
   const taken = waves.map((wave) => {
-    const names = namesIn(wave) ?? [];
-    const clusters = chosen.filter((c) => waves.find((first) => fits(c, first)) === wave);
+    const names = listedNames(wave) ?? [];
+    const clusters = chosen.filter((c) => waves.find((first) => matchesWave(c, first)) === wave);
     return { wave, clusters: clusters.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name)) };
   });
   return { chosen, taken };
 }
 
-/** What the clusters have in place of the labels that were asked for: a typing error shows beside it. */
-function labelsOf(clusters: readonly ClusterSpec[], asked: readonly string[]): string {
+/** Describes the labels in use, to help the operator spot a typo in the requested ones. */
+function describeLabels(clusters: readonly ClusterSpec[], requested: readonly string[]): string {
   const all = clusters.flatMap(({ labels = {} }) => Object.entries(labels));
-  const alike = all.filter(([name]) => asked.includes(name));
-  const areKnown = asked.every((name) => alike.some(([other]) => other === name));
-  const told = areKnown ? alike.map(([name, value]) => `${name}: ${value}`) : all.map(([name]) => name);
-  return told.length === 0
+  const matching = all.filter(([name]) => requested.includes(name));
+  const areKnown = requested.every((name) => matching.some(([other]) => other === name));
+  const entries = areKnown ? matching.map(([name, value]) => `${name}: ${value}`) : all.map(([name]) => name);
+  return entries.length === 0
     ? 'the clusters have no labels'
-    : `the labels in use are ${some([...new Set(told)].sort(), 9)}`;
+    : `the labels in use are ${some([...new Set(entries)].sort(), 9)}`;
 }
 
-/** Nothing is left out silently: a mistyped label would else take production into the first wave that is left. */
-export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpec[]): FleetProblem[] {
-  const { chosen } = wavesOf(spec, given);
+/**
+ * Validates a train against its clusters. Unmatched clusters and selectors are errors, because a mistyped
+ * label could otherwise put production clusters into the wrong wave.
+ */
+export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[]): FleetProblem[] {
+  const { chosen } = assignWaves(spec, documents);
   const { only } = spec;
-  const found: FleetProblem[] = [];
-  const add: AddProblem = (path, message, remedy) => void found.push({ path, message, remedy });
-  if (given.length === 0)
+  const problems: FleetProblem[] = [];
+  const add: AddProblem = (path, message, remedy) => void problems.push({ path, message, remedy });
+  if (documents.length === 0)
     add(
       [],
       'the train has no Cluster documents',
@@ -62,10 +73,10 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
   else if (chosen.length === 0)
     add(
       ['only'],
-      `no cluster matches spec.only (${given.length} checked)${only.labels ? `; ${labelsOf(given, Object.keys(only.labels))}` : ''}`,
+      `no cluster matches spec.only (${documents.length} checked)${only.labels ? `; ${describeLabels(documents, Object.keys(only.labels))}` : ''}`,
       'Correct spec.only.system or spec.only.labels.',
     );
-  if (chosen.length === 0) return found;
+  if (chosen.length === 0) return problems;
   const systems = [...new Set(chosen.map((c) => c.system))];
   if (systems.length > 1)
     add(
@@ -73,14 +84,14 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
       `a train can upgrade only one system, but the clusters run ${systems.join(' and ')}`,
       `Select one system, for example with only: { system: ${systems[0] ?? ''} }`,
     );
-  const stray = chosen.filter((c) => !spec.waves.some((wave) => fits(c, wave))).map((c) => c.name);
-  if (stray.length > 0)
+  const unmatched = chosen.filter((c) => !spec.waves.some((wave) => matchesWave(c, wave))).map((c) => c.name);
+  if (unmatched.length > 0)
     add(
       ['waves'],
-      `no wave matches ${some(stray)}`,
+      `no wave matches ${some(unmatched)}`,
       'Add a final wave with { clusters: others }, or exclude unmatched clusters with spec.only.',
     );
-  checkWaves(spec, given, add);
+  checkWaves(spec, documents, add);
   const metrics = spec.halt.metrics.map((m) => m.name);
   for (const [i, name] of metrics.entries())
     if (metrics.indexOf(name) < i)
@@ -91,78 +102,80 @@ export function fleetProblems(spec: ReleaseTrainSpec, given: readonly ClusterSpe
       'halt.writeGap requires the write probe, which is disabled',
       'Set upgrade.probe.enabled to true, or remove halt.writeGap.',
     );
-  return found;
+  return problems;
 }
 
 /** Checks the name, the cluster selection and the anti-affinity labels of each wave. */
-function checkWaves(spec: ReleaseTrainSpec, given: readonly ClusterSpec[], add: AddProblem): void {
-  const { chosen, taken } = wavesOf(spec, given);
+function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], add: AddProblem): void {
+  const { chosen, taken } = assignWaves(spec, documents);
   for (const [i, { wave, clusters }] of taken.entries()) {
-    const at = ['waves', i];
+    const path = ['waves', i];
     if (spec.waves.findIndex((w) => w.name === wave.name) < i)
-      add([...at, 'name'], `duplicate wave name ${wave.name}`, 'Give each wave a unique name.');
-    for (const name of namesIn(wave) ?? []) {
+      add([...path, 'name'], `duplicate wave name ${wave.name}`, 'Give each wave a unique name.');
+    for (const name of listedNames(wave) ?? []) {
       const earlier = taken.slice(0, i).find((t) => t.clusters.some((c) => c.name === name))?.wave.name;
       if (earlier !== undefined)
         add(
-          [...at, 'clusters'],
+          [...path, 'clusters'],
           `cluster ${name} already belongs to the earlier wave ${earlier}`,
           'List the cluster in only one wave, and make sure that no earlier wave matches its labels.',
         );
       else if (!chosen.some((c) => c.name === name)) {
-        const why = given.some((c) => c.name === name)
+        const reason = documents.some((c) => c.name === name)
           ? 'is excluded by spec.only'
           : 'has no Cluster document';
         add(
-          [...at, 'clusters'],
-          `cluster ${name} ${why}`,
+          [...path, 'clusters'],
+          `cluster ${name} ${reason}`,
           'Check the cluster name, pass its cluster file, and make sure that the cluster matches spec.only.',
         );
       }
     }
-    if (clusters.length === 0 && wave.clusters !== 'others' && !namesIn(wave)) {
-      const before = taken.filter((t) => t.clusters.some((c) => fits(c, wave))).map((t) => t.wave.name);
-      const [why, remedy] =
-        before.length > 0
+    if (clusters.length === 0 && wave.clusters !== 'others' && !listedNames(wave)) {
+      const earlierWaves = taken
+        .filter((t) => t.clusters.some((c) => matchesWave(c, wave)))
+        .map((t) => t.wave.name);
+      const [reason, remedy] =
+        earlierWaves.length > 0
           ? [
-              `all matching clusters belong to an earlier wave (${some(before)})`,
+              `all matching clusters belong to an earlier wave (${some(earlierWaves)})`,
               'Each cluster belongs to the first wave that matches it. Move this wave up, or narrow the selection of the earlier waves.',
             ]
           : [
-              labelsOf(chosen, Object.keys(wave.clusters)),
+              describeLabels(chosen, Object.keys(wave.clusters)),
               'Correct the labels in the wave, or metadata.labels in the cluster files.',
             ];
-      add([...at, 'clusters'], `wave ${wave.name} has no clusters: ${why}`, remedy);
+      add([...path, 'clusters'], `wave ${wave.name} has no clusters: ${reason}`, remedy);
     }
     for (const label of wave.apart) {
-      const without = clusters.filter((c) => own(c.labels ?? {}, label) === undefined).map((c) => c.name);
-      if (without.length > 0)
+      const unlabeled = clusters.filter((c) => own(c.labels ?? {}, label) === undefined).map((c) => c.name);
+      if (unlabeled.length > 0)
         add(
-          [...at, 'apart'],
-          `label ${label} is missing from ${some(without)}`,
+          [...path, 'apart'],
+          `label ${label} is missing from ${some(unlabeled)}`,
           'Add the label to metadata.labels of every cluster in the wave. The train uses it to determine which clusters must not be upgraded concurrently.',
         );
     }
   }
 }
 
-/** Of a train without {@link fleetProblems}. */
+/** Builds the workflow input. The documents must have no {@link fleetProblems}. */
 export function trainDocuments(
   spec: ReleaseTrainSpec,
-  given: readonly ClusterSpec[],
+  documents: readonly ClusterSpec[],
   { digest, pack }: { digest(text: string): string; pack(clusters: readonly ClusterSpec[]): string },
 ): TrainDocuments {
-  const all = wavesOf(spec, given).taken.flatMap(({ wave, clusters }) =>
+  const all = assignWaves(spec, documents).taken.flatMap(({ wave, clusters }) =>
     clusters.map((cluster) => ({ wave, cluster })),
   );
-  const apartBy = [...new Set(spec.waves.flatMap((w) => w.apart))];
+  const antiAffinityLabels = [...new Set(spec.waves.flatMap((w) => w.apart))];
   const calendars = new Map<string, { readonly index: number; readonly calendar: Calendar }>();
   const clusters = all.map(({ wave, cluster }): TrainCluster => {
     const calendar = calendarOf(cluster);
     const key = JSON.stringify(calendar);
     if (!isAlwaysOpen(calendar) && !calendars.has(key))
       calendars.set(key, { index: calendars.size, calendar });
-    const apart = apartBy.flatMap((label) => {
+    const apart = antiAffinityLabels.flatMap((label) => {
       const value = own(cluster.labels ?? {}, label);
       return value === undefined ? [] : [`${label}=${value}`];
     });
@@ -184,7 +197,7 @@ export function trainDocuments(
       calendars: [...calendars.values()].map((c) => c.calendar),
     },
     packs: Array.from({ length: Math.ceil(all.length / perPack) }, (_, i) =>
-      pack(all.slice(i * perPack, (i + 1) * perPack).map((each) => each.cluster)),
+      pack(all.slice(i * perPack, (i + 1) * perPack).map((entry) => entry.cluster)),
     ),
   };
 }

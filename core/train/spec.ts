@@ -10,7 +10,7 @@ import {
   WallDate,
 } from '../spec.js';
 
-/* The document `ReleaseTrain`. */
+/* The schema of the `ReleaseTrain` document, which describes an upgrade of many clusters in waves. */
 
 const Url = z
   .url({ protocol: /^https?$/, error: 'a URL that starts with http:// or https://' })
@@ -108,7 +108,7 @@ const NotifyTarget = z
   });
 export type NotifyTarget = z.infer<typeof NotifyTarget>;
 
-/** What the train says itself, and what differs from cluster to cluster, is no setting of all runs. */
+/** The settings that all runs share. The omitted keys are set by the train or are specific to one cluster. */
 const RunSettings = RollingUpgradeSpec.omit({
   name: true,
   cluster: true,

@@ -4,86 +4,100 @@ import type { NotifyTarget, ReleaseTrainSpec } from './spec.js';
 import { clipped } from './words.js';
 
 /*
- * A train lives for weeks, under workers of several releases at once. So its workflow only carries this state from one decision
- * to the next, and whoever writes a part of it keeps the fields that it does not know. Times are ISO 8601.
+ * The stored state of a release train, which upgrades many clusters in waves. Operator requests update
+ * `wanted`, and decisions (`decide/next.ts`) update `progress`. A train runs for weeks, possibly on workers
+ * of different releases, so field names cannot change and code must preserve unknown fields. Times are in ISO
+ * 8601 format.
  */
 
 export const trainWorkflowType = 'releaseTrain';
 export const trainIdOf = (name: string): string => `rollgate-train/${name}`;
-/** A search attribute of the runs of a train, where the namespace has it: the name of the train. */
+/** The search attribute that holds the train's name on each of its runs, if the namespace defines it. */
 export const trainAttribute = 'RollgateTrain';
 
-/** What a decision needs to know of a Cluster document. */
+/** The summary of a Cluster document that decisions use. */
 export interface TrainCluster {
   readonly name: string;
   readonly wave: string;
   readonly nodes: number;
-  /** Of the document, without its labels and its calendar. */
+  /** A digest of the document, excluding its labels and calendar. */
   readonly digest: string;
-  /** `product=shop`, for each label that some wave keeps apart. */
+  /** The cluster's anti-affinity labels, such as `product=shop`. */
   readonly apart?: readonly string[];
-  /** Which of `Fleet.calendars` is its own; absent: it has none. */
+  /** An index into `Fleet.calendars`, if the cluster has a calendar. */
   readonly calendar?: number;
 }
 
 interface Fleet {
   readonly system: string;
-  /** Wave by wave, in the order in which they start. */
+  /** The clusters in start order, wave by wave. */
   readonly clusters: readonly TrainCluster[];
   readonly calendars: readonly Calendar[];
 }
 
-/** The documents, as the client has read them. */
+/** The configuration of a train, as parsed by the client. */
 export interface TrainDocuments {
   readonly spec: ReleaseTrainSpec;
   readonly fleet: Fleet;
-  /** The Cluster documents, in the order of `Fleet.clusters` and `perPack` to a text; only who plans or starts a run unpacks one. */
+  /**
+   * The compressed Cluster documents, in the order of `Fleet.clusters`. Only the activity that plans or
+   * starts a run unpacks them.
+   */
   readonly packs: readonly string[];
 }
 
-/** Documents that are alike pack well together, and a start carries one pack. */
+/** Similar documents compress well together, but each action carries a whole pack. */
 export const perPack = 64;
 
-/** The one with the document of an action's cluster. */
+/** Returns the pack that contains the action's cluster, or `undefined` for a notification. */
 export const packFor = ({ fleet, packs }: TrainDocuments, action: TrainAction): string | undefined =>
   'cluster' in action
     ? packs[Math.floor(fleet.clusters.findIndex((c) => c.name === action.cluster) / perPack)]
     : undefined;
 
+/** The sender, reason and time of an operator request. */
 export interface Said {
   readonly by: string;
   readonly reason: string;
   readonly at: string;
 }
 
-/** Written by people alone. */
-interface Wanted {
-  /** Grows with each request that has changed something. */
+/** The state requested by operators. */
+interface RequestedState {
+  /** Increases with each accepted request. */
   revision: number;
   paused?: Said & { readonly revision: number };
   aborted?: Said;
-  /** The number of the last halt that a person has ended. */
+  /** The number of the last halt that an operator cleared. */
   endedHalt: number;
   skipped: Record<string, Said>;
-  /** Cluster → the attempt after which it gets another; until it has it. */
+  /**
+   * Maps a cluster to the attempt that must be retried. The entry is removed when the next attempt is queued.
+   */
   retried: Record<string, number>;
-  /** Cluster → the hash of the terms that were approved; until it is on the target, for the state of a thousand clusters to be small. */
+  /**
+   * Maps a cluster to its approved plan hash. The entry is removed after the upgrade to keep the state small.
+   */
   approved: Record<string, string>;
 }
 
-/** What an approval of a cluster is bound to. Roles are not: they change in weeks. */
+/**
+ * The summary of a cluster's plan that an approval applies to. Node roles are excluded because they can
+ * change while the train waits.
+ */
 export interface Terms {
   readonly hash: string;
-  /** The documents that the plan was made from. */
+  /** A digest of the inputs of the plan. */
   readonly of: string;
-  /** When the plan was asked for. */
+  /** The time at which the plan was requested. */
   readonly at: string;
+  /** The versions that the upgrade replaces. */
   readonly from: string;
-  /** Windows of possible loss that the plan opens, and that it has a point of no return. Kept until they are approved. */
+  /** The plan's data loss risks and point of no return. They are removed after approval. */
   readonly risks?: readonly string[];
 }
 
-/** A run in progress that does not go on by itself now. */
+/** The reason that a run in progress is currently waiting. */
 export interface RunWait {
   readonly phase: Phase;
   readonly why: string;
@@ -136,7 +150,7 @@ export interface ClusterProgress {
 
 interface WaveProgress {
   readonly begunAt?: string;
-  /** When all of its clusters were done, already there or skipped. */
+  /** The time at which every cluster in the wave was on the target version or skipped. */
   readonly doneAt?: string;
   readonly soakedAt?: string;
 }
@@ -177,7 +191,7 @@ export interface TrainWait {
 }
 
 export interface TrainMessage {
-  /** The same however often it is sent. */
+  /** The ID stays the same across delivery attempts, so receivers can deduplicate messages. */
   readonly id: string;
   readonly kind: 'approval-wanted' | 'wave-done' | 'halted' | 'needs-person' | 'late' | 'ended';
   readonly train: string;
@@ -194,38 +208,41 @@ export interface Undelivered {
   readonly error?: string;
 }
 
-/** A metric that is not fine. */
+/** The state of a metric that is out of range or unavailable. */
 export interface MetricProgress {
   readonly verdict: 'bad' | 'unknown';
-  /** What was seen when the verdict came to be this. */
+  /** The value or error at the time that the verdict last changed. */
   readonly observed: string;
-  /** A time in which it is not known does not end that. */
+  /** The time at which the metric went out of range. A period of unavailability does not reset it. */
   readonly badSince?: string;
   readonly hasHalted?: true;
 }
 
-/** A time in which the train or one of its runs has waited, or a run that has failed: for the timeline of the report. */
+/** A period on the report's timeline: a wait of the train or a run, or a failed run. */
 export interface TrainSpan {
   readonly kind: 'halt' | 'pause' | 'approval' | 'window' | 'metric' | 'blocked' | 'failed';
-  /** Absent: it is of the train. */
+  /** Omitted if the span applies to the whole train. */
   readonly cluster?: string;
   readonly from: string;
-  /** Absent: it goes on. */
+  /** Omitted while the span is still open. */
   readonly to?: string;
 }
 
-/** Written by decisions alone. */
+/** The part of the state that only decisions update. */
 export interface TrainProgress {
   status: TrainStatus;
-  /** That of `Wanted` which the last decision has seen. */
+  /** The `wanted.revision` on which the last decision was based. */
   revision: number;
-  /** Absent: it is pending, and nothing is known of it. */
+  /** A cluster without an entry is pending. */
   clusters: Record<string, ClusterProgress>;
   waves: Record<string, WaveProgress>;
-  /** The first wave that is not over. */
+  /** The current wave. */
   wave?: string;
   waits: TrainWait[];
-  /** It holds until a person has ended the halt of this number; each further cause makes a new one. */
+  /**
+   * The latest halt. It is in effect until `wanted.endedHalt` reaches its number, which increases with each
+   * new cause.
+   */
   halt?: {
     readonly number: number;
     readonly at: string;
@@ -239,13 +256,16 @@ export interface TrainProgress {
     readonly since: string;
   };
   metrics: Record<string, MetricProgress>;
-  /** Acknowledged writes that its runs have lost, also in attempts that were followed by another. */
+  /** The number of acknowledged writes lost in all runs, including attempts that were later retried. */
   lost?: number;
-  /** Of the waits with `isStandstill`. */
+  /** The start of the current `isStandstill` wait, and whether operators were notified (`isTold`). */
   standstill?: { readonly since: string; readonly isTold?: true };
-  /** How long the last runs took, ms. */
+  /** The durations of recent successful runs, in milliseconds. */
   took: number[];
-  /** `endsAt` absent: some cluster has no opening within a year. `late`: those that will end after the deadline. */
+  /**
+   * The completion estimate. `of` is its cache key, and `late` counts the clusters that will miss the
+   * deadline. `endsAt` is omitted if a cluster has no maintenance window within a year.
+   */
   forecast?: {
     readonly at: string;
     readonly of: string;
@@ -253,32 +273,35 @@ export interface TrainProgress {
     readonly late: number;
     readonly text: string;
   };
-  /** The deadline of whose miss people were told. */
+  /** The deadline for which a `late` notification was already sent. */
   toldLate?: string;
-  /** When people were last told of clusters that need them. */
+  /** The time of the last notification about clusters that need an operator. */
   toldAt?: string;
   outbox: Undelivered[];
-  /** The last ones, the oldest first. */
+  /** Recent events, oldest first. */
   events: { readonly at: string; readonly text: string }[];
-  /** The last ones, the oldest first. Nothing is decided by them. */
+  /** Recent spans, oldest first. They are used only for reporting. */
   spans?: readonly TrainSpan[];
-  /** Every cluster was looked at once, for runs of a former train of this name. */
+  /** Set when every cluster has been checked for runs left by a previous train with the same name. */
   isSurveyed?: true;
   endedAt?: string;
-  /** It has ended, and nothing is left to send: the workflow closes. */
+  /** Set when the train has ended and stopped delivering notifications. The workflow then closes. */
   isOver?: true;
 }
 
-/** In the memo of a run: by it the train knows its own. */
+/** The Temporal memo by which a train identifies its runs. */
 export interface RunMark {
   readonly train: string;
-  /** `TrainState.id`. */
+  /** The value of `TrainState.id`. */
   readonly trainId: string;
   readonly to: string;
   readonly attempt: number;
 }
 
-/** The effects of a train. None of them can roll a run back, abort or terminate it. Each may be done twice. */
+/**
+ * An idempotent operation that the workflow executes for a decision. `hold` pauses a run, and `release`
+ * resumes it. A train never rolls back, aborts or terminates a run.
+ */
 export type TrainAction = { readonly title: string } & (
   | {
       readonly kind: 'plan';
@@ -291,7 +314,7 @@ export type TrainAction = { readonly title: string } & (
       readonly kind: 'start';
       readonly cluster: string;
       readonly attempt: number;
-      /** A task may lie in a queue: later than this nothing is started. */
+      /** The latest time at which the run may start, in case the activity is delayed in its task queue. */
       readonly notAfter: string;
       readonly calendars: string;
       readonly isApproved: boolean;
@@ -308,21 +331,21 @@ export type TrainAction = { readonly title: string } & (
   | { readonly kind: 'notify'; readonly message: TrainMessage; readonly to: NotifyTarget }
 );
 
-/** A cluster as Temporal has it. */
+/** The result of looking up a cluster's run in Temporal. */
 export type SeenRun =
   | { readonly kind: 'unknown'; readonly why: string }
-  /** No run is in progress, and the one that was asked for is not there. */
+  /** The requested run does not exist, and no other run is in progress. */
   | { readonly kind: 'none' }
-  /** Somebody else's run is in progress, and the one that was asked for is not there. */
+  /** The requested run does not exist, and an unrelated run is in progress. */
   | { readonly kind: 'busy' }
-  /** Of this train, or of a former one with its name and target. */
+  /** A run of this train, or of a previous train with the same name and target, is in progress. */
   | { readonly kind: 'open'; readonly runId: string; readonly startedAt: string; readonly waits?: RunWait }
   | {
       readonly kind: 'ended';
       readonly runId: string;
       readonly startedAt: string;
       readonly endedAt: string;
-      /** `cut-off`: it has not ended by itself. */
+      /** `cut-off` means that the run was terminated before it could finish. */
       readonly outcome: Ending | 'cut-off';
       readonly plan?: 'possible' | 'done' | 'refused';
       readonly why?: string;
@@ -339,7 +362,7 @@ export type ActionOutcome =
       readonly kind: 'planned';
       readonly plan: 'possible' | 'done' | 'refused';
       readonly why: string;
-      /** The versions that would be left. */
+      /** The versions that the upgrade would replace. */
       readonly from: readonly string[];
       readonly risks: readonly string[];
     }
@@ -353,19 +376,19 @@ interface TrainRequest extends Said {
 
 export interface TrainState extends TrainDocuments {
   readonly schemaVersion: 1;
-  /** That of the first execution of its workflow. */
+  /** The run ID of the workflow's first execution. */
   readonly id: string;
   readonly startedAt: string;
   spec: ReleaseTrainSpec;
   fleet: Fleet;
   packs: readonly string[];
-  readonly wanted: Wanted;
+  readonly wanted: RequestedState;
   progress: TrainProgress;
-  /** Intentions: each stands here before its effect begins, until it has an outcome. */
+  /** The actions in flight. Each is recorded before it starts and removed when it has an outcome. */
   underway: TrainAction[];
-  /** For the next decision to take. */
+  /** The outcomes that the next decision must process. */
   outcomes: { readonly action: TrainAction; readonly outcome: ActionOutcome }[];
-  /** The last ones, the oldest first. */
+  /** Recent operator requests, oldest first. */
   requests: TrainRequest[];
 }
 
@@ -373,7 +396,7 @@ export interface TrainState extends TrainDocuments {
 export type Train = Omit<TrainState, 'packs'>;
 
 export interface TrainInput extends TrainDocuments {
-  /** After continue-as-new. */
+  /** The state carried over by continue-as-new. */
   readonly state?: Omit<TrainState, keyof TrainDocuments>;
 }
 
@@ -401,16 +424,19 @@ export const newTrain = ({ spec, fleet, packs }: TrainDocuments, id: string, at:
   },
 });
 
-/** A cluster may be called `constructor`. */
+/** Looks up a key without consulting the prototype, because a cluster can be named `constructor`. */
 export const own = <T>(record: Readonly<Record<string, T>>, key: string): T | undefined =>
   Object.hasOwn(record, key) ? record[key] : undefined;
 
-const untouched: ClusterProgress = { status: 'pending' };
+const notStarted: ClusterProgress = { status: 'pending' };
 
 export const progressIn = ({ progress }: Pick<Train, 'progress'>, cluster: string): ClusterProgress =>
-  own(progress.clusters, cluster) ?? untouched;
+  own(progress.clusters, cluster) ?? notStarted;
 
-/** Of a cluster that needs a person. Where very many have failed, the train has not kept the reason of each. */
+/**
+ * Returns the reason that a cluster needs an operator, or a command that shows it if the reason was trimmed
+ * from the state.
+ */
 export const whyOf = (
   cluster: string,
   { status, why, waits }: Pick<ClusterProgress, 'why' | 'waits'> & { readonly status: ClusterStatus },
@@ -421,11 +447,14 @@ export type ClusterStatus = ClusterProgress['status'] | 'skipped';
 
 export const isInProgress = (status: ClusterStatus): boolean => status === 'starting' || status === 'running';
 
-/** A wave may go on without it. */
+/** Returns whether a cluster with this status no longer blocks its wave. */
 export const isFinished = (status: ClusterStatus): boolean =>
   status === 'done' || status === 'already' || status === 'skipped';
 
-/** A cluster whose run goes on, or has done its work, is not skipped, whatever was asked for. */
+/**
+ * Returns the effective status. A skip request does not affect a cluster that is being upgraded or is already
+ * upgraded.
+ */
 export const statusOf = (
   { wanted }: Pick<Train, 'wanted'>,
   cluster: string,
@@ -436,15 +465,17 @@ export const statusOf = (
 export const isHalted = ({ progress, wanted }: Pick<Train, 'progress' | 'wanted'>): boolean =>
   (progress.halt?.number ?? 0) > wanted.endedHalt;
 
-/** What the next decision says: of `progress.clusters` only those that have changed. */
+/** The result of `decide`. `progress.clusters` contains only the entries that changed. */
 export interface TrainDecision {
   readonly progress: TrainProgress;
   readonly actions: readonly TrainAction[];
-  /** For the memo of the workflow. It comes with the decision, so that a release can change it. */
+  /**
+   * The workflow's memo. It is part of the decision so that a release can change it without affecting replay.
+   */
   readonly memo?: Readonly<Record<string, string | number | boolean>>;
 }
 
-/** Enter a decision, which must have been made from the train as it is now. Its actions are intentions from here on. */
+/** Applies a decision, which must be based on the current state, and records its actions as in flight. */
 export function takeDecision(train: Train, { progress, actions }: TrainDecision): void {
   train.progress = { ...progress, clusters: Object.assign(train.progress.clusters, progress.clusters) };
   train.outcomes = [];
@@ -458,11 +489,11 @@ export function takeDecision(train: Train, { progress, actions }: TrainDecision)
 
 export function takeOutcome(train: Train, action: TrainAction, outcome: ActionOutcome): void {
   train.underway = train.underway.filter((other) => other !== action);
-  // Where Temporal fails, a hundred wait here with the same error.
-  const why = 'why' in outcome ? outcome.why : undefined;
-  const most = outcome.kind === 'unknown' && action.kind !== 'plan' ? 120 : undefined;
+  // Shorten errors, because a Temporal outage can store the same one for a hundred actions.
+  const reason = 'why' in outcome ? outcome.why : undefined;
+  const maxBytes = outcome.kind === 'unknown' && action.kind !== 'plan' ? 120 : undefined;
   train.outcomes.push({
     action,
-    outcome: { ...outcome, ...(why !== undefined && { why: clipped(why, most) }) },
+    outcome: { ...outcome, ...(reason !== undefined && { why: clipped(reason, maxBytes) }) },
   });
 }

@@ -3,8 +3,9 @@ import type { RollingUpgradeSpec } from '../spec.js';
 import type { ReleaseTrainSpec } from './spec.js';
 
 /**
- * The run that a train starts for one cluster. It has its windows with it, and so needs no train.
- * @param isApproved a person has approved its wave, which stands for the approval of a version switch
+ * Builds the RollingUpgrade document that a release train starts for one cluster. It includes the train's
+ * calendar, so the run is independent of the train.
+ * @param isApproved Whether an operator approved the wave, which also approves a feature level change.
  */
 export const upgradeOf = (
   train: ReleaseTrainSpec,
@@ -27,7 +28,10 @@ export const upgradeOf = (
 /** This is a stored value, not a message: the hashes of pending and granted wave approvals include it. */
 const irreversibleRisk = 'a point of no return';
 
-/** What people approve of its plan: the versions that would be left, windows of possible loss, and a point of no return. */
+/**
+ * Returns the parts of a plan that an approval covers: the versions to replace, the data loss risks
+ * (`windows`), and any point of no return.
+ */
 export const termsIn = ({ nodes, windows, pointOfNoReturn }: Plan): { from: string[]; risks: string[] } => ({
   from: [...new Set(nodes.filter((n) => n.from !== n.to).map((n) => n.from))].sort(),
   risks: [...windows.map((w) => w.name).sort(), ...(pointOfNoReturn === undefined ? [] : [irreversibleRisk])],

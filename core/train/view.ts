@@ -12,7 +12,12 @@ import type {
 import { isFinished, isInProgress, own, progressIn, statusOf, whyOf } from './state.js';
 import { clipped, clusterStatusLabels, some } from './words.js';
 
-/** A cluster of a train, as people are shown it. */
+/*
+ * Converts the state of a release train to lines and tables for the command line, the Temporal UI and the
+ * report.
+ */
+
+/** A cluster's progress with its name, wave and effective status. */
 export interface ShownCluster extends Omit<ClusterProgress, 'status'> {
   readonly name: string;
   readonly wave: string;
@@ -35,11 +40,11 @@ const tones: Readonly<Record<TrainStatus, Tone>> = {
   aborted: 'bad',
 };
 
-const shownClusters = 12;
+const maxListedClusters = 12;
 
 /**
- * Where a train stands and what it waits for, for the terminal and the Temporal UI alike; the first lines matter most.
- * @param options.all every cluster, and not those alone that are in progress or need a look
+ * Returns the train's status and current waits, with the most important lines first.
+ * @param options.all Lists every cluster instead of only those that are in progress or need attention.
  */
 export function viewOfTrain(train: Train, { all = false }: { readonly all?: boolean } = {}): ViewBlock[] {
   const { spec, fleet, progress } = train;
@@ -54,11 +59,11 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
       tones[progress.status],
     ),
   ];
-  const isLeft = (c: ShownCluster): boolean => progress.endedAt !== undefined && !isOnTarget(c);
+  const isLeftBehind = (c: ShownCluster): boolean => progress.endedAt !== undefined && !isOnTarget(c);
   const notable = clusters
-    .filter((c) => urgencyOf(c) > 0 || isLeft(c))
+    .filter((c) => urgencyOf(c) > 0 || isLeftBehind(c))
     .sort((a, b) => urgencyOf(b) - urgencyOf(a));
-  const listed = all ? clusters : notable.slice(0, shownClusters);
+  const listed = all ? clusters : notable.slice(0, maxListedClusters);
   const hidden = notable.length - listed.length;
   const blocks: ViewBlock[] = [
     { kind: 'lines', lines: head },
@@ -95,7 +100,7 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
     },
     {
       kind: 'lines',
-      // A cluster that is refused may have had no run, whose status would tell it.
+      // A refused cluster may have no run, so `rollgate status` cannot show its failed checks.
       lines: clusters.some((c) => c.status === 'refused')
         ? [
             line(
@@ -105,20 +110,23 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
           ]
         : [],
     },
-    { kind: 'lines', lines: [...proof(train), ...outlook(train)] },
+    { kind: 'lines', lines: [...probeLines(train), ...outlook(train)] },
   ];
   return blocks.filter((block) => (block.kind === 'table' ? block.rows : block.lines).length > 0);
 }
 
 export const isOnTarget = ({ status }: ShownCluster): boolean => status === 'done' || status === 'already';
 
-/** What needs a person is not left out for what goes well. */
+/** Ranks clusters so that those that need an operator remain visible when the list is truncated. */
 function urgencyOf({ status, waits }: ShownCluster): number {
   if (status === 'failed' || status === 'refused' || waits?.phase === 'blocked') return 4;
   return isInProgress(status) ? (waits ? 3 : 2) : Number(status === 'skipped');
 }
 
-/** Those of the train, and that its runs wait for their window: else it could be waiting, and not say for what. */
+/**
+ * Returns the train's waits, plus one for runs that are waiting for a maintenance window. Without it, the
+ * train could show as waiting with no reason.
+ */
 export function waitsOf(train: Train): TrainWait[] {
   const { waits, endedAt } = train.progress;
   const closed = clustersOf(train).filter(
@@ -132,14 +140,14 @@ export function waitsOf(train: Train): TrainWait[] {
   ];
 }
 
-/** What a person is asked to approve. */
+/** Returns the versions and risks that an operator is asked to approve. */
 export function viewOfApproval(
   train: Train,
   { wave, hash, clusters }: NonNullable<TrainProgress['approval']>,
 ): ViewBlock[] {
   const { name, to, waves } = train.spec;
-  const how = waves.filter((w) => w.name === wave).map((w) => waveTerms({ ...w, approval: false }));
-  const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...how].join(', ')}`;
+  const settings = waves.filter((w) => w.name === wave).map((w) => waveTerms({ ...w, approval: false }));
+  const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...settings].join(', ')}`;
   const rows = clusters.map((cluster) => {
     const { from = '?', risks = ['none'] } = progressIn(train, cluster).terms ?? {};
     return { cells: [cluster, `${from} → ${to}`, risks.join(', ')], tone: 'plain' as const };
@@ -156,15 +164,15 @@ export interface TrainEvent {
   readonly text: string;
 }
 
-/** What has happened and what people have asked for, the oldest first. */
+/** Returns the train's events and operator requests, oldest first. */
 export function eventsOf({ progress, requests }: Train): TrainEvent[] {
-  const asked = requests.map(({ at, action, by, reason, accepted, what }): TrainEvent => ({
+  const requestEvents = requests.map(({ at, action, by, reason, accepted, what: result }): TrainEvent => ({
     at,
     kind: 'request',
-    text: `${accepted ? 'Accepted' : 'Rejected'} ${action} request from ${by}${reason === '' ? '' : ` (${reason})`}: ${what}`,
+    text: `${accepted ? 'Accepted' : 'Rejected'} ${action} request from ${by}${reason === '' ? '' : ` (${reason})`}: ${result}`,
   }));
-  const happened = progress.events.map((event): TrainEvent => ({ ...event, kind: 'train' }));
-  return [...asked, ...happened].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
+  const trainEvents = progress.events.map((event): TrainEvent => ({ ...event, kind: 'train' }));
+  return [...requestEvents, ...trainEvents].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
 }
 
 export function headline({ spec, progress, wanted }: Train): string {
@@ -177,11 +185,11 @@ export function headline({ spec, progress, wanted }: Train): string {
         : 'Completed';
   if (wanted.aborted) return `Abort requested by ${wanted.aborted.by}, waiting for runs in progress`;
   const number = spec.waves.findIndex((w) => w.name === wave) + 1;
-  const where = number === 0 ? '' : ` in wave ${number} of ${spec.waves.length} (${wave ?? ''})`;
-  return `${capitalized(status)}${where}`;
+  const waveText = number === 0 ? '' : ` in wave ${number} of ${spec.waves.length} (${wave ?? ''})`;
+  return `${capitalized(status)}${waveText}`;
 }
 
-const briefWords: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
+const waitSubjects: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
   halt: 'an operator',
   pause: 'an operator',
   person: 'an operator',
@@ -192,18 +200,21 @@ const briefWords: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
   busy: 'another run',
 };
 
-/** One line for the first page of the Temporal UI. It has no text of users: Temporal refuses a summary of more than 400 bytes. */
+/**
+ * Returns a one-line summary for the Temporal UI. It contains no user-supplied text, because Temporal rejects
+ * summaries over 400 bytes.
+ */
 export function briefOf(train: Train): string {
   const { status, wave, waits } = train.progress;
   const { clusters } = train.fleet;
   const done = clusters.filter((c) => ['done', 'already'].includes(progressIn(train, c.name).status)).length;
   const number = train.spec.waves.findIndex((w) => w.name === wave) + 1;
-  const where = number === 0 ? '' : ` in wave ${number} of ${train.spec.waves.length}`;
-  const [what] = waits.flatMap(({ kind }) => briefWords[kind] ?? []);
-  return `${capitalized(status)}${where}, ${done} of ${counted(clusters.length, 'cluster')} upgraded${what === undefined ? '' : ` (waiting for ${what})`}`;
+  const waveText = number === 0 ? '' : ` in wave ${number} of ${train.spec.waves.length}`;
+  const [subject] = waits.flatMap(({ kind }) => waitSubjects[kind] ?? []);
+  return `${capitalized(status)}${waveText}, ${done} of ${counted(clusters.length, 'cluster')} upgraded${subject === undefined ? '' : ` (waiting for ${subject})`}`;
 }
 
-const waitWords: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
+const waitLabels: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
   halt: 'Halted until an operator resumes the train',
   pause: 'Paused',
   approval: 'Action required',
@@ -215,7 +226,7 @@ export function waitLines({ kind, text, commands = [] }: TrainWait): ViewLine[] 
   const tone = kind === 'halt' ? 'bad' : ['apart', 'plans'].includes(kind) ? 'plain' : 'attention';
   // The default label also covers kinds of wait that a later release adds.
   return [
-    line(`${own(waitWords, kind) ?? 'Waiting'}: ${clipped(text, 1300)}`, tone),
+    line(`${own(waitLabels, kind) ?? 'Waiting'}: ${clipped(text, 1300)}`, tone),
     ...commands.map((command) => line(`  ${command}`)),
     ...(kind === 'window'
       ? [
@@ -243,10 +254,10 @@ export function otherCounts(members: readonly ShownCluster[]): string[] {
     failed: count('failed'),
     refused: count('refused'),
     skipped: count('skipped'),
-  }).flatMap(([word, n]) => (n > 0 ? [`${n} ${word}`] : []));
+  }).flatMap(([label, n]) => (n > 0 ? [`${n} ${label}`] : []));
 }
 
-/** How a wave is taken. */
+/** Describes a wave's approval, concurrency, anti-affinity and soak settings. */
 export const waveTerms = ({
   atOnce,
   apart,
@@ -285,7 +296,7 @@ export function waveState(
   );
 }
 
-/** One cluster in a few words. */
+/** Returns the status line of one cluster. */
 export function standingOf({ wanted }: Train, cluster: ShownCluster): ViewLine {
   const { name, status, why = '', waits, gapMs, lost, busySince } = cluster;
   switch (status) {
@@ -317,18 +328,18 @@ export function standingOf({ wanted }: Train, cluster: ShownCluster): ViewLine {
   }
 }
 
-/** What the probes of the runs that have ended say together; `undefined`: none has measured. */
+/** Sums the write probe results of finished runs. Returns `undefined` if there are none. */
 export function writesOf(train: Train) {
   const measured = clustersOf(train).filter((c) => c.acknowledged !== undefined);
   const [worst] = measured.toSorted((a, b) => (b.gapMs ?? 0) - (a.gapMs ?? 0));
-  // A retry wipes out the figures of its cluster, and must not hide a loss.
+  // Use the train's total, because a retry erases a cluster's results and must not hide lost writes.
   const { lost = 0 } = train.progress;
   if (!worst && lost === 0) return undefined;
   const acknowledged = measured.reduce((all, c) => all + (c.acknowledged ?? 0), 0);
   return { runs: measured.length, acknowledged, lost, gapMs: worst?.gapMs ?? 0, gapOf: worst?.name ?? '' };
 }
 
-function proof(train: Train): ViewLine[] {
+function probeLines(train: Train): ViewLine[] {
   const writes = writesOf(train);
   if (!writes) return [];
   const { runs, acknowledged, lost, gapMs, gapOf } = writes;
@@ -336,7 +347,7 @@ function proof(train: Train): ViewLine[] {
   return [line(text, lost > 0 ? 'bad' : 'plain')];
 }
 
-/** When it will end, and whether people hear of it. */
+/** Returns the completion estimate and a warning about undelivered notifications, where applicable. */
 export function outlook({ progress: { forecast, outbox } }: Train): ViewLine[] {
   const stuck = outbox.find((m) => m.error !== undefined);
   return [

@@ -1,3 +1,7 @@
+/*
+ * Text helpers for release trains. Messages are stored in the workflow state, so their size must be bounded.
+ */
+
 /** Cluster statuses as they appear in text output. */
 export const clusterStatusLabels = {
   pending: 'not started',
@@ -10,25 +14,26 @@ export const clusterStatusLabels = {
   skipped: 'skipped',
 } as const;
 
-/** `a, b, c and 297 more`: a train has hundreds of clusters, and its state a limit. */
-export function some(names: readonly string[], most = 3): string {
-  if (names.length <= most + 1) return names.join(', ');
-  return `${names.slice(0, most).join(', ')} and ${names.length - most} more`;
+/** Abbreviates a list of names, for example as `a, b, c and 297 more`. */
+export function some(names: readonly string[], max = 3): string {
+  if (names.length <= max + 1) return names.join(', ');
+  return `${names.slice(0, max).join(', ')} and ${names.length - max} more`;
 }
 
-/** Text of others, fit for a terminal and for the state: one line, of about so many bytes at most as JSON. */
-export function clipped(text: string, most = 240): string {
+/** Replaces control characters in untrusted text and truncates it to about `maxBytes` bytes of JSON. */
+export function clipped(text: string, maxBytes = 240): string {
   const line = text.replace(/\p{Cc}+/gu, ' ').trim();
-  let [bytes, fits] = [0, 0];
-  for (const sign of line) {
-    bytes += bytesOf(sign);
-    if (bytes > most) return `${line.slice(0, fits)}…`;
-    if (bytes < most) fits += sign.length;
+  let [bytes, end] = [0, 0];
+  for (const char of line) {
+    bytes += encodedSize(char);
+    if (bytes > maxBytes) return `${line.slice(0, end)}…`;
+    if (bytes < maxBytes) end += char.length;
   }
   return line;
 }
 
-function bytesOf(sign: string): number {
-  if (sign < '\x80') return sign === '"' || sign === '\\' ? 2 : 1;
-  return sign < '\u0800' ? 2 : 2 + sign.length;
+/** Returns the UTF-8 size of a code point in a JSON string, including any escape character. */
+function encodedSize(char: string): number {
+  if (char < '\x80') return char === '"' || char === '\\' ? 2 : 1;
+  return char < '\u0800' ? 2 : 2 + char.length;
 }

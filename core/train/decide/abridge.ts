@@ -1,20 +1,23 @@
 import type { CalledTurn } from './roll-call.js';
 import { progressOf, statusNow } from './turn.js';
 
-const keptFailures = 30;
+const maxDetailedFailures = 30;
 
 /**
- * A thousand clusters may fail, and their reasons would fill the state. Of all but the first only that is kept which decisions and
- * sums need: the rest is in their runs. Last in a decision, which has told the reasons by then.
+ * Limits the size of a release train's state by keeping the details of only the first 30 failed clusters,
+ * preferring those not skipped. The details of the others remain available in their runs. Call this function
+ * after the decision has reported the failures.
  */
-export function abridge(turn: CalledTurn): void {
-  const whole = turn.notable.filter(({ name }) => {
-    const { status, why } = progressOf(turn, name);
+export function abridge(draft: CalledTurn): void {
+  const detailed = draft.notable.filter(({ name }) => {
+    const { status, why } = progressOf(draft, name);
     return (status === 'failed' || status === 'refused') && why !== undefined;
   });
-  const isSkipped = ({ name }: { name: string }): number => Number(statusNow(turn, name) === 'skipped');
-  for (const { name } of whole.sort((a, b) => isSkipped(a) - isSkipped(b)).slice(keptFailures)) {
+  const skippedRank = ({ name }: { name: string }): number => Number(statusNow(draft, name) === 'skipped');
+  for (const { name } of detailed
+    .sort((a, b) => skippedRank(a) - skippedRank(b))
+    .slice(maxDetailedFailures)) {
     const dropped = { why: undefined, runId: undefined, startedAt: undefined, tookMs: undefined };
-    turn.progress.clusters[name] = { ...progressOf(turn, name), ...dropped };
+    draft.progress.clusters[name] = { ...progressOf(draft, name), ...dropped };
   }
 }

@@ -6,107 +6,122 @@ import { send } from './messages.js';
 import type { CalledTurn } from './roll-call.js';
 import { act, calendarsDigest, calendarsOf, change, note, progressOf, statusNow, type Turn } from './turn.js';
 
+/*
+ * Halts a release train when writes are lost or when failures, write gaps or metrics exceed their limits. A
+ * halted train starts no runs until an operator resumes it. This module also forwards halts, pauses and
+ * schedule changes to the runs in progress.
+ */
+
 export interface MetricVerdict {
   readonly verdict: 'fine' | 'bad' | 'unknown';
-  /** `3.1, above 2`; of one that is not known, why. */
+  /** The value and threshold, such as `3.1, above 2`, or the reason that the metric is unavailable. */
   readonly observed: string;
 }
 
-const shownCauses = 5;
+const maxCauses = 5;
 
 const verdictLabels = { fine: 'back in range', bad: 'out of range', unknown: 'unavailable' } as const;
 
-/** Halt for what is new. What has halted the train before does not again: a person has seen it, and let the train go on. */
-export function halt(turn: CalledTurn, metrics: Readonly<Record<string, MetricVerdict>>): void {
-  const { train, progress, at } = turn;
-  const { lost, others } = causesInClusters(turn);
-  const causes = [...lost, ...others, ...causesInMetrics(turn, metrics)];
+/**
+ * Halts the train if there is a new cause. Each cause halts it only once, so that an operator can resume past
+ * it.
+ */
+export function halt(draft: CalledTurn, metrics: Readonly<Record<string, MetricVerdict>>): void {
+  const { train, progress, at } = draft;
+  const { lost, others } = collectClusterCauses(draft);
+  const causes = [...lost, ...others, ...collectMetricCauses(draft, metrics)];
   if (causes.length === 0) return;
-  const before = isHalted(train) ? progress.halt : undefined;
+  const activeHalt = isHalted(train) ? progress.halt : undefined;
   const number = (progress.halt?.number ?? 0) + 1;
-  const all = [...lost, ...(before?.causes ?? []), ...causes.slice(lost.length)];
+  const all = [...lost, ...(activeHalt?.causes ?? []), ...causes.slice(lost.length)];
   progress.halt = {
     number,
-    at: before?.at ?? at,
-    causes: all.slice(0, shownCauses),
-    ...((lost.length > 0 || before?.hasLost) && { hasLost: true }),
+    at: activeHalt?.at ?? at,
+    causes: all.slice(0, maxCauses),
+    ...((lost.length > 0 || activeHalt?.hasLost) && { hasLost: true }),
   };
-  const more = causes.length > shownCauses ? `; and ${causes.length - shownCauses} more` : '';
-  const text = `${causes.slice(0, shownCauses).join('; ')}${more}`;
-  note(turn, `Halted the train: ${text}`);
-  // While it is halted only a lost write is worth another message.
-  if (!before || lost.length > 0)
-    send(turn, 'halted', String(number), `is halted: ${text}`, haltCommands(turn));
+  const suffix = causes.length > maxCauses ? `; and ${causes.length - maxCauses} more` : '';
+  const text = `${causes.slice(0, maxCauses).join('; ')}${suffix}`;
+  note(draft, `Halted the train: ${text}`);
+  // If the train is already halted, only a lost write triggers another notification.
+  if (!activeHalt || lost.length > 0)
+    send(draft, 'halted', String(number), `is halted: ${text}`, haltCommands(draft));
 }
 
 export const isTroubled = ({ status, waits }: ClusterProgress): boolean =>
   status === 'failed' || status === 'refused' || waits?.phase === 'blocked';
 
-function causesInClusters(turn: CalledTurn): { lost: string[]; others: string[] } {
-  const { spec, fleet } = turn.train;
+function collectClusterCauses(draft: CalledTurn): { lost: string[]; others: string[] } {
+  const { spec, fleet } = draft.train;
   const { failed, writeGap = Infinity } = spec.halt;
   const limit =
     typeof failed === 'number' ? failed : Math.ceil((fleet.clusters.length * Number.parseInt(failed)) / 100);
-  const [lost, others, troubled] = [[] as string[], [] as string[], [] as string[]];
-  /** @returns whether it is news */
-  const count = (name: string, what: 'failed' | 'lost' | 'gap'): boolean => {
-    const { known = [] } = progressOf(turn, name);
-    if (known.includes(what)) return false;
-    change(turn, name, { known: [...new Set([...known, what, 'told' as const])] });
+  const [lost, others, failing] = [[] as string[], [] as string[], [] as string[]];
+  /** Marks a cause as handled and reported (`told`). Returns false if it was already marked. */
+  const markHandled = (name: string, cause: 'failed' | 'lost' | 'gap'): boolean => {
+    const { known = [] } = progressOf(draft, name);
+    if (known.includes(cause)) return false;
+    change(draft, name, { known: [...new Set([...known, cause, 'told' as const])] });
     return true;
   };
-  for (const { name } of turn.notable) {
-    const progress = progressOf(turn, name);
+  for (const { name } of draft.notable) {
+    const progress = progressOf(draft, name);
     const { lost: writes = 0, gapMs = 0 } = progress;
-    if (writes > 0 && count(name, 'lost')) {
+    if (writes > 0 && markHandled(name, 'lost')) {
       lost.push(`cluster ${name} lost ${counted(writes, 'acknowledged write')}`);
-      count(name, 'failed');
+      markHandled(name, 'failed');
     }
-    if (gapMs > writeGap && count(name, 'gap'))
+    if (gapMs > writeGap && markHandled(name, 'gap'))
       others.push(`cluster ${name} had a write gap of ${gapMs} ms (limit: ${duration(writeGap)})`);
-    if (isTroubled(progress) && statusNow(turn, name) !== 'skipped') troubled.push(name);
+    if (isTroubled(progress) && statusNow(draft, name) !== 'skipped') failing.push(name);
   }
-  if (troubled.length >= limit) {
-    for (const name of troubled.filter((each) => count(each, 'failed'))) {
-      const its = progressOf(turn, name);
+  if (failing.length >= limit) {
+    for (const name of failing.filter((cluster) => markHandled(cluster, 'failed'))) {
+      const failure = progressOf(draft, name);
       others.push(
-        clipped(`${its.status === 'refused' ? `plan refused for ${name}` : name}: ${whyOf(name, its)}`),
+        clipped(
+          `${failure.status === 'refused' ? `plan refused for ${name}` : name}: ${whyOf(name, failure)}`,
+        ),
       );
     }
   }
   return { lost, others };
 }
 
-function causesInMetrics(turn: Turn, seen: Readonly<Record<string, MetricVerdict>>): string[] {
+function collectMetricCauses(draft: Turn, verdicts: Readonly<Record<string, MetricVerdict>>): string[] {
   const causes: string[] = [];
-  const entries = turn.train.spec.halt.metrics.flatMap(({ name, for: forMs }): [string, MetricProgress][] => {
-    const { verdict, observed } = own(seen, name) ?? {
-      verdict: 'unknown',
-      observed: 'the metric was not queried',
-    };
-    const was = own(turn.progress.metrics, name);
-    if (verdict !== (was?.verdict ?? 'fine'))
-      note(turn, `Metric "${name}" is ${verdictLabels[verdict]}: ${observed}`);
-    if (verdict === 'fine') return [];
-    const badSince = was?.badSince ?? (verdict === 'bad' ? turn.at : undefined);
-    const halts = verdict === 'bad' && !was?.hasHalted && turn.now - Date.parse(badSince ?? '') >= forMs;
-    if (halts) causes.push(clipped(`metric "${name}" is ${observed}`));
-    // Each new figure would be news, and a turn of the workflow.
-    const shown = was?.verdict === verdict ? was.observed : clipped(observed);
-    return [[name, { ...was, verdict, observed: shown, badSince, ...(halts && { hasHalted: true }) }]];
-  });
-  turn.progress.metrics = Object.fromEntries(entries);
+  const entries = draft.train.spec.halt.metrics.flatMap(
+    ({ name, for: forMs }): [string, MetricProgress][] => {
+      const { verdict, observed } = own(verdicts, name) ?? {
+        verdict: 'unknown',
+        observed: 'the metric was not queried',
+      };
+      const previous = own(draft.progress.metrics, name);
+      if (verdict !== (previous?.verdict ?? 'fine'))
+        note(draft, `Metric "${name}" is ${verdictLabels[verdict]}: ${observed}`);
+      if (verdict === 'fine') return [];
+      const badSince = previous?.badSince ?? (verdict === 'bad' ? draft.at : undefined);
+      const halts =
+        verdict === 'bad' && !previous?.hasHalted && draft.now - Date.parse(badSince ?? '') >= forMs;
+      if (halts) causes.push(clipped(`metric "${name}" is ${observed}`));
+      // Keep the previous value until the verdict changes. Otherwise every sample would add a decision to the
+      // workflow history.
+      const shown = previous?.verdict === verdict ? previous.observed : clipped(observed);
+      return [[name, { ...previous, verdict, observed: shown, badSince, ...(halts && { hasHalted: true }) }]];
+    },
+  );
+  draft.progress.metrics = Object.fromEntries(entries);
   return causes;
 }
 
-/** For the first cluster that a person has to look at. */
-export function helpFor(turn: CalledTurn): string[] {
-  const { name: train } = turn.train.spec;
-  const first = turn.notable.find(
-    ({ name }) => isTroubled(progressOf(turn, name)) && statusNow(turn, name) !== 'skipped',
+/** Returns suggested commands for the first cluster that needs an operator. */
+export function helpFor(draft: CalledTurn): string[] {
+  const { name: train } = draft.train.spec;
+  const first = draft.notable.find(
+    ({ name }) => isTroubled(progressOf(draft, name)) && statusNow(draft, name) !== 'skipped',
   )?.name;
   if (first === undefined) return [];
-  const { status, runId } = progressOf(turn, first);
+  const { status, runId } = progressOf(draft, first);
   return [
     ...(runId === undefined && status === 'refused' ? [] : [`rollgate status ${first}`]),
     ...(status === 'running'
@@ -115,14 +130,17 @@ export function helpFor(turn: CalledTurn): string[] {
   ];
 }
 
-export const haltCommands = (turn: CalledTurn): string[] => [
-  ...helpFor(turn),
-  `rollgate train resume ${turn.train.spec.name}`,
+export const haltCommands = (draft: CalledTurn): string[] => [
+  ...helpFor(draft),
+  `rollgate train resume ${draft.train.spec.name}`,
 ];
 
-/** Tell the runs in progress what they have not been told: to pause, to go on, or other windows. */
-export function steerRuns(turn: CalledTurn): void {
-  const { train, progress } = turn;
+/**
+ * Adds the actions that pause (`hold`), resume (`release`) or reschedule runs to match the state of the
+ * train.
+ */
+export function steerRuns(draft: CalledTurn): void {
+  const { train, progress } = draft;
   const { paused } = train.wanted;
   const halted = isHalted({ ...train, progress }) ? progress.halt : undefined;
   const stop =
@@ -132,33 +150,33 @@ export function steerRuns(turn: CalledTurn): void {
           key: `pause ${paused.revision}`,
           reason: `${paused.by} paused the train${paused.reason === '' ? '' : `: ${paused.reason}`}`,
         };
-  for (const each of turn.notable) {
-    const { name: cluster } = each;
-    const { status, runId = '', heldFor, calendars: has } = progressOf(turn, cluster);
-    if (status !== 'running' || turn.occupied.has(cluster)) continue;
-    const calendars = calendarsDigest(turn, each);
-    // Once for each halt: a person who resumes the run meanwhile has the last word.
+  for (const member of draft.notable) {
+    const { name: cluster } = member;
+    const { status, runId = '', heldFor, calendars: appliedCalendars } = progressOf(draft, cluster);
+    if (status !== 'running' || draft.occupied.has(cluster)) continue;
+    const calendars = calendarsDigest(draft, member);
+    // Pause a run only once per halt or pause, so that an operator can resume it individually.
     if (stop && heldFor !== stop.key) {
-      change(turn, cluster, { heldFor: stop.key });
-      act(turn, {
+      change(draft, cluster, { heldFor: stop.key });
+      act(draft, {
         kind: 'hold',
         title: `Pause the run on ${cluster}`,
         cluster,
         runId,
         reason: clipped(stop.reason, 160),
       });
-    } else if (has !== calendars) {
-      // Before a release: the run must not go on into a freeze that is new.
-      const [, own] = calendarsOf(train, each);
-      act(turn, {
+    } else if (appliedCalendars !== calendars) {
+      // Reschedule before resuming, so that the run cannot continue into a new change freeze.
+      const [, calendar] = calendarsOf(train, member);
+      act(draft, {
         kind: 'reschedule',
         title: `Reschedule the run on ${cluster}`,
         cluster,
         runId,
         calendars,
-        own,
+        own: calendar,
       });
     } else if (!stop && heldFor !== undefined)
-      act(turn, { kind: 'release', title: `Resume the run on ${cluster}`, cluster, runId });
+      act(draft, { kind: 'release', title: `Resume the run on ${cluster}`, cluster, runId });
   }
 }

@@ -4,208 +4,230 @@ import { isInProgress, own, progressIn } from '../state.js';
 import { clipped } from '../words.js';
 import { change, documentsOf, note, progressOf, type Turn } from './turn.js';
 
-/** What is to be found out of one cluster. */
+/*
+ * The first phase of a release train decision updates each cluster's progress from the outcomes of earlier
+ * actions and from the runs observed in Temporal. A cluster moves from `pending` through `starting` and
+ * `running` to `done`, `already` (no change needed), `failed` or `refused`. A start that did not happen, or
+ * an operator's retry, returns it to `pending`.
+ */
+
+/** Identifies the run to look up in Temporal for one cluster. */
 export interface RunAsk {
   readonly cluster: string;
   readonly attempt: number;
-  /** The run that the train knows of. */
+  /** The run ID, if the train already knows it. */
   readonly runId?: string;
-  /** A start was asked for at this time: its run may have ended since, and others may have followed it. */
+  /**
+   * The time of an unconfirmed start request. The run may have finished since then, and other runs may have
+   * followed it.
+   */
   readonly since?: string;
 }
 
-/** A start that has not come by then does not come any more, ms. */
+/** A start request expires after this time. */
 export const startWithinMs = 60_000;
-/** For the clocks of two workers to differ, ms. */
+/** The allowance for clock skew between workers. */
 const skewMs = 30_000;
-/** What has kept so many starts from happening is no accident, and would else be tried for ever with nobody told. */
-const mostMisses = 3;
-/** A cluster whose plan was asked for before that is planned again before it starts; longer than a plan may take, ms. */
-const freshPlanMs = 1_200_000;
-const keptDurations = 15;
+/**
+ * After this many failed starts, the cluster is marked as refused instead of being retried silently forever.
+ */
+const maxFailedStarts = 3;
+/**
+ * An older plan is recomputed before its run starts. The limit exceeds the timeout of the planning activity.
+ */
+const maxPlanAgeMs = 1_200_000;
+const maxDurations = 15;
 
-/** The clusters that the next decision needs a look at. */
+/** Returns the runs that must be observed before the next decision. */
 export function asksOf(train: Train): RunAsk[] {
-  const asking = [...train.underway, ...train.outcomes.map((o) => o.action)];
-  // A look from before the end of a start would contradict it.
+  const actions = [...train.underway, ...train.outcomes.map((o) => o.action)];
+  // Exclude clusters with a start or plan in flight, because the observation could predate the outcome and
+  // contradict it.
   const inFlight = new Set(
-    asking.flatMap((a) => (a.kind === 'start' || a.kind === 'plan' ? [a.cluster] : [])),
+    actions.flatMap((a) => (a.kind === 'start' || a.kind === 'plan' ? [a.cluster] : [])),
   );
-  const asks: RunAsk[] = [];
+  const queries: RunAsk[] = [];
   for (const { name: cluster } of train.fleet.clusters) {
     const { status, attempt = 1, runId, startedAt: since, busySince } = progressIn(train, cluster);
-    if (status === 'running') asks.push({ cluster, attempt, runId });
-    else if (status === 'starting') asks.push({ cluster, attempt, since });
+    if (status === 'running') queries.push({ cluster, attempt, runId });
+    else if (status === 'starting') queries.push({ cluster, attempt, since });
     else if (status === 'pending' && (busySince !== undefined || !train.progress.isSurveyed))
-      asks.push({ cluster, attempt });
+      queries.push({ cluster, attempt });
   }
-  return asks.filter(({ cluster }) => !inFlight.has(cluster));
+  return queries.filter(({ cluster }) => !inFlight.has(cluster));
 }
 
-/** Take what came of actions, what was seen, and whom people have given another attempt. */
-export function learn(turn: Turn, runs: Readonly<Record<string, SeenRun>>, seenAt: number): void {
-  const { outcomes, wanted } = turn.train;
+/** Applies action outcomes, observed runs and operator retries to the draft. */
+export function learn(draft: Turn, runs: Readonly<Record<string, SeenRun>>, observedAt: number): void {
+  const { outcomes, wanted } = draft.train;
   for (const { action, outcome } of outcomes)
-    if (action.kind !== 'notify') learnOutcome(turn, action, outcome);
-  for (const [cluster, seen] of Object.entries(runs)) learnRun(turn, cluster, seen, seenAt);
+    if (action.kind !== 'notify') applyOutcome(draft, action, outcome);
+  for (const [cluster, run] of Object.entries(runs)) applyRun(draft, cluster, run, observedAt);
   for (const cluster of Object.keys(wanted.retried)) {
-    const { status, attempt = 1 } = progressOf(turn, cluster);
+    const { status, attempt = 1 } = progressOf(draft, cluster);
     if ((status === 'failed' || status === 'refused') && own(wanted.retried, cluster) === attempt)
-      turn.progress.clusters[cluster] = { status: 'pending', attempt: attempt + 1 };
+      draft.progress.clusters[cluster] = { status: 'pending', attempt: attempt + 1 };
   }
-  if (Object.values(runs).every((seen) => seen.kind !== 'unknown')) turn.progress.isSurveyed = true;
+  if (Object.values(runs).every((run) => run.kind !== 'unknown')) draft.progress.isSurveyed = true;
 }
 
-function learnOutcome(
-  turn: Turn,
+function applyOutcome(
+  draft: Turn,
   action: Exclude<TrainAction, { kind: 'notify' }>,
   outcome: ActionOutcome,
 ): void {
   const { cluster } = action;
   if (action.kind === 'plan') {
-    learnPlan(turn, action, outcome);
+    applyPlan(draft, action, outcome);
     return;
   }
   if (action.kind === 'start') {
     if (outcome.kind === 'started') {
       const { runId, startedAt } = outcome;
-      change(turn, cluster, {
+      change(draft, cluster, {
         status: 'running',
         runId,
         startedAt,
         calendars: action.calendars,
         why: undefined,
       });
-      note(turn, `Started the upgrade of ${cluster}`);
+      note(draft, `Started the upgrade of ${cluster}`);
     } else if (outcome.kind === 'late' || outcome.kind === 'busy') {
-      backInLine(turn, cluster, outcome.kind === 'busy');
+      requeue(draft, cluster, outcome.kind === 'busy');
     } else if (outcome.kind === 'unknown') {
-      change(turn, cluster, { why: outcome.why });
-      note(turn, `Could not confirm that the upgrade of ${cluster} started: ${outcome.why}`);
-    } else if (outcome.kind === 'open' || outcome.kind === 'ended') learnRun(turn, cluster, outcome);
+      change(draft, cluster, { why: outcome.why });
+      note(draft, `Could not confirm that the upgrade of ${cluster} started: ${outcome.why}`);
+    } else if (outcome.kind === 'open' || outcome.kind === 'ended') applyRun(draft, cluster, outcome);
     return;
   }
-  if (progressOf(turn, cluster).status !== 'running') return;
+  if (progressOf(draft, cluster).status !== 'running') return;
   if (outcome.kind === 'unknown') {
-    note(turn, `${action.title}: ${outcome.why}`);
-    // It is asked for again, and so is its opposite.
-    if (action.kind !== 'reschedule') change(turn, cluster, { heldFor: '?' });
-    else change(turn, cluster, { calendars: undefined });
+    note(draft, `${action.title}: ${outcome.why}`);
+    // The request may or may not have been applied. These values make the next decision send whichever
+    // request is then needed.
+    if (action.kind !== 'reschedule') change(draft, cluster, { heldFor: '?' });
+    else change(draft, cluster, { calendars: undefined });
   } else if (action.kind === 'release') {
-    // That it is paused was seen before this, and would pass for the pause of a person.
-    const { waits } = progressOf(turn, cluster);
-    change(turn, cluster, { heldFor: undefined, waits: waits?.phase === 'paused' ? undefined : waits });
-  } else if (action.kind === 'reschedule') change(turn, cluster, { calendars: action.calendars });
+    // Clear the stale `paused` phase, which would otherwise be mistaken for an operator's pause.
+    const { waits } = progressOf(draft, cluster);
+    change(draft, cluster, { heldFor: undefined, waits: waits?.phase === 'paused' ? undefined : waits });
+  } else if (action.kind === 'reschedule') change(draft, cluster, { calendars: action.calendars });
 }
 
-function learnPlan(
-  turn: Turn,
-  { cluster, of, at }: Extract<TrainAction, { kind: 'plan' }>,
+function applyPlan(
+  draft: Turn,
+  { cluster, of: digest, at }: Extract<TrainAction, { kind: 'plan' }>,
   outcome: ActionOutcome,
 ): void {
-  const { status, terms } = progressOf(turn, cluster);
-  const member = turn.train.fleet.clusters.find((c) => c.name === cluster);
-  // An update has come meanwhile: it may have mended what this plan refuses.
-  if (status !== 'pending' || !member || of !== documentsOf(turn)(member)) return;
-  if (outcome.kind === 'unknown') refuse(turn, cluster, `could not create a plan: ${outcome.why}`);
+  const { status, terms } = progressOf(draft, cluster);
+  const member = draft.train.fleet.clusters.find((c) => c.name === cluster);
+  // Ignore an outdated plan. Updated documents (`of` is their digest) may have fixed its failed checks.
+  if (status !== 'pending' || !member || digest !== documentsOf(draft)(member)) return;
+  if (outcome.kind === 'unknown') markRefused(draft, cluster, `could not create a plan: ${outcome.why}`);
   else if (outcome.kind === 'busy' || outcome.kind === 'open' || outcome.kind === 'ended')
-    learnRun(turn, cluster, outcome);
+    applyRun(draft, cluster, outcome);
   else if (outcome.kind !== 'planned') return;
-  else if (outcome.plan === 'refused') refuse(turn, cluster, outcome.why);
-  else if (outcome.plan === 'done') change(turn, cluster, { status: 'already', terms: undefined });
+  else if (outcome.plan === 'refused') markRefused(draft, cluster, outcome.why);
+  else if (outcome.plan === 'done') change(draft, cluster, { status: 'already', terms: undefined });
   else {
     const { from, risks } = outcome;
-    const hash = turn.digest(JSON.stringify([cluster, of, from, risks])).slice(0, 10);
-    change(turn, cluster, {
-      terms: { hash, of, at, from: from.join(', '), ...(risks.length > 0 && { risks }) },
+    const hash = draft.digest(JSON.stringify([cluster, digest, from, risks])).slice(0, 10);
+    change(draft, cluster, {
+      terms: { hash, of: digest, at, from: from.join(', '), ...(risks.length > 0 && { risks }) },
     });
-    if (terms && terms.hash !== hash && terms.hash === own(turn.train.wanted.approved, cluster))
-      lapse(turn, member);
+    if (terms && terms.hash !== hash && terms.hash === own(draft.train.wanted.approved, cluster))
+      discardStalePlans(draft, member);
   }
 }
 
-/** What has changed one cluster has often changed more: all are planned again, so that a person is asked once, and not for each. */
-function lapse(turn: Turn, { name: cluster, wave }: TrainCluster): void {
-  note(turn, `The plan for ${cluster} changed after it was approved, so a new approval is required`);
-  for (const { name } of turn.train.fleet.clusters.filter((c) => c.wave === wave)) {
-    const { status, terms } = progressOf(turn, name);
+/**
+ * Discards the other stale approved plans of a wave after one plan has changed. The cause often affects
+ * several clusters, and replanning them together requires only one new approval.
+ */
+function discardStalePlans(draft: Turn, { name: cluster, wave }: TrainCluster): void {
+  note(draft, `The plan for ${cluster} changed after it was approved, so a new approval is required`);
+  for (const { name } of draft.train.fleet.clusters.filter((c) => c.wave === wave)) {
+    const { status, terms } = progressOf(draft, name);
     if (
       status === 'pending' &&
       terms &&
-      !isFresh(turn, terms) &&
-      terms.hash === own(turn.train.wanted.approved, name) &&
+      !isFresh(draft, terms) &&
+      terms.hash === own(draft.train.wanted.approved, name) &&
       name !== cluster
     )
-      change(turn, name, { terms: undefined });
+      change(draft, name, { terms: undefined });
   }
 }
 
-export const isFresh = ({ now }: Turn, { at }: Terms): boolean => now - Date.parse(at) <= freshPlanMs;
+export const isFresh = ({ now }: Turn, { at }: Terms): boolean => now - Date.parse(at) <= maxPlanAgeMs;
 
-function refuse(turn: Turn, cluster: string, why: string): void {
-  const { attempt } = progressOf(turn, cluster);
-  turn.progress.clusters[cluster] = { status: 'refused', attempt, why: clipped(why) };
-  note(turn, `The plan for ${cluster} was refused: ${why}`);
+function markRefused(draft: Turn, cluster: string, reason: string): void {
+  const { attempt } = progressOf(draft, cluster);
+  draft.progress.clusters[cluster] = { status: 'refused', attempt, why: clipped(reason) };
+  note(draft, `The plan for ${cluster} was refused: ${reason}`);
 }
 
-function backInLine(turn: Turn, cluster: string, isBusy: boolean): void {
-  const { busySince } = progressOf(turn, cluster);
+function requeue(draft: Turn, cluster: string, isBusy: boolean): void {
+  const { busySince } = progressOf(draft, cluster);
   if (isBusy && busySince === undefined)
-    note(turn, `Waiting for a run on ${cluster} that was not started by this train`);
-  change(turn, cluster, {
+    note(draft, `Waiting for a run on ${cluster} that was not started by this train`);
+  change(draft, cluster, {
     status: 'pending',
-    busySince: isBusy ? (busySince ?? turn.at) : undefined,
+    busySince: isBusy ? (busySince ?? draft.at) : undefined,
     ...(!isBusy && { known: undefined }),
     startedAt: undefined,
     why: undefined,
   });
 }
 
-/** @param seenAt not later than the look, ms since 1970 */
-function learnRun(turn: Turn, cluster: string, seen: SeenRun, seenAt = turn.now): void {
-  const was = progressOf(turn, cluster);
-  if (seen.kind === 'unknown' || !(was.status === 'pending' || isInProgress(was.status))) return;
-  if (seen.kind === 'ended') {
-    learnEnd(turn, cluster, seen);
+/**
+ * Applies one observed run. `observedAt` is a lower bound for the time of the observation, in Unix
+ * milliseconds.
+ */
+function applyRun(draft: Turn, cluster: string, run: SeenRun, observedAt = draft.now): void {
+  const previous = progressOf(draft, cluster);
+  if (run.kind === 'unknown' || !(previous.status === 'pending' || isInProgress(previous.status))) return;
+  if (run.kind === 'ended') {
+    applyRunEnd(draft, cluster, run);
     return;
   }
-  if (seen.kind === 'open') {
-    const { runId, startedAt } = seen;
-    const waits = seen.waits && { ...seen.waits, why: clipped(seen.waits.why) };
-    const isAsBefore = waits?.phase === was.waits?.phase;
-    if (was.status !== 'running') note(turn, `The upgrade of ${cluster} is already in progress`);
-    else if (waits && !isAsBefore) note(turn, `${cluster}: ${waits.why}`);
-    change(turn, cluster, {
+  if (run.kind === 'open') {
+    const { runId, startedAt } = run;
+    const waits = run.waits && { ...run.waits, why: clipped(run.waits.why) };
+    const isSamePhase = waits?.phase === previous.waits?.phase;
+    if (previous.status !== 'running') note(draft, `The upgrade of ${cluster} is already in progress`);
+    else if (waits && !isSamePhase) note(draft, `${cluster}: ${waits.why}`);
+    change(draft, cluster, {
       status: 'running',
       runId,
       startedAt,
       waits,
       busySince: undefined,
       why: undefined,
-      // A run that has gone on may be news again.
-      known: isAsBefore ? was.known : undefined,
+      // After a phase change, the run can trigger a halt or notification again.
+      known: isSamePhase ? previous.known : undefined,
     });
-  } else if (was.status === 'running') {
-    learnEnd(turn, cluster, {
+  } else if (previous.status === 'running') {
+    applyRunEnd(draft, cluster, {
       kind: 'ended',
-      runId: was.runId ?? '',
-      startedAt: was.startedAt ?? turn.at,
-      endedAt: turn.at,
+      runId: previous.runId ?? '',
+      startedAt: previous.startedAt ?? draft.at,
+      endedAt: draft.at,
       outcome: 'cut-off',
       why: 'the run no longer exists in Temporal, and its outcome is unknown',
     });
-  } else if (was.status === 'pending') {
-    // Whoever has worked on it may have changed it.
-    if (was.busySince !== undefined && seen.kind === 'none') change(turn, cluster, { terms: undefined });
-    backInLine(turn, cluster, seen.kind === 'busy');
-  } else if (seenAt > Date.parse(was.startedAt ?? '') + startWithinMs + skewMs) {
-    const misses = (was.misses ?? 0) + 1;
-    if (misses >= mostMisses) {
-      refuse(turn, cluster, `could not start the run: ${was.why ?? ''}`);
+  } else if (previous.status === 'pending') {
+    // The unrelated run may have changed the cluster, so discard its plan.
+    if (previous.busySince !== undefined && run.kind === 'none') change(draft, cluster, { terms: undefined });
+    requeue(draft, cluster, run.kind === 'busy');
+  } else if (observedAt > Date.parse(previous.startedAt ?? '') + startWithinMs + skewMs) {
+    const misses = (previous.misses ?? 0) + 1;
+    if (misses >= maxFailedStarts) {
+      markRefused(draft, cluster, `could not start the run: ${previous.why ?? ''}`);
       return;
     }
-    change(turn, cluster, { misses });
-    backInLine(turn, cluster, seen.kind === 'busy');
+    change(draft, cluster, { misses });
+    requeue(draft, cluster, run.kind === 'busy');
   }
 }
 
@@ -217,18 +239,25 @@ const endings = {
   completed: 'the run completed',
 } as const;
 
-function learnEnd(turn: Turn, cluster: string, seen: Extract<SeenRun, { kind: 'ended' }>): void {
-  const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = seen;
-  const { attempt, known } = progressOf(turn, cluster);
-  const isWell = outcome === 'completed' && (lost ?? 0) === 0;
-  const status = isWell ? (plan === 'done' ? 'already' : 'done') : plan === 'refused' ? 'refused' : 'failed';
-  const tookMs = Date.parse(seen.endedAt) - Date.parse(startedAt);
-  const why =
+function applyRunEnd(draft: Turn, cluster: string, run: Extract<SeenRun, { kind: 'ended' }>): void {
+  const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = run;
+  const { attempt, known } = progressOf(draft, cluster);
+  const succeeded = outcome === 'completed' && (lost ?? 0) === 0;
+  const status = succeeded
+    ? plan === 'done'
+      ? 'already'
+      : 'done'
+    : plan === 'refused'
+      ? 'refused'
+      : 'failed';
+  const tookMs = Date.parse(run.endedAt) - Date.parse(startedAt);
+  const reason =
     status === 'refused'
-      ? (seen.why ?? '')
-      : `${endings[outcome]}${seen.why === undefined ? '' : `: ${seen.why}`}`;
-  // Whole anew: what a run in progress needs would fill the state of a thousand clusters.
-  turn.progress.clusters[cluster] = {
+      ? (run.why ?? '')
+      : `${endings[outcome]}${run.why === undefined ? '' : `: ${run.why}`}`;
+  // Replace the whole record to drop the fields of a running upgrade, which keeps the state of large fleets
+  // small.
+  draft.progress.clusters[cluster] = {
     status,
     attempt,
     runId,
@@ -237,16 +266,16 @@ function learnEnd(turn: Turn, cluster: string, seen: Extract<SeenRun, { kind: 'e
     acknowledged,
     lost,
     gapMs,
-    ...(!isWell && { why: clipped(why), known: known?.filter((k) => k !== 'told') }),
+    ...(!succeeded && { why: clipped(reason), known: known?.filter((k) => k !== 'told') }),
   };
-  if (lost) turn.progress.lost = (turn.progress.lost ?? 0) + lost;
-  if (status === 'done') turn.progress.took = [...turn.progress.took, tookMs].slice(-keptDurations);
-  const took = duration(Math.round(tookMs / 1000) * 1000);
-  const said = {
-    done: `was upgraded in ${took}`,
+  if (lost) draft.progress.lost = (draft.progress.lost ?? 0) + lost;
+  if (status === 'done') draft.progress.took = [...draft.progress.took, tookMs].slice(-maxDurations);
+  const elapsed = duration(Math.round(tookMs / 1000) * 1000);
+  const texts = {
+    done: `was upgraded in ${elapsed}`,
     already: 'already runs the target version',
-    refused: `failed its plan checks: ${why}`,
-    failed: `failed: ${why}`,
+    refused: `failed its plan checks: ${reason}`,
+    failed: `failed: ${reason}`,
   };
-  note(turn, `${cluster} ${said[status]}`);
+  note(draft, `${cluster} ${texts[status]}`);
 }

@@ -12,204 +12,235 @@ import { noteSpans } from './spans.js';
 import { beginTurn, change, iso, note, progressOf, statusNow, told, type Turn } from './turn.js';
 import { workOn } from './wave.js';
 
-/** One look: at the clusters that `asksOf` names, and at every metric. */
+/*
+ * The entry point for the decisions of a release train, which upgrades many clusters in waves. A decision
+ * updates the progress of each cluster, halts the train if necessary, pauses or resumes runs, advances the
+ * current wave, and delivers notifications. It returns the new progress and the actions for the workflow to
+ * execute.
+ */
+
+/** One observation of the runs listed by `runQueries` and of every metric. */
 export interface TrainLook {
   readonly runs: Readonly<Record<string, SeenRun>>;
   readonly metrics: Readonly<Record<string, MetricVerdict>>;
-  /** When the first run was asked for, ms since 1970; default: at the decision. A look at many may take a minute. */
+  /**
+   * When the observation started, in Unix milliseconds. Observing many runs can take a minute. The default is
+   * the decision time.
+   */
   readonly began?: number;
 }
 
-/** How long a train that has ended tries to deliver its last messages, ms. */
-const lastMessagesMs = 900_000;
-/** A run of others that lasts longer may be forgotten, such as one that an aborted train has left paused, ms. */
-const busyForMs = 86_400_000;
-/** Between two messages about single clusters, ms. */
-const tellEveryMs = 3_600_000;
+/** How long a finished train keeps trying to deliver its remaining notifications. */
+const finalDeliveryMs = 900_000;
+/**
+ * An unrelated run that lasts this long is reported as possibly stuck. For example, an aborted train may have
+ * left it paused.
+ */
+const stuckAfterMs = 86_400_000;
+/**
+ * The minimum interval between notifications about individual clusters, and the delay before a standstill is
+ * reported.
+ */
+const notifyIntervalMs = 3_600_000;
 
 /**
- * What a train does next. Pure, and asked in an activity: so new logic never meets an old history, and weeks are tested in
- * milliseconds.
- *
- * @param now ms since 1970
- * @returns `undefined`: nothing has changed
+ * Returns the train's next decision, or `undefined` if nothing changed. The function is pure but runs in an
+ * activity, so changes to its logic never affect replay.
+ * @param now The current time in Unix milliseconds.
  */
 export function decide(
   train: Train,
-  look: TrainLook,
+  observation: TrainLook,
   now: number,
   digest: Turn['digest'],
 ): TrainDecision | undefined {
-  const turn = beginTurn(train, now, digest);
-  const { progress, actions } = turn;
+  const draft = beginTurn(train, now, digest);
+  const { progress, actions } = draft;
   if (progress.endedAt === undefined) {
-    learn(turn, look.runs, look.began ?? now);
-    const called = callRoll(turn);
-    goOn(called, look);
-    noteSpans(called);
-    abridge(called);
+    learn(draft, observation.runs, observation.began ?? now);
+    const indexed = callRoll(draft);
+    advanceTrain(indexed, observation);
+    noteSpans(indexed);
+    abridge(indexed);
   }
-  deliver(turn);
+  deliver(draft);
   if (progress.endedAt !== undefined && actions.length + train.underway.length === 0) {
-    if (progress.outbox.length === 0 || now - Date.parse(progress.endedAt) > lastMessagesMs)
+    if (progress.outbox.length === 0 || now - Date.parse(progress.endedAt) > finalDeliveryMs)
       progress.isOver = true;
   }
-  const isNews =
+  const hasChanged =
     actions.length + train.outcomes.length + Object.keys(progress.clusters).length > 0 ||
     JSON.stringify(progress) !== JSON.stringify({ ...train.progress, clusters: {} });
-  return isNews ? { progress, actions } : undefined;
+  return hasChanged ? { progress, actions } : undefined;
 }
 
-function goOn(turn: CalledTurn, { runs, metrics }: TrainLook): void {
-  const { train, progress } = turn;
+function advanceTrain(draft: CalledTurn, { runs, metrics }: TrainLook): void {
+  const { train, progress } = draft;
   const { paused, aborted } = train.wanted;
-  halt(turn, metrics);
-  steerRuns(turn);
+  halt(draft, metrics);
+  steerRuns(draft);
   progress.approval = undefined;
   const halted = isHalted({ ...train, progress });
   if (halted)
     progress.waits.push({
       kind: 'halt',
       text: progress.halt?.causes.join('; ') ?? '',
-      commands: haltCommands(turn),
+      commands: haltCommands(draft),
     });
   if (paused) {
     const text = `requested by ${paused.by}${paused.reason === '' ? '' : ` (${paused.reason})`}`;
     progress.waits.push({ kind: 'pause', text, commands: [`rollgate train resume ${train.spec.name}`] });
   }
-  const isKnown = waitForTheUnknown(turn, runs);
-  const isThrough = !aborted && throughWaves(turn, isKnown && !halted && !paused);
-  waitForPeople(turn, halted);
-  tellOfStandstill(turn);
-  const inProgress = turn.notable.map((c) => progressOf(turn, c.name)).filter((p) => isInProgress(p.status));
-  const works = inProgress.some((p) => p.waits === undefined) || turn.occupied.size > 0;
-  if (isThrough) {
-    end(
-      turn,
-      train.fleet.clusters.some((c) => statusNow(turn, c.name) === 'skipped') ? 'incomplete' : 'completed',
+  const checksPass = checkObservations(draft, runs);
+  const isComplete = !aborted && advanceWaves(draft, checksPass && !halted && !paused);
+  reportStuckClusters(draft, halted);
+  reportStandstill(draft);
+  const inProgress = draft.notable
+    .map((c) => progressOf(draft, c.name))
+    .filter((p) => isInProgress(p.status));
+  const isWorking = inProgress.some((p) => p.waits === undefined) || draft.occupied.size > 0;
+  if (isComplete) {
+    finishTrain(
+      draft,
+      train.fleet.clusters.some((c) => statusNow(draft, c.name) === 'skipped') ? 'incomplete' : 'completed',
     );
     return;
   }
-  // A run that waits for its window goes on by itself.
-  if (aborted && !works && inProgress.every((p) => p.waits?.phase !== 'waiting-for-window')) {
-    end(turn, 'aborted');
+  // An aborted train still waits for runs that will continue automatically in their maintenance window.
+  if (aborted && !isWorking && inProgress.every((p) => p.waits?.phase !== 'waiting-for-window')) {
+    finishTrain(draft, 'aborted');
     return;
   }
-  progress.status = halted ? 'halted' : paused ? 'paused' : works ? 'running' : 'waiting';
+  progress.status = halted ? 'halted' : paused ? 'paused' : isWorking ? 'running' : 'waiting';
   if (aborted) progress.forecast = undefined;
-  else foresee(turn);
+  else foresee(draft);
 }
 
-/** What is not known starts nothing, and neither does a metric that is bad. @returns whether there is none of it */
-function waitForTheUnknown(turn: Turn, runs: TrainLook['runs']): boolean {
-  const { waits, metrics } = turn.progress;
+/**
+ * Records a wait for unreadable runs and for each failing or unavailable metric. Returns true if there are
+ * none, so that runs may start.
+ */
+function checkObservations(draft: Turn, runs: TrainLook['runs']): boolean {
+  const { waits, metrics } = draft.progress;
   const count = waits.length;
-  const dark = Object.keys(runs).filter((name) => runs[name]?.kind === 'unknown');
-  const why = dark.map((name) => runs[name]).find((seen) => seen?.kind === 'unknown')?.why;
-  if (why !== undefined)
+  const unreadable = Object.keys(runs).filter((name) => runs[name]?.kind === 'unknown');
+  const reason = unreadable.map((name) => runs[name]).find((run) => run?.kind === 'unknown')?.why;
+  if (reason !== undefined)
     waits.push({
       kind: 'unknown',
       isStandstill: true,
-      text: `no new runs can start because the run status of ${some(dark)} could not be read from Temporal: ${why}`,
+      text: `no new runs can start because the run status of ${some(unreadable)} could not be read from Temporal: ${reason}`,
     });
   for (const [name, { verdict, observed }] of Object.entries(metrics)) {
-    const how = verdict === 'bad' ? observed : `unavailable: ${observed}`;
+    const detail = verdict === 'bad' ? observed : `unavailable: ${observed}`;
     waits.push({
       kind: 'metric',
       isStandstill: true,
-      text: `no new runs can start because metric "${name}" is ${how}`,
+      text: `no new runs can start because metric "${name}" is ${detail}`,
     });
   }
   return waits.length === count;
 }
 
-function tellOfStandstill(turn: Turn): void {
-  const { progress, now, at } = turn;
+/** Notifies operators once when an open-ended wait has lasted for an hour. */
+function reportStandstill(draft: Turn): void {
+  const { progress, now, at } = draft;
   const wait = progress.waits.find((w) => w.isStandstill);
-  const { since = at, isTold } = progress.standstill ?? {};
-  const isDue = wait && !isTold && now - Date.parse(since) >= tellEveryMs;
+  const { since = at, isTold: isReported } = progress.standstill ?? {};
+  const isDue = wait && !isReported && now - Date.parse(since) >= notifyIntervalMs;
   if (isDue)
     send(
-      turn,
+      draft,
       'needs-person',
       `since/${since}`,
-      `has been waiting since ${told(turn, Date.parse(since))}: ${wait.text}`,
+      `has been waiting since ${told(draft, Date.parse(since))}: ${wait.text}`,
       wait.commands,
     );
-  progress.standstill = wait && { since, isTold: isDue ? true : isTold };
+  progress.standstill = wait && { since, isTold: isDue ? true : isReported };
 }
 
-/** Pass the waves that are over, and work on the first that is not. @returns whether all are over */
-function throughWaves(turn: CalledTurn, mayGoOn: boolean): boolean {
-  const { train, progress, now, at } = turn;
+/**
+ * Advances the first wave that has not finished its runs and soak period. Returns true if the train can
+ * complete.
+ */
+function advanceWaves(draft: CalledTurn, mayContinue: boolean): boolean {
+  const { train, progress, now, at } = draft;
   for (const wave of train.spec.waves) {
-    const { members, pending, unfinished } = turn.waves.get(wave.name) ?? emptyWave();
+    const { members, pending, unfinished } = draft.waves.get(wave.name) ?? emptyWave();
     let record = own(progress.waves, wave.name);
     progress.wave = wave.name;
     if (unfinished > 0) {
-      // A cluster that was skipped has got another attempt: the soak is that after the last run.
+      // A skipped cluster was retried after the wave finished. The soak period must restart after that run.
       if (record?.doneAt !== undefined)
         progress.waves[wave.name] = { ...record, doneAt: undefined, soakedAt: undefined };
-      workOn(turn, wave, pending, mayGoOn);
+      workOn(draft, wave, pending, mayContinue);
       return false;
     }
     if (record?.soakedAt !== undefined) continue;
     const doneAt = record?.doneAt ?? at;
     const soakEnds = Date.parse(doneAt) + (members.length === 0 ? 0 : wave.soak);
     if (record?.doneAt === undefined && members.length > 0) {
-      const text = `wave ${wave.name} (${tally(turn, members)})${wave.soak > 0 ? `; the soak period ends ${told(turn, soakEnds)}` : ''}`;
-      note(turn, `Finished ${text}`);
-      send(turn, 'wave-done', `${wave.name}/${doneAt}`, `finished ${text}`);
+      const text = `wave ${wave.name} (${summarizeStatuses(draft, members)})${wave.soak > 0 ? `; the soak period ends ${told(draft, soakEnds)}` : ''}`;
+      note(draft, `Finished ${text}`);
+      send(draft, 'wave-done', `${wave.name}/${doneAt}`, `finished ${text}`);
     }
     record = progress.waves[wave.name] = { ...record, doneAt };
     if (now < soakEnds)
       progress.waits.push({
         kind: 'soak',
-        text: `the soak period of wave ${wave.name} ends ${told(turn, soakEnds)}`,
+        text: `the soak period of wave ${wave.name} ends ${told(draft, soakEnds)}`,
         until: iso(soakEnds),
       });
-    if (now < soakEnds || !mayGoOn) return false;
+    if (now < soakEnds || !mayContinue) return false;
     progress.waves[wave.name] = { ...record, soakedAt: at };
   }
   progress.wave = undefined;
-  return mayGoOn;
+  return mayContinue;
 }
 
-/** Clusters that stay as they are until somebody does something. People are told of new ones, and not more than once an hour. */
-function waitForPeople(turn: CalledTurn, halted: boolean): void {
-  const { progress, now, at } = turn;
-  const needy = turn.notable.flatMap(({ name }) => {
-    const of = progressOf(turn, name);
-    const isAsking =
-      of.waits?.phase === 'waiting-for-approval' ||
-      (of.waits?.phase === 'paused' && of.heldFor === undefined);
-    if (statusNow(turn, name) === 'skipped') return [];
-    if (now - Date.parse(of.busySince ?? '') >= busyForMs)
+/**
+ * Records the clusters that need an operator, and sends a notification about new ones at most once per hour.
+ */
+function reportStuckClusters(draft: CalledTurn, halted: boolean): void {
+  const { progress, now, at } = draft;
+  const stuck = draft.notable.flatMap(({ name }) => {
+    const cluster = progressOf(draft, name);
+    const needsOperator =
+      cluster.waits?.phase === 'waiting-for-approval' ||
+      (cluster.waits?.phase === 'paused' && cluster.heldFor === undefined);
+    if (statusNow(draft, name) === 'skipped') return [];
+    if (now - Date.parse(cluster.busySince ?? '') >= stuckAfterMs)
       return [
         {
           name,
-          ...of,
+          ...cluster,
           why: 'a run that this train did not start has been in progress for at least a day and may be stuck',
         },
       ];
-    return isAsking || isTroubled(of) ? [{ name, ...of }] : [];
+    return needsOperator || isTroubled(cluster) ? [{ name, ...cluster }] : [];
   });
-  const [first] = needy;
+  const [first] = stuck;
   if (!first) return;
-  const text = `${some(needy.map((c) => c.name))} ${plural(needy.length, 'needs', 'need')} attention`;
-  const help = helpFor(turn);
+  const text = `${some(stuck.map((c) => c.name))} ${plural(stuck.length, 'needs', 'need')} attention`;
+  const help = helpFor(draft);
   const commands = help.length > 0 ? help : [`rollgate status ${first.name}`];
   if (!halted) progress.waits.push({ kind: 'person', text, commands });
-  const untold = needy.filter((c) => c.known?.includes('told') !== true);
-  const [news] = untold;
-  if (!news || halted || now - Date.parse(progress.toldAt ?? '') < tellEveryMs) return;
+  const unreported = stuck.filter((c) => c.known?.includes('told') !== true);
+  const [example] = unreported;
+  if (!example || halted || now - Date.parse(progress.toldAt ?? '') < notifyIntervalMs) return;
   progress.toldAt = at;
-  for (const { name, known = [] } of untold) change(turn, name, { known: [...known, 'told'] });
-  send(turn, 'needs-person', at, `reports that ${text}. ${news.name}: ${whyOf(news.name, news)}`, commands);
+  for (const { name, known = [] } of unreported) change(draft, name, { known: [...known, 'told'] });
+  send(
+    draft,
+    'needs-person',
+    at,
+    `reports that ${text}. ${example.name}: ${whyOf(example.name, example)}`,
+    commands,
+  );
 }
 
-function tally(turn: Turn, clusters: readonly TrainCluster[]): string {
-  const words = {
+function summarizeStatuses(draft: Turn, clusters: readonly TrainCluster[]): string {
+  const labels = {
     done: 'upgraded',
     already: 'already up to date',
     skipped: 'skipped',
@@ -218,10 +249,10 @@ function tally(turn: Turn, clusters: readonly TrainCluster[]): string {
     running: 'in progress',
     pending: 'not started',
   };
-  const statuses = clusters.map(({ name }) => statusNow(turn, name));
-  return Object.entries(words)
-    .map(([status, word]) => ({ word, count: statuses.filter((s) => s === status).length }))
-    .flatMap(({ word, count }) => (count > 0 ? [`${count} ${word}`] : []))
+  const statuses = clusters.map(({ name }) => statusNow(draft, name));
+  return Object.entries(labels)
+    .map(([status, label]) => ({ label, count: statuses.filter((s) => s === status).length }))
+    .flatMap(({ label, count }) => (count > 0 ? [`${count} ${label}`] : []))
     .join(', ');
 }
 
@@ -231,18 +262,18 @@ const endingLabels: Readonly<Record<TrainEnding, string>> = {
   aborted: 'was aborted',
 };
 
-function end(turn: Turn, ending: TrainEnding): void {
-  const { train, progress, at } = turn;
+function finishTrain(draft: Turn, ending: TrainEnding): void {
+  const { train, progress, at } = draft;
   const { clusters } = train.fleet;
-  const left = clusters.filter((c) => isInProgress(statusNow(turn, c.name))).map((c) => c.name);
+  const unfinished = clusters.filter((c) => isInProgress(statusNow(draft, c.name))).map((c) => c.name);
   const waiting =
-    left.length === 0
+    unfinished.length === 0
       ? ''
-      : `; ${some(left)} still ${plural(left.length, 'has a run', 'have runs')} waiting for an operator`;
+      : `; ${some(unfinished)} still ${plural(unfinished.length, 'has a run', 'have runs')} waiting for an operator`;
   const lost = progress.lost === undefined ? '' : `; ${counted(progress.lost, 'acknowledged write')} lost`;
-  const text = `${endingLabels[ending]} (${counted(clusters.length, 'cluster')}: ${tally(turn, clusters)})${lost}${waiting}`;
+  const text = `${endingLabels[ending]} (${counted(clusters.length, 'cluster')}: ${summarizeStatuses(draft, clusters)})${lost}${waiting}`;
   Object.assign(progress, { status: ending, endedAt: at, waits: [], forecast: undefined });
-  send(turn, 'ended', ending, text);
-  // The last event is what the workflow closes with.
-  note(turn, `Train ${text}`);
+  send(draft, 'ended', ending, text);
+  // This event must be the last, because the workflow uses it as its closing message.
+  note(draft, `Train ${text}`);
 }

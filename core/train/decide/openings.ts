@@ -2,42 +2,50 @@ import { type Openness, opennessAt } from '../../schedule/openings.js';
 import type { Train, TrainCluster } from '../state.js';
 import { calendarsOf } from './turn.js';
 
-/** When a run may begin; `from` is infinite where no opening is within a year. */
+/*
+ * Finds the earliest time at which a release train can start a cluster's run, given the maintenance windows
+ * and the expected duration of the run.
+ */
+
+/**
+ * An interval in which a run can start, in Unix milliseconds. `from` is infinite if there is none within a
+ * year.
+ */
 export interface Chance {
   readonly from: number;
-  /** The end of that opening. */
   readonly to: number;
-  /** Why not at once. */
+  /** The reason that the run cannot start immediately, if any. */
   readonly why?: string;
 }
 
-/** How long a run is likely to take, by the last ones, ms; `undefined`: none has ended. */
-export const usualMs = (took: readonly number[]): number | undefined =>
-  took.toSorted((a, b) => a - b)[Math.floor(took.length / 2)];
+/** Returns the median of recent run durations, or `undefined` if no run has finished. */
+export const usualMs = (durations: readonly number[]): number | undefined =>
+  durations.toSorted((a, b) => a - b)[Math.floor(durations.length / 2)];
 
 /**
- * A run begins only where it is likely to end in the same opening, so that few wait half-way. One that takes longer than half of an
- * opening begins in its first half, or it never would.
+ * Creates a function that returns a cluster's next start slot. A run starts only if it is likely to finish in
+ * the same window, so that few clusters are left partly upgraded. The first half of a window always
+ * qualifies; otherwise a long run could never start.
  */
 export function createChances(
   train: Pick<Train, 'spec' | 'fleet'>,
-): (cluster: TrainCluster, time: number, takesMs: number) => Chance {
-  // Hundreds of clusters have a few calendars, and ask about the same days.
-  const known = new Map<number | undefined, { from: number; to: number; openness: Openness }[]>();
+): (cluster: TrainCluster, time: number, durationMs: number) => Chance {
+  // Cache by calendar, because hundreds of clusters share a few calendars and query the same days.
+  const cache = new Map<number | undefined, { from: number; to: number; openness: Openness }[]>();
   const opennessOf = (cluster: TrainCluster, time: number): Openness => {
-    const spans = known.get(cluster.calendar) ?? [];
+    const spans = cache.get(cluster.calendar) ?? [];
     const span = spans.findLast(({ from, to }) => from <= time && time < to);
     if (span) return span.openness;
     const openness = opennessAt(calendarsOf(train, cluster), time);
     const to = openness.kind === 'open' ? openness.to : (openness.next ?? never).from;
-    known.set(cluster.calendar, [...spans, { from: time, to, openness }]);
+    cache.set(cluster.calendar, [...spans, { from: time, to, openness }]);
     return openness;
   };
-  return (cluster, time, takesMs) => {
+  return (cluster, time, durationMs) => {
     const openness = opennessOf(cluster, time);
     if (openness.kind === 'closed') return { ...(openness.next ?? never), why: openness.why };
     const { from, to } = openness;
-    if (to - time > Math.min(takesMs, (to - from) / 2)) return { from: time, to };
+    if (to - time > Math.min(durationMs, (to - from) / 2)) return { from: time, to };
     const after = opennessOf(cluster, to);
     return {
       ...(after.kind === 'open' ? after : (after.next ?? never)),

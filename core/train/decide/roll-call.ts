@@ -1,40 +1,48 @@
 import { isFinished, statusOf, type TrainCluster } from '../state.js';
 import { progressOf, type Turn } from './turn.js';
 
-interface WaveRoll {
+/*
+ * Groups a release train's clusters in one pass, so that the rest of a decision examines a few dozen relevant
+ * clusters instead of the whole fleet.
+ */
+
+interface WaveIndex {
   readonly members: TrainCluster[];
-  /** Not begun, and not skipped. */
+  /** The clusters that have neither started nor been skipped. */
   readonly pending: TrainCluster[];
-  /** Those that the wave cannot go on without. */
+  /** The number of clusters that must still finish or be skipped. */
   unfinished: number;
 }
 
-/** A turn that has learned all, with its clusters in their order. Of a thousand a few dozen matter, and one pass finds them. */
+/** A draft decision with its clusters indexed in fleet order. Build it after `updateProgress`. */
 export interface CalledTurn extends Turn {
-  /** All but those that wait for their turn, and those that went well. */
+  /**
+   * The clusters that are in progress, failed, refused, busy with an unrelated run, or over the write gap
+   * limit.
+   */
   readonly notable: readonly TrainCluster[];
-  readonly waves: ReadonlyMap<string, WaveRoll>;
+  readonly waves: ReadonlyMap<string, WaveIndex>;
 }
 
-export const emptyWave = (): WaveRoll => ({ members: [], pending: [], unfinished: 0 });
+export const emptyWave = (): WaveIndex => ({ members: [], pending: [], unfinished: 0 });
 
-export function callRoll(turn: Turn): CalledTurn {
-  const { train } = turn;
+export function callRoll(draft: Turn): CalledTurn {
+  const { train } = draft;
   const { writeGap = Infinity } = train.spec.halt;
   const notable: TrainCluster[] = [];
   const waves = new Map(train.spec.waves.map(({ name }) => [name, emptyWave()]));
   for (const cluster of train.fleet.clusters) {
-    const progress = progressOf(turn, cluster.name);
+    const progress = progressOf(draft, cluster.name);
     const status = statusOf(train, cluster.name, progress);
-    const isQuiet =
+    const isRoutine =
       progress.status === 'pending'
         ? progress.busySince === undefined
         : isFinished(progress.status) && (progress.gapMs ?? 0) <= writeGap;
-    if (!isQuiet) notable.push(cluster);
+    if (!isRoutine) notable.push(cluster);
     const wave = waves.get(cluster.wave) ?? emptyWave();
     wave.members.push(cluster);
     if (status === 'pending') wave.pending.push(cluster);
     if (!isFinished(status)) wave.unfinished += 1;
   }
-  return { ...turn, notable, waves };
+  return { ...draft, notable, waves };
 }

@@ -3,12 +3,20 @@ import { progressIn, type TrainSpan } from '../state.js';
 import type { CalledTurn } from './roll-call.js';
 import { iso, progressOf } from './turn.js';
 
-/** Of the train and of its runs each: six weeks have some thirty closed windows. */
-const keptSpans = 80;
+/*
+ * Records the periods (spans) in which a release train or one of its runs waited. The report draws its
+ * timeline from them.
+ */
 
-const ofTrain = ['halt', 'pause', 'approval', 'window', 'metric'] as const;
+/**
+ * The limit on finished spans, applied separately to the train and to its runs. Six weeks contain about 30
+ * waits for a window.
+ */
+const maxSpans = 80;
 
-const ofPhase: Readonly<Partial<Record<Phase, TrainSpan['kind']>>> = {
+const trainWaitKinds = ['halt', 'pause', 'approval', 'window', 'metric'] as const;
+
+const kindByPhase: Readonly<Partial<Record<Phase, TrainSpan['kind']>>> = {
   blocked: 'blocked',
   paused: 'pause',
   'waiting-for-approval': 'approval',
@@ -17,31 +25,34 @@ const ofPhase: Readonly<Partial<Record<Phase, TrainSpan['kind']>>> = {
 
 const keyOf = ({ kind, cluster = '' }: Pick<TrainSpan, 'kind' | 'cluster'>): string => `${kind} ${cluster}`;
 
-/** End the waits that are over, begin the new ones, and keep a failed run, which a retry would wipe out. */
-export function noteSpans(turn: CalledTurn): void {
-  const { train, progress, at } = turn;
-  const now: TrainSpan[] = ofTrain
+/**
+ * Closes finished waits and opens new ones. Failed runs are recorded too, because a retry erases the
+ * cluster's progress.
+ */
+export function noteSpans(draft: CalledTurn): void {
+  const { train, progress, at } = draft;
+  const current: TrainSpan[] = trainWaitKinds
     .filter((kind) => progress.waits.some((w) => w.kind === kind))
     .map((kind) => ({ kind, from: at }));
   const failed: TrainSpan[] = [];
-  for (const { name: cluster } of turn.notable) {
-    const { status, waits, startedAt: from, tookMs = 0 } = progressOf(turn, cluster);
-    const kind = waits && progress.endedAt === undefined ? ofPhase[waits.phase] : undefined;
-    if (kind) now.push({ kind, cluster, from: at });
+  for (const { name: cluster } of draft.notable) {
+    const { status, waits, startedAt: from, tookMs = 0 } = progressOf(draft, cluster);
+    const kind = waits && progress.endedAt === undefined ? kindByPhase[waits.phase] : undefined;
+    if (kind) current.push({ kind, cluster, from: at });
     if (status === 'failed' && from !== undefined && progressIn(train, cluster).status !== 'failed')
       failed.push({ kind: 'failed', cluster, from, to: iso(Date.parse(from) + tookMs) });
   }
   const { spans = [] } = progress;
   const open = new Set(spans.filter((s) => s.to === undefined).map(keyOf));
-  const goOn = new Set(now.map(keyOf));
+  const continuing = new Set(current.map(keyOf));
   const all = [
-    ...spans.map((s) => (s.to !== undefined || goOn.has(keyOf(s)) ? s : { ...s, to: at })),
+    ...spans.map((s) => (s.to !== undefined || continuing.has(keyOf(s)) ? s : { ...s, to: at })),
     ...failed,
-    ...now.filter((s) => !open.has(keyOf(s))),
+    ...current.filter((s) => !open.has(keyOf(s))),
   ];
-  // One that goes on stays, or the next look would begin it anew, and be news.
-  const oldest = (isOfRun: boolean) =>
-    all.filter((s) => s.to !== undefined && (s.cluster !== undefined) === isOfRun).slice(0, -keptSpans);
+  // Never drop an open span. Every decision would reopen it and so report a change.
+  const oldest = (isRunSpan: boolean) =>
+    all.filter((s) => s.to !== undefined && (s.cluster !== undefined) === isRunSpan).slice(0, -maxSpans);
   const dropped = new Set([...oldest(true), ...oldest(false)]);
   if (all.length > 0) progress.spans = all.filter((s) => !dropped.has(s));
 }

@@ -11,17 +11,20 @@ import type {
 import { own, progressIn, statusOf } from '../state.js';
 import { clipped } from '../words.js';
 
-/** One decision while it is made. It changes nothing of the train that it is made from. */
+/**
+ * A release train decision under construction. Each phase of `decide` adds progress and actions to the draft
+ * through the helpers in this module. `train` is never modified.
+ */
 export interface Turn {
   readonly train: Train;
-  /** ms since 1970, and the same as text. */
+  /** The decision time in Unix milliseconds. `at` is the same time in ISO 8601 format. */
   readonly now: number;
   readonly at: string;
   readonly digest: (text: string) => string;
-  /** As it will be; of `clusters` only those that have changed. */
+  /** The new progress. Its `clusters` contains only the entries that changed. */
   readonly progress: TrainProgress;
   readonly actions: TrainAction[];
-  /** Clusters with an action underway: each has one at a time. */
+  /** The clusters with an action in flight. A cluster can have only one at a time. */
   readonly occupied: Set<string>;
 }
 
@@ -47,32 +50,34 @@ export function beginTurn(train: Train, now: number, digest: Turn['digest']): Tu
 export const progressOf = ({ progress, train }: Turn, cluster: string): ClusterProgress =>
   own(progress.clusters, cluster) ?? progressIn(train, cluster);
 
-export const statusNow = (turn: Turn, cluster: string): ClusterStatus =>
-  statusOf(turn.train, cluster, progressOf(turn, cluster));
+export const statusNow = (draft: Turn, cluster: string): ClusterStatus =>
+  statusOf(draft.train, cluster, progressOf(draft, cluster));
 
-export function change(turn: Turn, cluster: string, to: Partial<ClusterProgress>): void {
-  const was = progressOf(turn, cluster);
+/** Updates a cluster's progress. An update that changes nothing is not recorded. */
+export function change(draft: Turn, cluster: string, update: Partial<ClusterProgress>): void {
+  const previous = progressOf(draft, cluster);
   const differs = (key: keyof ClusterProgress): boolean =>
-    was[key] !== to[key] && JSON.stringify(was[key]) !== JSON.stringify(to[key]);
-  if ((Object.keys(to) as (keyof ClusterProgress)[]).some(differs))
-    turn.progress.clusters[cluster] = { ...was, ...to };
+    previous[key] !== update[key] && JSON.stringify(previous[key]) !== JSON.stringify(update[key]);
+  if ((Object.keys(update) as (keyof ClusterProgress)[]).some(differs))
+    draft.progress.clusters[cluster] = { ...previous, ...update };
 }
 
-export function act(turn: Turn, action: TrainAction): void {
-  turn.actions.push(action);
-  if ('cluster' in action) turn.occupied.add(action.cluster);
+export function act(draft: Turn, action: TrainAction): void {
+  draft.actions.push(action);
+  if ('cluster' in action) draft.occupied.add(action.cluster);
 }
 
-const kept = { events: 100, characters: 10_000 };
+const limits = { events: 100, characters: 10_000 };
 
+/** Appends an event, and drops the oldest events that exceed the size limits. */
 export function note({ progress, at }: Turn, text: string): void {
-  const events = [...progress.events, { at, text: clipped(text) }].slice(-kept.events);
+  const events = [...progress.events, { at, text: clipped(text) }].slice(-limits.events);
   let characters = 0;
-  const dropped = events.findLastIndex((event) => (characters += event.text.length) > kept.characters);
+  const dropped = events.findLastIndex((event) => (characters += event.text.length) > limits.characters);
   progress.events = events.slice(dropped + 1);
 }
 
-/** The train's and the cluster's own. */
+/** Returns the train's calendar and the cluster's calendar. */
 export const calendarsOf = (
   { spec, fleet }: Pick<Train, 'spec' | 'fleet'>,
   { calendar }: TrainCluster,
@@ -81,20 +86,23 @@ export const calendarsOf = (
   (calendar === undefined ? undefined : fleet.calendars[calendar]) ?? {},
 ];
 
-export const calendarsDigest = (turn: Turn, cluster: TrainCluster): string =>
-  turn.digest(JSON.stringify(calendarsOf(turn.train, cluster))).slice(0, 8);
+export const calendarsDigest = (draft: Turn, cluster: TrainCluster): string =>
+  draft.digest(JSON.stringify(calendarsOf(draft.train, cluster))).slice(0, 8);
 
-/** What a plan is made from. Of the settings only what a person accepts belongs to it. */
-export function documentsOf(turn: Turn): (cluster: TrainCluster) => string {
-  const { accept, downgrade = false } = turn.train.spec.upgrade;
-  const accepted = turn.digest(JSON.stringify([accept.toSorted(), downgrade])).slice(0, 6);
+/**
+ * Returns a function that identifies the inputs of a cluster's plan: its document, the acknowledged risks and
+ * the downgrade setting. Other settings do not invalidate an approval.
+ */
+export function documentsOf(draft: Turn): (cluster: TrainCluster) => string {
+  const { accept, downgrade = false } = draft.train.spec.upgrade;
+  const accepted = draft.digest(JSON.stringify([accept.toSorted(), downgrade])).slice(0, 6);
   return ({ digest }) => digest + accepted;
 }
 
 export const zoneOf = ({ spec, fleet }: Pick<Train, 'spec' | 'fleet'>): string =>
   timeZoneOf([spec, ...fleet.calendars]);
 
-/** A time as the people of the train read it, to the second. */
+/** Formats a time in the train's time zone, rounded up to a second. */
 export const told = ({ train }: Turn, time: number): string =>
   wallTime(Math.ceil(time / 1000) * 1000, zoneOf(train));
 

@@ -20,174 +20,192 @@ import {
   type Turn,
 } from './turn.js';
 
-const plansAtOnce = 10;
+/*
+ * Advances the current wave of a release train. If the wave requires approval, all its clusters are planned
+ * first and approved together. Runs then start within the concurrency limit (`atOnce`), the anti-affinity
+ * labels (`apart`) and the maintenance windows.
+ */
+
+const maxConcurrentPlans = 10;
 
 /**
- * Plan, ask and start in the wave that is not done.
- * @param mayStart false: it only says what the wave would wait for
+ * Adds the next plan and start actions of an unfinished wave.
+ * @param mayStart If false, nothing is planned or started, but the reasons for waiting are still recorded.
  */
 export function workOn(
-  turn: CalledTurn,
+  draft: CalledTurn,
   wave: WaveSpec,
   pending: readonly TrainCluster[],
   mayStart: boolean,
 ): void {
-  const busy = turn.notable
-    .filter((c) => c.wave === wave.name && statusNow(turn, c.name) === 'pending')
+  const busy = draft.notable
+    .filter((c) => c.wave === wave.name && statusNow(draft, c.name) === 'pending')
     .map((c) => c.name);
   if (busy.length > 0) {
     const text = `a run that this train did not start is in progress on ${some(busy)}`;
-    turn.progress.waits.push({ kind: 'busy', text, commands: [`rollgate status ${busy[0] ?? ''}`] });
+    draft.progress.waits.push({ kind: 'busy', text, commands: [`rollgate status ${busy[0] ?? ''}`] });
   }
-  const allowed = wave.approval ? approved(turn, wave, pending, mayStart) : pending;
-  startSome(
-    turn,
+  const allowed = wave.approval ? collectApproved(draft, wave, pending, mayStart) : pending;
+  startEligible(
+    draft,
     wave,
     allowed.filter(({ name }) => !busy.includes(name)),
     mayStart,
   );
 }
 
-function plan(turn: Turn, each: TrainCluster): void {
-  const { name: cluster } = each;
-  const { attempt = 1 } = progressOf(turn, cluster);
-  act(turn, {
+function requestPlan(draft: Turn, member: TrainCluster): void {
+  const { name: cluster } = member;
+  const { attempt = 1 } = progressOf(draft, cluster);
+  act(draft, {
     kind: 'plan',
     title: `Plan the upgrade of ${cluster}`,
     cluster,
     attempt,
-    of: documentsOf(turn)(each),
-    at: turn.at,
+    of: documentsOf(draft)(member),
+    at: draft.at,
   });
 }
 
-/** The clusters whose terms a person has approved. The others are planned, and asked for once all of them are. */
-function approved(
-  turn: Turn,
+/**
+ * Returns the clusters whose current plan summary (`terms`) is approved. Plans the others, and requests
+ * approval when all plans are ready.
+ */
+function collectApproved(
+  draft: Turn,
   wave: WaveSpec,
   pending: readonly TrainCluster[],
   mayStart: boolean,
 ): TrainCluster[] {
-  const { train, progress } = turn;
+  const { train, progress } = draft;
   const unplanned: TrainCluster[] = [];
-  const unasked: string[] = [];
+  const unapproved: string[] = [];
   const allowed: TrainCluster[] = [];
-  const documents = documentsOf(turn);
+  const inputDigest = documentsOf(draft);
   for (const cluster of pending) {
-    const { terms, busySince } = progressOf(turn, cluster.name);
-    if (terms?.of !== documents(cluster)) {
+    const { terms, busySince } = progressOf(draft, cluster.name);
+    if (terms?.of !== inputDigest(cluster)) {
       if (busySince === undefined) unplanned.push(cluster);
     } else if (own(train.wanted.approved, cluster.name) === terms.hash) {
       allowed.push(cluster);
-      if (terms.risks) change(turn, cluster.name, { terms: { ...terms, risks: undefined } });
-    } else unasked.push(cluster.name);
+      if (terms.risks) change(draft, cluster.name, { terms: { ...terms, risks: undefined } });
+    } else unapproved.push(cluster.name);
   }
   if (unplanned.length > 0) {
-    const room = mayStart ? plansAtOnce - train.underway.filter((a) => a.kind === 'plan').length : 0;
-    for (const cluster of unplanned.filter((c) => !turn.occupied.has(c.name)).slice(0, Math.max(0, room)))
-      plan(turn, cluster);
+    const capacity = mayStart
+      ? maxConcurrentPlans - train.underway.filter((a) => a.kind === 'plan').length
+      : 0;
+    for (const cluster of unplanned
+      .filter((c) => !draft.occupied.has(c.name))
+      .slice(0, Math.max(0, capacity)))
+      requestPlan(draft, cluster);
     progress.waits.push({
       kind: 'plans',
       text: `planning ${counted(unplanned.length, 'cluster')} in wave ${wave.name} before requesting approval`,
     });
-  } else if (unasked.length > 0) ask(turn, wave, unasked);
+  } else if (unapproved.length > 0) requestApproval(draft, wave, unapproved);
   return allowed;
 }
 
-function ask(turn: Turn, { name: wave }: WaveSpec, clusters: readonly string[]): void {
-  const { train, progress } = turn;
-  const terms = clusters.flatMap((name) => progressOf(turn, name).terms ?? []);
-  const hash = turn.digest(JSON.stringify([train.spec.to, wave, terms.map((t) => t.hash)])).slice(0, 16);
-  const before = train.progress.approval;
-  progress.approval = { wave, hash, clusters, since: before?.hash === hash ? before.since : turn.at };
+function requestApproval(draft: Turn, { name: wave }: WaveSpec, clusters: readonly string[]): void {
+  const { train, progress } = draft;
+  const terms = clusters.flatMap((name) => progressOf(draft, name).terms ?? []);
+  const hash = draft.digest(JSON.stringify([train.spec.to, wave, terms.map((t) => t.hash)])).slice(0, 16);
+  const previous = train.progress.approval;
+  progress.approval = { wave, hash, clusters, since: previous?.hash === hash ? previous.since : draft.at };
   const risks = [...new Set(terms.flatMap((t) => t.risks ?? []))];
   const text = `wave ${wave} requires approval to upgrade ${some(clusters)} from ${some([...new Set(terms.map((t) => t.from))])} to ${train.spec.to}${risks.length === 0 ? '' : ` (risks: ${risks.join(', ')})`}`;
   const commands = [`rollgate train approve ${train.spec.name} --wave ${wave} --plan-hash ${hash}`];
   progress.waits.push({ kind: 'approval', text, commands });
-  if (before?.hash === hash) return;
-  note(turn, text);
-  send(turn, 'approval-wanted', hash, `is waiting: ${text}`, commands);
+  if (previous?.hash === hash) return;
+  note(draft, text);
+  send(draft, 'approval-wanted', hash, `is waiting: ${text}`, commands);
 }
 
-function startSome(
-  turn: CalledTurn,
+function startEligible(
+  draft: CalledTurn,
   wave: WaveSpec,
   allowed: readonly TrainCluster[],
   mayStart: boolean,
 ): void {
-  const { train, progress, now } = turn;
-  const taken = new Set<string>();
-  let room = wave.atOnce;
-  // Of any wave: a former train may have left runs in later ones. Somebody else's run takes no place, and disturbs its product too.
-  for (const cluster of turn.notable) {
-    const { status, busySince } = progressOf(turn, cluster.name);
-    if (isInProgress(status)) room -= 1;
+  const { train, progress, now } = draft;
+  const activeLabels = new Set<string>();
+  let capacity = wave.atOnce;
+  // Count the runs of every wave, because a previous train may have left some in later waves. An unrelated
+  // run does not count toward the concurrency limit, but anti-affinity applies to it.
+  for (const cluster of draft.notable) {
+    const { status, busySince } = progressOf(draft, cluster.name);
+    if (isInProgress(status)) capacity -= 1;
     else if (busySince === undefined) continue;
-    // A cluster that is tried again in an earlier wave heeds what the later one keeps apart.
+    // A cluster that is retried in an earlier wave must also respect the labels of the running cluster's
+    // wave.
     const { apart = [] } = train.spec.waves.find((w) => w.name === cluster.wave) ?? {};
-    for (const key of apartKeys(cluster, [...wave.apart, ...apart])) taken.add(key);
+    for (const key of apartKeys(cluster, [...wave.apart, ...apart])) activeLabels.add(key);
   }
-  const chanceOf = createChances(train);
-  const takesMs = usualMs(progress.took) ?? 0;
-  const chances = new Map<number | undefined, Chance>();
-  const [closed, kept] = [[] as { name: string; chance: Chance }[], [] as { name: string; shared: string }[]];
+  const findSlot = createChances(train);
+  const durationMs = usualMs(progress.took) ?? 0;
+  const slots = new Map<number | undefined, Chance>();
+  const [closed, conflicting] = [
+    [] as { name: string; slot: Chance }[],
+    [] as { name: string; shared: string }[],
+  ];
   for (const cluster of allowed) {
-    if (room <= 0) return;
-    const chance = chances.get(cluster.calendar) ?? chanceOf(cluster, now, takesMs);
-    chances.set(cluster.calendar, chance);
-    const shared = cluster.apart?.find((key) => taken.has(key));
-    if (chance.why !== undefined) closed.push({ name: cluster.name, chance });
-    else if (shared !== undefined) kept.push({ name: cluster.name, shared });
+    if (capacity <= 0) return;
+    const slot = slots.get(cluster.calendar) ?? findSlot(cluster, now, durationMs);
+    slots.set(cluster.calendar, slot);
+    const shared = cluster.apart?.find((key) => activeLabels.has(key));
+    if (slot.why !== undefined) closed.push({ name: cluster.name, slot });
+    else if (shared !== undefined) conflicting.push({ name: cluster.name, shared });
     else {
-      room -= 1;
-      for (const key of apartKeys(cluster, wave.apart)) taken.add(key);
-      if (mayStart && !turn.occupied.has(cluster.name)) start(turn, wave, cluster, chance);
+      capacity -= 1;
+      for (const key of apartKeys(cluster, wave.apart)) activeLabels.add(key);
+      if (mayStart && !draft.occupied.has(cluster.name)) requestStart(draft, wave, cluster, slot);
     }
   }
-  if (room <= 0) return;
-  if (kept.length > 0)
+  if (capacity <= 0) return;
+  if (conflicting.length > 0)
     progress.waits.push({
       kind: 'apart',
-      text: `cannot start upgrading ${some(kept.map((c) => c.name))} while another cluster with the same ${[...new Set(kept.map((c) => c.shared.slice(0, c.shared.indexOf('='))))].join(' or ')} label is being upgraded`,
+      text: `cannot start upgrading ${some(conflicting.map((c) => c.name))} while another cluster with the same ${[...new Set(conflicting.map((c) => c.shared.slice(0, c.shared.indexOf('='))))].join(' or ')} label is being upgraded`,
     });
-  if (closed.length > 0) waitForWindow(turn, closed);
+  if (closed.length > 0) waitForWindow(draft, closed);
 }
 
-function start(turn: Turn, wave: WaveSpec, each: TrainCluster, { to }: Chance): void {
-  const { progress, now, at } = turn;
-  const { name: cluster } = each;
-  const { attempt = 1, terms } = progressOf(turn, cluster);
-  if (wave.approval && !(terms && isFresh(turn, terms))) {
-    plan(turn, each);
+function requestStart(draft: Turn, wave: WaveSpec, member: TrainCluster, { to }: Chance): void {
+  const { progress, now, at } = draft;
+  const { name: cluster } = member;
+  const { attempt = 1, terms } = progressOf(draft, cluster);
+  if (wave.approval && !(terms && isFresh(draft, terms))) {
+    requestPlan(draft, member);
     return;
   }
   const record = own(progress.waves, wave.name);
   if (record?.begunAt === undefined) {
     progress.waves[wave.name] = { ...record, begunAt: at };
-    note(turn, `Started wave ${wave.name}`);
+    note(draft, `Started wave ${wave.name}`);
   }
-  change(turn, cluster, { status: 'starting', startedAt: at });
-  act(turn, {
+  change(draft, cluster, { status: 'starting', startedAt: at });
+  act(draft, {
     kind: 'start',
     title: `Start the upgrade of ${cluster}`,
     cluster,
     attempt,
     isApproved: wave.approval,
     notAfter: iso(Math.min(now + startWithinMs, to)),
-    calendars: calendarsDigest(turn, each),
+    calendars: calendarsDigest(draft, member),
   });
 }
 
-function waitForWindow(turn: Turn, closed: readonly { name: string; chance: Chance }[]): void {
-  const from = closed.reduce((first, { chance }) => Math.min(first, chance.from), Infinity);
-  const next = closed.filter(({ chance }) => chance.from === from);
-  const why = next[0]?.chance.why ?? '';
+function waitForWindow(draft: Turn, closed: readonly { name: string; slot: Chance }[]): void {
+  const from = closed.reduce((first, { slot }) => Math.min(first, slot.from), Infinity);
+  const next = closed.filter(({ slot }) => slot.from === from);
+  const reason = next[0]?.slot.why ?? '';
   const names = some(next.map((c) => c.name));
-  turn.progress.waits.push(
+  draft.progress.waits.push(
     Number.isFinite(from)
       ? {
           kind: 'window',
-          text: `the upgrade of ${names} cannot start until ${told(turn, from)}, because the current time is ${why}`,
+          text: `the upgrade of ${names} cannot start until ${told(draft, from)}, because the current time is ${reason}`,
           until: iso(from),
         }
       : {
