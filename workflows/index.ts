@@ -9,7 +9,10 @@ import { storageChange as changeStorage } from './storage-change/storage-change.
 import { storageMigration as migrate } from './major-upgrade/major-upgrade.js';
 import { versionSwitch as switchLevel } from './version-switch/version-switch.js';
 
-/* Every workflow type that a worker serves, by its name. */
+/*
+ * The entry point of the workflow bundle. Each export name is a Temporal workflow type and must not change.
+ * `storageMigration` is the major upgrade.
+ */
 
 export {
   inspectCluster,

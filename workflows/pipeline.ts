@@ -19,62 +19,72 @@ import { migrationStage } from './major-upgrade/major-upgrade.js';
 import { switchStage } from './version-switch/version-switch.js';
 
 /**
- * Stages in order as one run: each plans anew from what it finds. A stage that does not complete ends the pipeline;
- * where the spec says so, the stages before it are undone, newest first. Returns the state of the stage that ran last,
- * with those before it as its chapters.
+ * Executes several runs (stages) in sequence within one workflow. Each stage is planned when it starts. If a
+ * stage does not complete, the pipeline ends or, depending on `onFailure`, rolls back the earlier stages in
+ * reverse order. Returns the state of the last stage, with the earlier ones in `chapters`.
  */
 export async function pipeline(input: PipelineInput): Promise<RunState> {
   const { pipeline: spec, stages, cluster, expectPlan } = input;
-  const carry = (state: StageRunState): PipelineInput => ({ cluster, pipeline: spec, stages, state });
+  const nextInput = (state: StageRunState): PipelineInput => ({ cluster, pipeline: spec, stages, state });
 
-  let state = input.state ?? stateOf(stages, begin(input), 0);
+  let state = input.state ?? initialStageState(stages, initialPipelineState(input), 0);
   if (input.state === undefined && expectPlan !== undefined) {
-    const what = { cluster, runId: workflowInfo().firstExecutionRunId, stages };
-    const { hash } = await actToPlan('makePipelinePlan', `Plan the stages of pipeline ${spec.name}`, what);
-    if (hash !== expectPlan) return refused(runOf(state, stageOf(state).procedure, carry), hash, expectPlan);
+    const planInput = { cluster, runId: workflowInfo().firstExecutionRunId, stages };
+    const { hash } = await actToPlan(
+      'makePipelinePlan',
+      `Plan the stages of pipeline ${spec.name}`,
+      planInput,
+    );
+    if (hash !== expectPlan)
+      return failChangedPlan(runOf(state, stageOf(state).procedure, nextInput), hash, expectPlan);
   }
   for (;;) {
-    await runStage(state, carry);
+    await runStage(state, nextInput);
     const next = nextStage(state);
     const { pipeline: progress } = state;
     if (!next || !progress) return outcome(state);
     progress.direction = next.direction;
     progress.stage = next.stage;
     const fresh =
-      next.direction === 'forward' ? stateOf(stages, progress, next.stage) : again(next.done, progress);
+      next.direction === 'forward'
+        ? initialStageState(stages, progress, next.stage)
+        : rollbackState(next.done, progress);
     const { pauses = [], calendars, tokens } = state;
     state = {
       ...fresh,
       ...(calendars && { calendars }),
       ...(tokens && { tokens }),
       chapters: [...(state.chapters ?? []), asChapter(state)],
-      // A pause that came too late for this stage counts for the next one.
+      // A pause that arrived too late for this stage applies to the next one.
       ...(pauses.length > 0 && { pauses }),
       status: { kind: 'running', work: 'planning', pauseRequested: pauses.length > 0 },
     };
   }
 }
 
-/** Every kind of run that may be a stage. */
+/** The kinds of run that can be a stage. */
 const kinds: { readonly [K in StageRunState['kind']]: Stage<Extract<StageRunState, { kind: K }>> } = {
   RollingUpgrade: upgradeStage,
   VersionSwitch: switchStage,
   StorageMigration: migrationStage,
 };
 
-const nameOfStage = (spec: StageSpec): StageRunState['kind'] => nameOfKind(spec) as StageRunState['kind'];
+const stageKind = (spec: StageSpec): StageRunState['kind'] => nameOfKind(spec) as StageRunState['kind'];
 
-// The table has under each name the kind of that name.
+// Widening to `Stage` is safe, because each stage is called only with a state of its own kind.
 const stageOf = ({ kind }: Pick<StageRunState, 'kind'>): Stage => kinds[kind];
 
-async function runStage(state: StageRunState, carry: (state: StageRunState) => PipelineInput): Promise<void> {
-  const { procedure, run: whole, undo } = stageOf(state);
-  const run = runOf(state, procedure, carry);
-  const undone = state.pipeline?.direction === 'back' && state.direction === 'forward';
-  await (undone && undo ? undo : whole)(run);
+async function runStage(
+  state: StageRunState,
+  nextInput: (state: StageRunState) => PipelineInput,
+): Promise<void> {
+  const { procedure, run: execute, undo } = stageOf(state);
+  const run = runOf(state, procedure, nextInput);
+  const needsUndo = state.pipeline?.direction === 'back' && state.direction === 'forward';
+  await (needsUndo && undo ? undo : execute)(run);
 }
 
-function begin({ pipeline: spec, stages }: PipelineInput): PipelineState {
+function initialPipelineState({ pipeline: spec, stages }: PipelineInput): PipelineState {
   const { firstExecutionRunId: runId } = workflowInfo();
   return {
     name: spec.name,
@@ -84,25 +94,34 @@ function begin({ pipeline: spec, stages }: PipelineInput): PipelineState {
     direction: 'forward',
     stages: stages.map((stage, i) => ({
       name: documentOf(stage).name,
-      kind: nameOfStage(stage),
+      kind: stageKind(stage),
       to: kindOfSpec(stage).stage?.to(stage) ?? '',
       runId: `${runId}.${i + 1}`,
     })),
   };
 }
 
-/** A stage at its start, under a name of its own in scratch objects. */
-function stateOf(stages: readonly StageSpec[], pipeline: PipelineState, index: number): StageRunState {
+/**
+ * Creates the initial state of a stage. Each stage has its own run ID, which keeps their temporary test data
+ * separate.
+ */
+function initialStageState(
+  stages: readonly StageSpec[],
+  pipeline: PipelineState,
+  index: number,
+): StageRunState {
   const [spec, id] = [stages[index], pipeline.stages[index]?.runId];
   if (!spec || id === undefined) throw new RangeError(`the pipeline has no stage ${index + 1}`);
   const fresh = freshState(spec);
   return { ...fresh, run: { ...fresh.run, id }, pipeline };
 }
 
-const freshState = (spec: StageSpec): StageRunState => stageOf({ kind: nameOfStage(spec) }).begin(spec);
+const freshState = (spec: StageSpec): StageRunState => stageOf({ kind: stageKind(spec) }).initialState(spec);
 
-/** A stage that completed, to be undone by its plan: a run of its own, which asks for no approval again. */
-function again(
+/**
+ * Creates the state of a run that rolls back a completed stage. It reuses that stage's plan and approvals.
+ */
+function rollbackState(
   { run, spec, plan, nodes, approved }: UndoableRunState,
   pipeline: PipelineState,
 ): StageRunState {
@@ -117,8 +136,8 @@ function again(
   };
 }
 
-/** End a run whose stages are not those that were read; nothing was changed. */
-async function refused(run: Run, hash: string, expected: string): Promise<RunState> {
+/** Fails the run before any change, because the plan differs from the one that the operator reviewed. */
+async function failChangedPlan(run: Run, hash: string, expected: string): Promise<RunState> {
   installControls(run);
   setFailure(run.state, planChanged(hash, expected, 'plan'));
   await finish(run, 'failed');

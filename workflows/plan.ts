@@ -12,23 +12,24 @@ import type { ClusterFormationSpec, ClusterSpec } from '../core/spec.js';
 import { act, actToPlan } from './engine/activities.js';
 
 /*
- * Workflows that change nothing: a plan, or one look, by a worker, which reaches the nodes.
+ * Read-only workflows that return a plan or an observation. The client connects only to Temporal, so it uses
+ * these workflows to have a worker query the nodes.
  */
 
-const ofThisRun = () => ({ runId: workflowInfo().runId });
+const runIdentity = () => ({ runId: workflowInfo().runId });
 
 export const planRollingUpgrade = ({ cluster, upgrade }: RunInput) =>
   actToPlan('makePlan', `Plan the upgrade of ${cluster.name} to ${upgrade.to}`, {
     cluster,
     upgrade,
-    ...ofThisRun(),
+    ...runIdentity(),
   });
 
 export const planVersionSwitch = ({ cluster, versionSwitch }: SwitchInput) =>
   actToPlan('makeSwitchPlan', `Plan the version switch for ${cluster.name}`, {
     cluster,
     versionSwitch,
-    ...ofThisRun(),
+    ...runIdentity(),
   });
 
 export const planFormation = ({ cluster, formation, stages }: FormationInput) =>
@@ -36,40 +37,44 @@ export const planFormation = ({ cluster, formation, stages }: FormationInput) =>
     cluster,
     formation,
     stages,
-    ...ofThisRun(),
+    ...runIdentity(),
   });
 
 export const planGrowth = ({ cluster, growth }: GrowthInput) =>
   actToPlan('makeGrowthPlan', `Plan adding or rebuilding nodes in ${cluster.name}`, {
     cluster,
     growth,
-    ...ofThisRun(),
+    ...runIdentity(),
   });
 
 export const planStorageChange = ({ cluster, storageChange }: StorageInput) =>
   actToPlan('makeStoragePlan', `Plan the storage change for ${cluster.name}`, {
     cluster,
     storageChange,
-    ...ofThisRun(),
+    ...runIdentity(),
   });
 
 export const planPipeline = ({ cluster, stages }: PipelineInput) =>
-  actToPlan('makePipelinePlan', `Plan the pipeline for ${cluster.name}`, { cluster, stages, ...ofThisRun() });
+  actToPlan('makePipelinePlan', `Plan the pipeline for ${cluster.name}`, {
+    cluster,
+    stages,
+    ...runIdentity(),
+  });
 
 export const planMigration = ({ cluster: source, destination, migration }: MigrationInput) =>
   actToPlan('makeMigrationPlan', `Plan the major upgrade from ${source.name} to ${destination.name}`, {
     pair: { source, destination },
     migration,
-    ...ofThisRun(),
+    ...runIdentity(),
   });
 
-/** For `doctor`. */
+/** Observes the nodes and their hosts for `rollgate doctor`. */
 export const inspectCluster = ({ cluster }: { cluster: ClusterSpec }) =>
-  act('observeCluster', `Check the status of ${cluster.name}`, { cluster, hosts: true, ...ofThisRun() });
+  act('observeCluster', `Check the status of ${cluster.name}`, { cluster, hosts: true, ...runIdentity() });
 
-/** Where a formation stands, by the mode file and the member list. */
+/** Returns the progress of a cluster formation, from the checkpoint on the host and the member list. */
 export const inspectFormation = (input: { cluster: ClusterSpec; formation: ClusterFormationSpec }) =>
   act('inspectFormation', `Check the formation status of ${input.cluster.name}`, {
     ...input,
-    ...ofThisRun(),
+    ...runIdentity(),
   });

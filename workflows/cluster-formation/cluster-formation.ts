@@ -23,75 +23,77 @@ import type { FormationRun } from './steps.js';
 import { expandBy, initSeed, removeFrom, serveSeed, transferTo, verifyMembers } from './steps.js';
 
 /**
- * From a standalone to a cluster (R-FORM), or one stage of that way: plan, then observe → decide → act → verify
- * from the mode file and the member list, until no stage that was asked for is left.
+ * Converts a standalone node (the seed) into a cluster. The stages convert its data, start it as the only
+ * member, add members, transfer leadership and remove members. Each iteration selects the next requested
+ * stage from the member list and the mode file, which records the progress next to the seed's data. A
+ * rollback is possible until the data is converted. See R-FORM in test/RULES.md.
  */
 export async function clusterFormation(input: FormationInput): Promise<RunState> {
   const spec = { cluster: input.cluster, formation: input.formation, stages: input.stages };
-  const run = runOf(input.state ?? begin(spec), formationProcedure, (state) => ({ ...spec, state }));
+  const run = runOf(input.state ?? initialState(spec), formationProcedure, (state) => ({ ...spec, state }));
   installControls(run);
-  if (input.rollback === true && run.state.direction === 'forward') goBack(run);
-  const ended =
-    run.state.direction === 'forward' ? await planned(run, () => plan(run, input.expectPlan)) : undefined;
-  await finish(run, ended ?? (await loop(run, 'forming', turnOnce)));
+  if (input.rollback === true && run.state.direction === 'forward') rollBack(run);
+  const ending =
+    run.state.direction === 'forward' ? await planned(run, () => planRun(run, input.expectPlan)) : undefined;
+  await finish(run, ending ?? (await loop(run, 'forming', iterate)));
   return outcome(run.state);
 }
 
 /** The probe starts before the new members join, and must keep writing if the seed is removed. */
-function probed({ state: { spec }, target }: FormationRun): { readonly cluster: ClusterSpec } {
+function probeTarget({ state: { spec }, target }: FormationRun): { readonly cluster: ClusterSpec } {
   const joining = spec.stages.includes('expand') ? spec.formation.expand : [];
   return { cluster: withOnly(spec.cluster, [...target.cluster.nodes.map(({ id }) => id), ...joining]) };
 }
 
-/** From the stop of the standalone until the seed serves, clients have nobody. */
+/** No node serves clients between the stop of the standalone node and its start as a member. */
 const isHalfDone = ({ state }: FormationRun): boolean =>
   ['preparing', 'seeded'].includes(state.formation.mode);
 
-function begin(spec: FormationRunSpec): FormationRunState {
+function initialState(spec: FormationRunSpec): FormationRunState {
   const fresh = newState<FormationRunState>(spec);
   const token = `${spec.cluster.name}-${fresh.run.id}`;
   return { ...fresh, formation: { mode: 'standalone', checkpoint: '', checkpoints: [], token } };
 }
 
-async function plan(run: FormationRun, expected: string | undefined): Promise<void> {
+async function planRun(run: FormationRun, expectedHash: string | undefined): Promise<void> {
   const { formation: spec, stages } = run.state.spec;
   const summary = `Plan the formation of cluster ${spec.cluster} (${stages.join(', ')})`;
-  const made = await actToPlan('makeFormationPlan', summary, { ...run.target, formation: spec, stages });
-  run.state.nodes = made.nodes.map((n) => initialProgress(n, n.role === 'voter'));
-  acceptPlan(run, made, expected, 'form plan');
+  const result = await actToPlan('makeFormationPlan', summary, { ...run.target, formation: spec, stages });
+  run.state.nodes = result.nodes.map((n) => initialProgress(n, n.role === 'voter'));
+  acceptPlan(run, result, expectedHash, 'form plan');
 }
 
-async function turnOnce(run: FormationRun): Promise<Answer | 'complete'> {
+async function iterate(run: FormationRun): Promise<Answer | 'complete'> {
   const { formation: spec } = run.state.spec;
-  const decided = await attempt(run, 'observe', 'Observe', undefined, async () => {
-    const look = (): Promise<FormationView> => {
+  const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
+    const inspect = (): Promise<FormationView> => {
       focus(run, undefined);
-      const what = 'Check the formation state and the member list';
+      const summary = 'Check the formation state and the member list';
       const input = { ...run.target, formation: spec, patienceMs };
-      return interruptible(run, () => act('inspectFormation', what, input));
+      return interruptible(run, () => act('inspectFormation', summary, input));
     };
-    let view = await look();
+    let view = await inspect();
     focus(run, membersOf(view));
-    if (await confirmSwitchover(run)) view = await look();
-    remember(run, view);
+    if (await confirmSwitchover(run)) view = await inspect();
+    recordProgress(run, view);
     if (run.state.direction === 'back') return { view };
     const next = nextStage(view, spec, run.state.spec.stages);
     if (next.stage === 'stuck') failStep('STUCK', next.message, next.remedy);
     return { view, next };
   });
-  if (typeof decided === 'string') return decided;
-  const { next, view } = decided;
-  if (!next) return goBackToStandalone(run, view);
+  if (typeof decision === 'string') return decision;
+  const { next, view } = decision;
+  if (!next) return restoreStandalone(run, view);
   if (next.stage === 'complete') return verify(run, view);
   if (needsProbe(run, view)) return prepareOnce(run);
-  return take(run, next, view);
+  return runStage(run, next, view);
 }
 
-/** Whether to start the probe: as soon as members serve, so that it sees everything after. */
+/** The write probe starts as soon as the cluster serves requests, so that it covers all later stages. */
 const needsProbe = (run: FormationRun, view: FormationView): boolean =>
   valueOf(view.mode)?.mode === 'cluster' && needsPrepare(run);
 
-function take(
+function runStage(
   run: FormationRun,
   next: Exclude<NextStage, { stage: 'complete' | 'stuck' }>,
   view: FormationView,
@@ -122,7 +124,7 @@ const titles = {
   'remove-member': (node: string) => `Remove ${node}`,
 } as const;
 
-/** Nothing that was asked for is left to do: the members are looked at once more. */
+/** Runs the final approval and health checks after the last requested stage. */
 const verify = (run: FormationRun, view: FormationView): Promise<Answer | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
     await approvalFor(run, 'finish', 'Finish');
@@ -130,8 +132,11 @@ const verify = (run: FormationRun, view: FormationView): Promise<Answer | 'compl
     return 'complete';
   });
 
-/** The mode file is right, whoever wrote it. */
-function remember(run: FormationRun, view: FormationView): void {
+/**
+ * Copies the observed progress into the run state. The mode file is authoritative, even if another run wrote
+ * it.
+ */
+function recordProgress(run: FormationRun, view: FormationView): void {
   const { formation: state } = run.state;
   const record = valueOf(view.mode);
   if (view.mode.kind === 'known') {
@@ -139,7 +144,7 @@ function remember(run: FormationRun, view: FormationView): void {
     state.checkpoint = record?.checkpoint ?? '';
     if (record) run.state.resumeHint = record.resumeHint;
   }
-  // A run that goes on from another one finds the standalone stopped: the record says whether it ran before.
+  // An earlier run may have stopped the node, so prefer the mode file's record of whether it was running.
   if (view.standalone) state.wasRunning ??= record?.wasRunning ?? valueOf(view.standalone.running);
   for (const member of knownMembers(view)) {
     const node = run.state.nodes.find((n) => n.id === member.node);
@@ -147,7 +152,7 @@ function remember(run: FormationRun, view: FormationView): void {
   }
 }
 
-async function goBackToStandalone(run: FormationRun, view: FormationView): Promise<Answer | 'complete'> {
+async function restoreStandalone(run: FormationRun, view: FormationView): Promise<Answer | 'complete'> {
   const state = run.state.formation;
   const spec = run.state.spec.formation;
   const { seed } = spec;
@@ -161,12 +166,12 @@ async function goBackToStandalone(run: FormationRun, view: FormationView): Promi
       );
     }
     focus(run, [seed]);
-    // A standalone that runs, whoever started it, is left alone.
-    const runs = view.standalone && valueOf(view.standalone.running) === true;
+    // Do not start a node that is already running.
+    const isRunning = view.standalone && valueOf(view.standalone.running) === true;
     await act('restoreStandalone', `Restore ${seed} as a standalone node`, {
       ...run.target,
       seed,
-      start: state.wasRunning === true && runs !== true,
+      start: state.wasRunning === true && isRunning !== true,
       timeoutMs: run.settings.timeouts.start,
       pollMs: run.settings.poll,
     });
@@ -176,16 +181,16 @@ async function goBackToStandalone(run: FormationRun, view: FormationView): Promi
   });
 }
 
-const goBack = (run: FormationRun): void => startRollback(run, 'Rolling back to a standalone node');
+const rollBack = (run: FormationRun): void => startRollback(run, 'Rolling back to a standalone node');
 
 const remainingWork = ({ state: { spec, formation, resumeHint } }: FormationRun): FollowUp[] => [
   { what: `${spec.formation.seed} was left in formation mode "${formation.mode}"`, command: resumeHint },
 ];
 
 const formationProcedure: Procedure<FormationRunState> = {
-  goBack,
+  rollBack,
   remainingWork,
   isHalfDone,
-  probed,
+  probeTarget,
   isResumable: true,
 };

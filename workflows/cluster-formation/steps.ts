@@ -15,10 +15,18 @@ import type { Run } from '../engine/run.js';
 import { begin } from '../engine/windows.js';
 import { addMember, moveLeader, takeOutMember } from '../nodes/membership.js';
 
+/*
+ * The stages of a cluster formation, which converts a standalone node (the seed) into a cluster. Each stage
+ * records checkpoints in the mode file next to the node's data, so that a later run can resume.
+ */
+
 export type FormationRun = Run<FormationRunState>;
 
-/** Persist a milestone beside the data, and in the run. `next`: the stage that goes on from here. */
-async function reach(
+/**
+ * Records a checkpoint in the mode file and the run state. `from` lists the allowed previous modes, and
+ * `next` names the stage that resumes from here.
+ */
+async function saveCheckpoint(
   run: FormationRun,
   milestone: { name: string; mode: DataMode; from: readonly DataMode[]; next: string; node?: NodeId },
   limit: NotAfter = {},
@@ -31,7 +39,7 @@ async function reach(
     'writeMode',
     `Record formation checkpoint ${milestone.name} on ${node} (mode ${milestone.mode})`,
     {
-      // The seed may have left the cluster; its mode file has not.
+      // Pass all configured nodes, because the seed keeps the mode file even after it leaves the cluster.
       ...run.target,
       cluster: run.state.spec.cluster,
       node,
@@ -57,8 +65,8 @@ async function reach(
 const preparing = { mode: 'preparing', from: ['standalone', 'preparing'], next: 'init' } as const;
 
 /**
- * A seed from the standalone's data. Every part is idempotent, so that a rerun from any checkpoint ends in the same
- * seed; the standalone's own data is untouched until the last part.
+ * Stops the standalone node, restores its snapshot as a cluster member, verifies the result, and swaps the
+ * data directories. Every operation is idempotent, and the original data is unchanged until the swap.
  */
 export async function initSeed(run: FormationRun): Promise<void> {
   const state = run.state.formation;
@@ -68,7 +76,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
   focus(run, [seed]);
   await begin(run, seed, (limit) => {
     setStatus(run, seed, 'draining');
-    return reach(run, { ...preparing, name: 'mode-preparing-written' }, limit);
+    return saveCheckpoint(run, { ...preparing, name: 'mode-preparing-written' }, limit);
   });
   await act('stopStandalone', `Stop standalone node ${seed}`, {
     ...run.target,
@@ -82,7 +90,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
   const input = { ...run.target, seed, version };
   const snapshot = await act('snapshotStandalone', `Save a snapshot of ${seed}`, input);
   state.snapshot = snapshot;
-  await reach(run, { ...preparing, name: 'snapshot-saved' });
+  await saveCheckpoint(run, { ...preparing, name: 'snapshot-saved' });
 
   setStatus(run, seed, 'upgrading');
   await act('restoreSeed', 'Restore the snapshot as the first member of a new cluster', {
@@ -90,7 +98,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
     snapshot,
     token: state.token,
   });
-  await reach(run, { ...preparing, name: 'seed-restored' });
+  await saveCheckpoint(run, { ...preparing, name: 'seed-restored' });
 
   addEvent(run, 'step', 'Verifying the restored data against the snapshot', seed);
   const verdict = await act('verifySeed', 'Verify the restored data against the snapshot', {
@@ -103,7 +111,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
     'BACKUP_UNVERIFIED',
     'The data of the standalone node is unchanged. Retry the step, or roll back to return the node to standalone operation.',
   );
-  await reach(run, { ...preparing, name: 'seed-verified' });
+  await saveCheckpoint(run, { ...preparing, name: 'seed-verified' });
 
   const { kept } = await act(
     'finalizeSeed',
@@ -111,7 +119,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
     input,
   );
   state.kept = kept;
-  await reach(run, {
+  await saveCheckpoint(run, {
     mode: 'seeded',
     from: ['preparing', 'seeded'],
     next: 'serve',
@@ -122,7 +130,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
 
 const cluster = { mode: 'cluster', from: ['cluster'] } as const;
 
-/** The first ordinary start of the seed; its success makes it a cluster. */
+/** Starts the seed as a single-member cluster. */
 export async function serveSeed(run: FormationRun): Promise<void> {
   const { formation: spec } = run.state.spec;
   const { seed, version } = spec;
@@ -137,15 +145,15 @@ export async function serveSeed(run: FormationRun): Promise<void> {
     node: seed,
     gates: serveGates(seed, group, version),
   });
-  await reach(run, { ...cluster, from: ['seeded', 'cluster'], name: 'serving', next: 'expand' });
+  await saveCheckpoint(run, { ...cluster, from: ['seeded', 'cluster'], name: 'serving', next: 'expand' });
   setStatus(run, seed, 'complete');
 }
 
 export async function expandBy(run: FormationRun, node: NodeId, view: FormationView): Promise<void> {
   await addMember(run, node, view, run.state.spec.formation);
   const milestone = { ...cluster, name: `member-added/${node}`, next: 'expand' };
-  await reach(run, { ...milestone, from: ['standalone', 'cluster'], node });
-  await reach(run, milestone);
+  await saveCheckpoint(run, { ...milestone, from: ['standalone', 'cluster'], node });
+  await saveCheckpoint(run, milestone);
 }
 
 export async function transferTo(
@@ -157,22 +165,22 @@ export async function transferTo(
   const { version } = run.state.spec.formation;
   await moveLeader(run, { candidates, from, version }, view);
   const to = run.state.switchovers.at(-1)?.to ?? '';
-  await reach(run, { ...cluster, name: `leader-moved/${to}`, next: 'transfer-leader' });
+  await saveCheckpoint(run, { ...cluster, name: `leader-moved/${to}`, next: 'transfer-leader' });
 }
 
 export async function removeFrom(
   run: FormationRun,
   node: NodeId,
-  leads: boolean,
+  isLeader: boolean,
   view: FormationView,
 ): Promise<void> {
   const otherVoters = votersOf(view).filter((id) => id !== node);
-  if (leads) await transferTo(run, otherVoters, node, view);
+  if (isLeader) await transferTo(run, otherVoters, node, view);
   await takeOutMember(run, node, view);
-  await reach(run, { ...cluster, name: `member-removed/${node}`, next: 'remove-member' });
+  await saveCheckpoint(run, { ...cluster, name: `member-removed/${node}`, next: 'remove-member' });
 }
 
-/** The cluster that the formation has made: every member on its version and healthy, all copies equal. */
+/** Verifies that every member is healthy, runs the expected version and contains the same data. */
 export async function verifyMembers(run: FormationRun, view: FormationView): Promise<void> {
   const { formation: spec } = run.state.spec;
   const members = membersOf(view);
@@ -186,10 +194,10 @@ export async function verifyMembers(run: FormationRun, view: FormationView): Pro
     ),
   });
   if (comparesCopies(run.state.plan?.means)) {
-    const copies = await act('compareCopies', 'Compare the data on all members', run.target);
+    const comparison = await act('compareCopies', 'Compare the data on all members', run.target);
     requirePass(
       run,
-      copies,
+      comparison,
       'COPIES_DIFFER',
       'Retry the step. If the members still differ, determine which member has the correct data.',
     );

@@ -27,23 +27,25 @@ import { whyReconcileFirst, goOn, observeSettled, outOfService, settleGroups } f
 import { goOnCommand, type GrowthRun, howOf, join, joinerId, withdraw } from './join.js';
 
 /**
- * Adds or rebuilds nodes one at a time, then restarts them, or every node on request. A rollback removes the added nodes,
- * the newest first.
+ * Adds or rebuilds nodes one at a time, then restarts them (or every node, on request) as a test. A rollback
+ * removes the added nodes, newest first. `state.open` lists the nodes that remain to be joined or, in a
+ * rollback, removed.
  */
 export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
   const { cluster, growth } = input;
   const state = input.state ?? { ...newState<GrowthRunState>({ cluster, growth }), members: [], open: [] };
-  const run = runOf(state, growthProcedure, (later) => ({ cluster, growth, state: later }));
+  const run = runOf(state, growthProcedure, (next) => ({ cluster, growth, state: next }));
   installControls(run);
-  const ended = await planned(run, () => plan(run, input.expectPlan));
-  if (ended !== undefined) await finish(run, ended);
+  const earlyEnding = await planned(run, () => planRun(run, input.expectPlan));
+  if (earlyEnding !== undefined) await finish(run, earlyEnding);
   else
     await whileWritersAreWatched(run, async () => {
-      const ending = await loop(run, 'growing', turnOnce);
+      const ending = await loop(run, 'growing', iterate);
       focus(run, state.members);
       state.resumeHint = goOnCommand(run);
-      // They are not this run's to take out, and may keep log on the primary.
-      for (const node of state.inherited?.filter((id) => !isTakenOn(run, id)) ?? [])
+      // Report partially joined nodes from an earlier run. This run does not remove them, but they may retain
+      // WAL on the primary.
+      for (const node of state.inherited?.filter((id) => !isJoinStarted(run, id)) ?? [])
         state.leftUndone.push({
           what: `an earlier run left ${node} partially joined to the cluster`,
           command: state.resumeHint,
@@ -54,76 +56,79 @@ export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
   return outcome(run.state);
 }
 
-async function plan(run: GrowthRun, expected: string | undefined): Promise<void> {
+async function planRun(run: GrowthRun, expectedHash: string | undefined): Promise<void> {
   const { state } = run;
   const { cluster, growth } = state.spec;
-  const make = async (): Promise<Plan> => {
-    const made = await actToPlan('makeGrowthPlan', `Plan adding or rebuilding nodes in ${cluster.name}`, {
+  const makePlan = async (): Promise<Plan> => {
+    const result = await actToPlan('makeGrowthPlan', `Plan adding or rebuilding nodes in ${cluster.name}`, {
       ...run.target,
       cluster,
       growth,
     });
-    state.members = made.nodes.filter((n) => n.joins === 'no').map((n) => n.id);
-    state.open = made.nodes.filter((n) => n.joins !== 'no').map((n) => n.id);
-    state.inherited = made.growth?.begun;
+    state.members = result.nodes.filter((n) => n.joins === 'no').map((n) => n.id);
+    state.open = result.nodes.filter((n) => n.joins !== 'no').map((n) => n.id);
+    state.inherited = result.growth?.begun;
     focus(run, state.members);
-    return made;
+    return result;
   };
-  let made = await make();
-  if (made.cutOff) {
-    await goOn(run, made, made.cutOff);
-    made = await make();
+  let result = await makePlan();
+  if (result.cutOff) {
+    await goOn(run, result, result.cutOff);
+    result = await makePlan();
   }
-  const primaryStays = made.growth?.primaryStays === true;
-  state.nodes = made.nodes.map((n) =>
-    initialProgress(n, made.kind === 'done' || (primaryStays && n.joins === 'no')),
+  const primaryStays = result.growth?.primaryStays === true;
+  state.nodes = result.nodes.map((n) =>
+    initialProgress(n, result.kind === 'done' || (primaryStays && n.joins === 'no')),
   );
-  acceptPlan(run, made, expected, 'plan');
+  acceptPlan(run, result, expectedHash, 'plan');
 }
 
-async function turnOnce(run: GrowthRun): Promise<Answer | 'complete'> {
+async function iterate(run: GrowthRun): Promise<Answer | 'complete'> {
   const { state } = run;
   focus(run, state.members);
   if (needsPrepare(run)) return prepareOnce(run);
   const view = await attempt(run, 'observe', 'Observe', undefined, () => observe(run));
   if (typeof view === 'string') return view;
-  return (state.direction === 'forward' ? forward : back)(run, view) ?? verify(run);
+  return (state.direction === 'forward' ? stepForward : stepBack)(run, view) ?? verify(run);
 }
 
-const isTakenOn = (run: GrowthRun, node: NodeId): boolean =>
+const isJoinStarted = (run: GrowthRun, node: NodeId): boolean =>
   run.state.members.includes(node) || hasCompensation(run, joinerId(node));
 
-/** Nodes that are no members and may have data: somebody could make one of them the primary. */
-const outsiders = (run: GrowthRun): NodeId[] =>
+/** Returns the nonmembers that may contain data and could therefore be promoted externally. */
+const nonmembersWithData = (run: GrowthRun): NodeId[] =>
   run.state.nodes
     .filter((n) => !run.state.members.includes(n.id))
-    .filter((n) => howOf(run, n.id) === 'rebuild' || isTakenOn(run, n.id))
+    .filter((n) => howOf(run, n.id) === 'rebuild' || isJoinStarted(run, n.id))
     .map((n) => n.id);
 
-/** A primary is only seen to when all are asked that could be it. Until then the run has stopped no member. */
-const isWhole = (run: GrowthRun): boolean =>
-  outsiders(run).length === 0 && (run.state.direction === 'back' || run.state.open.length === 0);
+/**
+ * Reconciling the primary is safe only if every node that could be primary is a member. The run stops no
+ * member before then.
+ */
+const canReconcile = (run: GrowthRun): boolean =>
+  nonmembersWithData(run).length === 0 && (run.state.direction === 'back' || run.state.open.length === 0);
 
 async function observe(run: GrowthRun): Promise<ClusterView> {
-  if (isWhole(run)) return observeSettled(run);
+  if (canReconcile(run)) return observeSettled(run);
   const { members, spec } = run.state;
-  const cluster = withOnly(spec.cluster, [...members, ...outsiders(run)]);
+  const cluster = withOnly(spec.cluster, [...members, ...nonmembersWithData(run)]);
   const view = await act('observeCluster', 'Check the cluster status', { ...run.target, cluster });
   remember(run, view);
-  const leading = view.groups.flatMap((g) => g.primaries).find((id) => !members.includes(id));
-  if (leading !== undefined) {
+  const strayPrimary = view.groups.flatMap((g) => g.primaries).find((id) => !members.includes(id));
+  if (strayPrimary !== undefined) {
     const remedy = `Switch over to an existing member (${members.join(', ')}) and retry the step, or abort the run.`;
     failStep(
       'STUCK',
-      `${leading} is accepting writes although it has not finished joining the cluster`,
+      `${strayPrimary} is accepting writes although it has not finished joining the cluster`,
       remedy,
-      leading,
+      strayPrimary,
     );
   }
   return view;
 }
 
-function forward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
+function stepForward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
   const { open } = run.state;
   const [node] = open;
   if (node === undefined) {
@@ -142,14 +147,14 @@ function forward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined
   );
 }
 
-function back(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
+function stepBack(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
   const { state } = run;
-  // One that does not come up must not keep the run from going back.
+  // Remove a new node that fails to start first, so that it cannot block the rollback.
   const broken = outOfService(state).find((id) => state.open.includes(id));
-  const first =
-    broken === undefined && isWhole(run) ? (bringUp(run, view) ?? returnPrimary(run, view)) : undefined;
+  const repair =
+    broken === undefined && canReconcile(run) ? (bringUp(run, view) ?? returnPrimary(run, view)) : undefined;
   const node = broken ?? state.open[0];
-  if (first || node === undefined) return first;
+  if (repair || node === undefined) return repair;
   if (view.groups.some((g) => g.primaries.includes(node))) {
     const id = `return/${progressOf(run, node).group}`;
     return attempt(run, id, `Switch over from ${node}`, node, () => movePrimary(run, node, view));
@@ -172,11 +177,11 @@ const verify = (run: GrowthRun): Promise<Answer | 'complete'> =>
   });
 
 const growthProcedure: Procedure<GrowthRunState> = {
-  goBack(run) {
+  rollBack(run) {
     const { state } = run;
     const added = (state.plan?.nodes ?? []).filter((n) => n.joins === 'add' && state.members.includes(n.id));
-    const half = state.compensations.flatMap((c) => (c.kind === 'withdraw-node' ? [c.node] : []));
-    state.open = [...half, ...added.map((n) => n.id).reverse()];
+    const partlyJoined = state.compensations.flatMap((c) => (c.kind === 'withdraw-node' ? [c.node] : []));
+    state.open = [...partlyJoined, ...added.map((n) => n.id).reverse()];
     startRollback(run, 'Rolling back to the original cluster membership');
   },
   remainingWork: ({ state }) =>
@@ -189,23 +194,25 @@ const growthProcedure: Procedure<GrowthRunState> = {
   undo: async (run, compensation) => {
     if (compensation.kind === 'withdraw-node') await withdraw(run, compensation.node);
   },
-  settle: async (run) => {
-    if (isWhole(run)) await settleGroups(run);
+  reconcile: async (run) => {
+    if (canReconcile(run)) await settleGroups(run);
   },
-  bringBack: async (run) => {
-    if (isWhole(run)) await settleGroups(run, []);
+  restoreNodes: async (run) => {
+    if (canReconcile(run)) await settleGroups(run, []);
   },
-  whyReconcileFirst: (run, view) => (isWhole(run) ? whyReconcileFirst(run, view) : undefined),
-  needed: (run) =>
+  whyReconcileFirst: (run, view) => (canReconcile(run) ? whyReconcileFirst(run, view) : undefined),
+  requiredVersions: (run) =>
     Object.fromEntries((run.state.plan?.growth?.install ?? []).map((id) => [id, [progressOf(run, id).to]])),
-  // The probe, and who watches the writers, begin before the nodes are there that will lead for a while.
-  probed: ({ state }) => ({ cluster: state.spec.cluster }),
-  writable: ({ state, ending }) => (ending === undefined ? state.spec.cluster : undefined),
-  uncompared: ({ state }) => state.spec.cluster.nodes.filter((n) => !state.members.includes(n.id)),
-  leave: {
-    objection: () =>
+  // The write probe and the write monitor start early, but must include the new nodes, which may become
+  // primary.
+  probeTarget: ({ state }) => ({ cluster: state.spec.cluster }),
+  writableCluster: ({ state, ending }) => (ending === undefined ? state.spec.cluster : undefined),
+  excludedFromComparison: ({ state }) =>
+    state.spec.cluster.nodes.filter((n) => !state.members.includes(n.id)),
+  skip: {
+    whyRejected: () =>
       'steps cannot be skipped when adding or rebuilding nodes; retry, roll back or abort instead',
   },
-  overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
+  obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
   isResumable: true,
 };

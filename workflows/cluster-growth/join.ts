@@ -15,6 +15,11 @@ import { begin } from '../engine/windows.js';
 import { borrowRouting, rejoin } from '../nodes/replace.js';
 import { inPlace } from '../nodes/restarts.js';
 
+/*
+ * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
+ * a rollback.
+ */
+
 export type GrowthRun = Run<GrowthRunState>;
 
 export const howOf = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
@@ -22,7 +27,7 @@ export const howOf = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
 
 export const joinerId = (node: NodeId): string => `joiner/${node}`;
 
-function joinerOf(run: GrowthRun, node: NodeId): JoiningNode {
+function joinInput(run: GrowthRun, node: NodeId): JoiningNode {
   const { synchronous, maxRate, timeouts } = run.state.spec.growth;
   return {
     joining: { node, synchronous, maxRate, before: run.state.plan?.growth?.before ?? {} },
@@ -32,23 +37,26 @@ function joinerOf(run: GrowthRun, node: NodeId): JoiningNode {
   };
 }
 
-/** The command by which another run goes on. */
+/** Returns the command that resumes this work in a new run. */
 export function goOnCommand({ state }: GrowthRun): string {
   const { rebuild, add, synchronous, accept } = state.spec.growth;
-  const lists = Object.entries({ rebuild, add, accept }).flatMap(([flag, words]) =>
-    words.length > 0 ? [`--${flag}`, ...words] : [],
+  const lists = Object.entries({ rebuild, add, accept }).flatMap(([flag, values]) =>
+    values.length > 0 ? [`--${flag}`, ...values] : [],
   );
-  // A node that was alone is so no more, and the default would be another one.
-  const waits =
+  // Make the default explicit, because it changes once the cluster has more than one node.
+  const isSynchronous =
     synchronous ?? (state.plan?.nodes.filter((n) => n.joins === 'no').length === 1 && rebuild.length === 0);
   return [
     'rollgate grow FILE',
     ...lists,
-    ...(waits && state.plan?.growth?.joinsAs === 'replica' ? ['--synchronous'] : []),
+    ...(isSynchronous && state.plan?.growth?.joinsAs === 'replica' ? ['--synchronous'] : []),
   ].join(' ');
 }
 
-/** One node comes in. After a failure this goes on from the checkpoint beside its data: a copy is not made twice. */
+/**
+ * Copies the data to a node, starts it, waits for it to catch up, admits it as a member, and enables client
+ * traffic. A retry resumes from the checkpoint on the host and does not repeat a finished copy.
+ */
 export async function join(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const { growth } = state.spec;
@@ -56,11 +64,11 @@ export async function join(run: GrowthRun, node: NodeId): Promise<void> {
   const gates = growthGates({ ...step, joinsAs: state.plan?.growth?.joinsAs ?? 'replica' }, growth);
   if (!state.members.includes(node)) {
     await passGates(run, { what: `the cluster is ready for ${node} to join`, node, gates: gates.before });
-    await rehearse(run, step.to);
+    await repeatPreflight(run, step.to);
     focus(run, [...state.members, node]);
     unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
-    await fill(run, node, step.to);
-    const input = { ...run.target, ...joinerOf(run, node) };
+    await initializeData(run, node, step.to);
+    const input = { ...run.target, ...joinInput(run, node) };
     addEvent(run, 'step', `Starting ${node} and waiting for it to catch up`, node);
     const { hasCaughtUp } = await interruptible(run, () => actLong('startJoiner', `Start ${node}`, input));
     if (!hasCaughtUp)
@@ -86,11 +94,11 @@ export async function join(run: GrowthRun, node: NodeId): Promise<void> {
   await rejoin(run, step);
 }
 
-function rehearse(run: GrowthRun, version: string): Promise<void> {
+function repeatPreflight(run: GrowthRun, version: string): Promise<void> {
   const { members, open, spec } = run.state;
   const { synchronous, maxRate } = spec.growth;
-  const [rebuild = [], add = []] = ['rebuild', 'add'].map((how) =>
-    open.filter((id) => howOf(run, id) === how),
+  const [rebuild = [], add = []] = ['rebuild', 'add'].map((method) =>
+    open.filter((id) => howOf(run, id) === method),
   );
   return act('rehearseGrowth', 'Repeat the preflight checks', {
     ...run.target,
@@ -99,23 +107,28 @@ function rehearse(run: GrowthRun, version: string): Promise<void> {
   });
 }
 
-async function fill(run: GrowthRun, node: NodeId, version: string): Promise<void> {
-  const input = { ...run.target, ...joinerOf(run, node) };
+async function initializeData(run: GrowthRun, node: NodeId, version: string): Promise<void> {
+  const input = { ...run.target, ...joinInput(run, node) };
   try {
     await begin(run, node, async (limit) => {
       push(run, { id: joinerId(node), kind: 'withdraw-node', node });
       setStatus(run, node, 'joining');
-      // A router would send it clients as soon as it answers, however far behind it is.
+      // Drain first, because a proxy would route clients to the node as soon as it responds, regardless of
+      // its lag.
       const drained = await act('drainNode', `Disable client traffic to ${node}`, {
         ...run.target,
         ...limit,
         node,
       });
-      const what = `Ensure that ${node} is stopped and has an empty data directory`;
-      noteKept(run, node, await act('clearNode', what, { ...input, ...(drained === 'unnoticed' && limit) }));
+      const summary = `Ensure that ${node} is stopped and has an empty data directory`;
+      recordPreservedData(
+        run,
+        node,
+        await act('clearNode', summary, { ...input, ...(drained === 'unnoticed' && limit) }),
+      );
     });
   } catch (error) {
-    // A node that is to be made anew has its data still.
+    // Drop the undo action, because a node whose rebuild was postponed still has its data.
     if (error instanceof Deferred) settle(run, joinerId(node));
     throw error;
   }
@@ -125,7 +138,7 @@ async function fill(run: GrowthRun, node: NodeId, version: string): Promise<void
   await interruptible(run, () => actLong('fillNode', `Initialize the data directory of ${node}`, input));
 }
 
-/** Take out a node that this run has added, or has half made. */
+/** Removes a node that this run added or partially initialized. */
 export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const target = targetWith(run, node);
@@ -133,18 +146,18 @@ export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
     borrowRouting(run, node);
     await act('drainNode', `Drain ${node}`, { ...target, node });
   }
-  const { isOut, kept } = await act('withdrawNode', `Remove ${node} from the cluster`, {
+  const { isOut: isRemoved, kept } = await act('withdrawNode', `Remove ${node} from the cluster`, {
     ...target,
-    ...joinerOf(run, node),
+    ...joinInput(run, node),
   });
   state.members = state.members.filter((id) => id !== node);
   state.inherited = state.inherited?.filter((id) => id !== node);
   focus(run, state.members);
   settle(run, joinerId(node));
   settle(run, routingId(node));
-  noteKept(run, node, { kept });
+  recordPreservedData(run, node, { kept });
   setStatus(run, node, 'pending');
-  if (!isOut) {
+  if (!isRemoved) {
     borrowRouting(run, node);
     return;
   }
@@ -158,7 +171,7 @@ export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
   });
 }
 
-function noteKept(run: GrowthRun, node: NodeId, { kept }: { readonly kept?: string }): void {
+function recordPreservedData(run: GrowthRun, node: NodeId, { kept }: { readonly kept?: string }): void {
   const progress = progressOf(run, node);
   if (kept === undefined || kept === progress.kept) return;
   progress.kept ??= kept;

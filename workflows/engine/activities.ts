@@ -1,9 +1,14 @@
 import { ActivityCancellationType, type ActivityOptions, proxyActivities } from '@temporalio/workflow';
 import type { Activities } from '../../core/run/activities.js';
 
+/*
+ * Functions through which workflows call activities, one for each combination of timeouts and retry policy.
+ * The heartbeat timeout determines how quickly Temporal detects a crashed worker.
+ */
+
 /**
- * Activities wait for their own end when they are cancelled, except those that only look: a compensation must
- * never start while the step it undoes is still running.
+ * By default, cancellation waits for the activity to finish, so that an undo action never overlaps the change
+ * that it reverts. Read-only callers override this.
  */
 const base: ActivityOptions = {
   cancellationType: ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
@@ -14,7 +19,7 @@ type Name = keyof Activities;
 
 type Call = <N extends Name>(
   name: N,
-  /** The text that the Temporal UI shows beside the call. */
+  /** The description that the Temporal UI shows for the call. */
   summary: string,
   input: Parameters<Activities[N]>[0],
 ) => ReturnType<Activities[N]>;
@@ -27,7 +32,8 @@ interface Callable {
 function callerWith({ retry, ...options }: ActivityOptions): Call {
   const proxies = proxyActivities<Activities>({ ...base, ...options, retry: { ...base.retry, ...retry } });
   return (name, summary, input) => {
-    // One call site for all activities: the union of their signatures is wider than TypeScript can pair up.
+    // The casts are needed because TypeScript cannot correlate `name` with its signature in the union of all
+    // activities.
     const activity = proxies[name] as Callable;
     return activity.executeWithOptions({ summary }, [input]) as ReturnType<Activities[typeof name]>;
   };

@@ -13,35 +13,43 @@ import { setFailure } from './status.js';
 import { awaitWindow, isProceeding } from './windows.js';
 import { letWritersGo } from './writers.js';
 
-/** Attempts that only look: they are no steps, unless the plan has them as such. */
-const looking: readonly string[] = ['plan', 'observe'];
+/*
+ * Executes one step of a run and handles its failure. A failed step's changes are undone unless its node has
+ * already been stopped. The run then rolls back automatically or blocks until an operator retries, skips,
+ * rolls back or aborts, depending on `onFailure`. A retry returns to the control loop, which observes the
+ * cluster and selects a step again.
+ */
 
-/** `done`, or how the run ends: `abort` by the operator, `give-up` because nothing more can be tried. */
-export type Answer = 'done' | 'abort' | 'give-up';
-
-type Step = [run: Run, id: string, title: string, node: NodeId | undefined];
+/** Attempts with these IDs are recorded as steps only if the plan lists them. */
+const unrecordedIds: readonly string[] = ['plan', 'observe'];
 
 /**
- * Try one step until it is done or the run turns another way. A failure first puts back what the step had
- * changed, as far as the node still serves; then the spec's `onFailure` or the operator decides.
- *
- * @returns what the body has found, if it looks for something and was done
+ * Tells the control loop how to continue. `done` starts the next iteration, even after a handled failure.
+ * `abort` ends the run as aborted, and `give-up` ends it as failed.
+ */
+export type Answer = 'done' | 'abort' | 'give-up';
+
+type StepArgs = [run: Run, id: string, title: string, node: NodeId | undefined];
+
+/**
+ * Runs `body` once as a step and records its progress.
+ * @returns The value of `body` if it succeeds and returns one, otherwise a `StepResult`.
  */
 export function attempt<T extends object | 'complete'>(
-  ...step: [...Step, body: () => Promise<T>]
+  ...step: [...StepArgs, body: () => Promise<T>]
 ): Promise<Answer | T>;
-export function attempt(...step: [...Step, body: () => Promise<void>]): Promise<Answer>;
+export function attempt(...step: [...StepArgs, body: () => Promise<void>]): Promise<Answer>;
 export async function attempt(
-  ...[run, id, title, node, body]: [...Step, body: () => Promise<unknown>]
+  ...[run, id, title, node, body]: [...StepArgs, body: () => Promise<unknown>]
 ): Promise<unknown> {
   const { state } = run;
   const planned = state.plan?.steps.find((s) => s.id === id);
-  const isStep = planned !== undefined || !looking.includes(id);
-  const at = { id, node, stack: [...state.compensations] };
+  const isStep = planned !== undefined || !unrecordedIds.includes(id);
+  const step = { id, node, stack: [...state.compensations] };
   if (isStep) state.step = id;
   const progress: RunState['steps'][number] = {
     id,
-    // The plan's titles are those of the way forward.
+    // The titles in the plan do not apply to a rollback.
     title: state.direction === 'forward' ? (planned?.title ?? title) : title,
     startedAt: now(),
   };
@@ -49,22 +57,22 @@ export async function attempt(
   try {
     if (id === 'prepare' && planned?.approval === true) await awaitApproval(run, id, planned.title);
     if (isStep && state.direction === 'back') await wakeIfItCan(run);
-    const found = await body();
+    const value = await body();
     if (isProceeding(state, id)) state.proceeding = undefined;
     progress.endedAt = now();
     progress.result = 'done';
     state.step = undefined;
     if (failedWith(state)?.step !== undefined) setFailure(state, undefined);
-    return found ?? 'done';
+    return value ?? 'done';
   } catch (error) {
     progress.endedAt = now();
     progress.result = resultOf(error);
-    // The step has not begun yet.
+    // A deferred step never started, so remove its record.
     if (error instanceof Deferred) state.steps = state.steps.filter((s) => s !== progress);
     if (!(error instanceof Overtaken)) state.proceeding = undefined;
-    return await afterFailure(run, error, at);
+    return await handleFailure(run, error, step);
   } finally {
-    run.unbegun = undefined;
+    run.deferrable = undefined;
   }
 }
 
@@ -73,8 +81,8 @@ function resultOf(error: unknown): RunState['steps'][number]['result'] {
   return error instanceof Interrupted ? 'interrupted' : 'failed';
 }
 
-/** A node that cannot be put back as it was. */
-const down: readonly (NodeStatus | undefined)[] = [
+/** In these states the node may have been stopped, so undo actions alone cannot restore it. */
+const possiblyStopped: readonly (NodeStatus | undefined)[] = [
   'upgrading',
   'joining',
   'restarting',
@@ -85,58 +93,60 @@ const down: readonly (NodeStatus | undefined)[] = [
 /** In these states the node has not been stopped, so compensations fully restore it. */
 const stillRunning: readonly (NodeStatus | undefined)[] = ['draining', 'drained', 'copying'];
 
-async function afterFailure(
+async function handleFailure(
   run: Run,
   error: unknown,
-  at: {
+  step: {
     readonly id: string;
     readonly node?: NodeId;
-    /** Compensations that were there before the step began. */
+    /** The undo actions that were recorded before the step started. */
     readonly stack: RunState['compensations'];
   },
 ): Promise<Answer> {
   const { state } = run;
-  const { id = '', status, withCaller } = state.nodes.find((n) => n.id === at.node) ?? {};
+  const { id = '', status, withCaller } = state.nodes.find((n) => n.id === step.node) ?? {};
   if (withCaller !== undefined && !(error instanceof Interrupted)) {
-    // The run waits for the caller again. The failure names no step: it stays until the caller asks again.
-    recordFailure(run, failureOf(error, at.node));
+    // The node is under external maintenance, so the run waits for another `rejoin` request. The failure has
+    // no step ID, which keeps it visible until that request.
+    recordFailure(run, failureOf(error, step.node));
     return 'done';
   }
-  const stopped = withCaller !== undefined || down.includes(status);
-  const putBack = async (): Promise<void> => {
-    await compensate(run, at.stack);
+  const stopped = withCaller !== undefined || possiblyStopped.includes(status);
+  const undoStep = async (): Promise<void> => {
+    await compensate(run, step.stack);
     if (stillRunning.includes(status)) setStatus(run, id, 'pending');
   };
-  const overtaken = whyStepObsolete(run, error);
-  if (overtaken !== undefined) {
-    recordObsoleteStep(run, error, overtaken);
-    if (!stopped) await putBack();
+  const obsoleteReason = whyStepObsolete(run, error);
+  if (obsoleteReason !== undefined) {
+    recordObsoleteStep(run, error, obsoleteReason);
+    if (!stopped) await undoStep();
     return 'done';
   }
-  const failure = error instanceof Interrupted ? undefined : { ...failureOf(error, at.node), step: at.id };
+  const failure =
+    error instanceof Interrupted ? undefined : { ...failureOf(error, step.node), step: step.id };
   if (failure) recordFailure(run, failure);
   if (stopped && failure) setStatus(run, id, 'failed', failure.message);
-  // A stopped node stays out of routing and the ledger keeps it so: only the way on, or back, heals it.
-  if (!stopped) await putBack();
+  // A stopped node must stay drained until a retry or rollback returns it to service.
+  if (!stopped) await undoStep();
   if (!failure) return (await turn(run)) ? 'done' : 'abort';
-  if (at.id === 'plan') return 'give-up';
+  if (step.id === 'plan') return 'give-up';
   if (rollsBackAutomatically(run)) {
     if (state.direction === 'back') return giveUp(run);
     await letWritersGo(run);
     state.cause = failure;
-    run.procedure.goBack(run, 'failure');
+    run.procedure.rollBack(run, 'failure');
     return 'done';
   }
   await writesFirst(run);
   const wait = (): Promise<Unblock> => awaitUnblock(run, failure);
-  const answer = await (run.procedure.meanwhile?.(run, wait) ?? wait());
-  if (answer === 'skip') skipStep(run, at.node);
-  if (answer === 'retry' || answer === 'skip') return 'done';
+  const decision = await (run.procedure.duringWait?.(run, wait) ?? wait());
+  if (decision === 'skip') skipStep(run, step.node);
+  if (decision === 'retry' || decision === 'skip') return 'done';
   return (await turn(run)) ? 'done' : 'abort';
 }
 
 const rollsBackAutomatically = (run: Run): boolean =>
-  run.settings.onFailure === 'rollback' && run.procedure.mustWait?.(run) !== true;
+  run.settings.onFailure === 'rollback' && run.procedure.needsOperator?.(run) !== true;
 
 function recordFailure(run: Run, failure: RunFailure): void {
   setFailure(run.state, failure);
@@ -157,31 +167,34 @@ function giveUp(run: Run): Answer {
 
 function skipStep(run: Run, node: NodeId | undefined): void {
   if (node !== undefined) run.state.skipped.push(node);
-  else run.procedure.leave?.take?.(run);
+  else run.procedure.skip?.apply?.(run);
 }
 
-/** Why the step does not fit the cluster any more: the next turn decides from how the cluster is now. */
+/**
+ * Returns a reason if the error only means that the loop must select a step again, or `undefined` for any
+ * other error.
+ */
 function whyStepObsolete({ procedure }: Run, error: unknown): string | undefined {
   if (error instanceof Overtaken) return error.message;
-  if (!procedure.overtakenBy || error instanceof Interrupted) return undefined;
+  if (!procedure.obsoleteStepCodes || error instanceof Interrupted) return undefined;
   const { code, message } = failureOf(error);
-  return procedure.overtakenBy.includes(code) ? message : undefined;
+  return procedure.obsoleteStepCodes.includes(code) ? message : undefined;
 }
 
-/** Obey the operator's interrupt. False: the run is to end as aborted. */
+/** Applies a pending rollback or abort request. Returns false if the run must end as aborted. */
 export async function turn(run: Run): Promise<boolean> {
   await letWritersGo(run);
   const request = run.interrupt;
   run.interrupt = undefined;
   if (request === 'abort') return false;
-  if (request === 'rollback') run.procedure.goBack(run, 'operator');
+  if (request === 'rollback') run.procedure.rollBack(run, 'operator');
   const failed = failedWith(run.state);
-  // No step would take it away, such as that nobody took writes.
+  // Clear a failure that belongs to no step, such as `NO_PRIMARY`, because no successful step would clear it.
   if (failed && failed.step === undefined) setFailure(run.state, undefined);
   return true;
 }
 
-/** Rolling back asks nobody: whoever asked for it wants it now. */
+/** Rollback steps never wait for approval. */
 const needsApproval = ({ state }: Run, id: string): boolean =>
   state.direction === 'forward' &&
   !state.approved.includes(id) &&
@@ -192,8 +205,8 @@ export async function approvalFor(run: Run, id: string, title: string): Promise<
 }
 
 /**
- * The next step, once it is approved. After a wait for the approval, which may take a day, the step is not
- * taken yet: the run first observes and decides anew.
+ * Attempts a step that may need approval. If it has to wait, it returns without running `body`, because the
+ * wait can take a day and the loop must observe the cluster again.
  */
 export async function attemptApproved(
   run: Run,
@@ -203,13 +216,13 @@ export async function attemptApproved(
   body: () => Promise<void>,
 ): Promise<Answer> {
   if (!needsApproval(run, id)) return attempt(run, id, title, node, body);
-  const answer = await attempt(run, id, title, node, () => awaitApproval(run, id, title));
-  // The step has not begun yet.
+  const result = await attempt(run, id, title, node, () => awaitApproval(run, id, title));
+  // Only the approval has finished, so remove the step's record.
   if (run.state.steps.at(-1)?.result === 'done') run.state.steps.pop();
-  return answer;
+  return result;
 }
 
-/** The next step, of those that disturb clients: once it is approved, and then in a window. */
+/** Attempts a step that affects clients, after its approval and within a maintenance window. */
 export const attemptDisturbing: typeof attemptApproved = (run, id, title, node, body) =>
   attemptApproved(run, id, title, node, async () => {
     await awaitWindow(run, node);

@@ -5,10 +5,18 @@ import { beside } from './beside.js';
 import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
 
-/** An operator may take a day; clients do not wait for that. @returns false: it has failed */
+/*
+ * Keeps the cluster writable while a run waits between steps, for example for a maintenance window. The run
+ * monitors replication roles and reconciles the primary and its replicas when they change.
+ */
+
+/**
+ * Reconciles the cluster, so that clients can write during a long wait. Records any error and returns false
+ * in that case.
+ */
 export async function writesFirst(run: Run): Promise<boolean> {
   try {
-    await run.procedure.settle?.(run);
+    await run.procedure.reconcile?.(run);
     return true;
   } catch (error) {
     recordError(run, 'Could not reconcile the primary and its replicas', error);
@@ -16,48 +24,50 @@ export async function writesFirst(run: Run): Promise<boolean> {
   }
 }
 
-/** How soon a repair that has failed is tried again, ms. */
-const againMs = 60_000;
+/** The delay before a failed reconciliation is retried. */
+const retryMs = 60_000;
 
-/** Nodes that nothing is done to are looked at so many times less often than those of a step. */
-const leisure = 50;
+/** The poll interval is multiplied by this factor while no step is running. */
+const idlePollFactor = 50;
 
 /**
- * Wait between two steps, until `isOver` or for `ms` at most. A failover meanwhile is seen to at once, and ends the wait too.
- *
- * @param show sets the status, which a group without a primary takes over for a while
- * @returns whether the time is over
+ * Waits until `isOver` returns true or the timeout expires. A failover is reconciled immediately and also
+ * ends the wait.
+ * @param showStatus Sets the waiting status. It is called repeatedly, because reconciliation can temporarily
+ * mark the run as blocked.
+ * @returns Whether the timeout expired.
  */
 export async function attend(
   run: Run,
-  show: () => void,
+  showStatus: () => void,
   isOver: () => boolean,
-  ms: number,
+  timeoutMs: number,
 ): Promise<boolean> {
   const { state, procedure } = run;
-  const { means } = state.plan ?? {};
-  const isOurs =
-    (seesToPrimary(means) || means?.attaches === true) && state.steps.some((s) => s.id === 'prepare');
+  const { means: capabilities } = state.plan ?? {};
+  const managesRoles =
+    (seesToPrimary(capabilities) || capabilities?.attaches === true) &&
+    state.steps.some((s) => s.id === 'prepare');
   for (;;) {
-    show();
-    const known = run.roles;
-    const hasMoved = (): boolean => run.roles !== known;
-    const wait = (): Promise<boolean> => condition(() => isOver() || hasMoved(), ms);
-    const watched = (): Promise<boolean> =>
-      isOurs && procedure.settle ? beside(() => watchRoles(run), wait) : wait();
-    const inTime = await (procedure.meanwhile?.(run, watched) ?? watched());
-    if (!hasMoved() || isOver()) return !inTime;
-    // The run's own steps since its last wait may have moved them, too.
-    if (known !== undefined)
+    showStatus();
+    const previousRoles = run.roles;
+    const rolesChanged = (): boolean => run.roles !== previousRoles;
+    const wait = (): Promise<boolean> => condition(() => isOver() || rolesChanged(), timeoutMs);
+    const monitoredWait = (): Promise<boolean> =>
+      managesRoles && procedure.reconcile ? beside(() => watchRoles(run), wait) : wait();
+    const inTime = await (procedure.duringWait?.(run, monitoredWait) ?? monitoredWait());
+    if (!rolesChanged() || isOver()) return !inTime;
+    // The change may also result from steps that the run executed since its previous wait.
+    if (previousRoles !== undefined)
       addEvent(run, 'step', `Replication roles changed (${describeRoles(run.roles ?? '')})`);
     if (!(await writesFirst(run))) {
       run.roles = undefined;
-      show();
-      await condition(isOver, Math.min(ms, againMs));
+      showStatus();
+      await condition(isOver, Math.min(timeoutMs, retryMs));
       return false;
     }
-    // The first look only learns how things are.
-    if (known !== undefined) return false;
+    // The first observation only establishes a baseline, so it does not end the wait.
+    if (previousRoles !== undefined) return false;
   }
 }
 
@@ -70,7 +80,7 @@ async function watchRoles(run: Run): Promise<void> {
     run.roles = await watch('watchPrimaries', 'Monitor the cluster for failovers', {
       ...run.target,
       known: run.roles,
-      pollMs: run.settings.poll * leisure,
+      pollMs: run.settings.poll * idlePollFactor,
     });
   } catch (error) {
     if (!isCancellation(error)) recordError(run, 'Could not monitor the cluster for failovers', error);

@@ -1,14 +1,19 @@
 import { CancellationScope, isCancellation, sleep } from '@temporalio/workflow';
 
-/** Watch as long as `wait` takes; the watch ends when it is cancelled. */
-export async function beside<T>(watch: () => Promise<unknown>, wait: () => Promise<T>): Promise<T> {
+/* Helpers for monitors, which are background tasks that run concurrently with a part of a workflow. */
+
+/**
+ * Runs `monitor` until `body` finishes, then cancels and awaits it. The monitor must handle its own
+ * cancellation error.
+ */
+export async function beside<T>(monitor: () => Promise<unknown>, body: () => Promise<T>): Promise<T> {
   const scope = new CancellationScope();
-  const watching = scope.run(watch);
+  const monitoring = scope.run(monitor);
   try {
-    return await wait();
+    return await body();
   } finally {
     scope.cancel();
-    await watching;
+    await monitoring;
   }
 }
 
@@ -16,7 +21,7 @@ export async function beside<T>(watch: () => Promise<unknown>, wait: () => Promi
 export const backOff = (startedAt: number, minMs: number): Promise<void> =>
   sleep(Math.max(minMs, (Date.now() - startedAt) / 50));
 
-/** Rethrows any error other than the cancellation with which `beside` ends a monitor. */
+/** Rethrows any error other than the cancellation with which `withMonitor` ends a monitor. */
 export function ignoreCancellation(error: unknown): void {
   if (!isCancellation(error)) throw error;
 }

@@ -7,13 +7,18 @@ import { requirePass } from './gates.js';
 import { addEvent } from './record.js';
 import type { Run } from './run.js';
 
-/** Writes a canary on `from` and waits for it to appear on each node of `on`. */
-export const sendCanary = (run: Run, name: string, from: NodeId, on: NodeId[]): Promise<GateVerdict> =>
-  act('proveReplication', `Verify replication from ${from} to ${on.join(', ')}`, {
+/*
+ * Tests replication end to end with a canary: a unique value that is written on the primary and read on
+ * replicas.
+ */
+
+/** Writes a canary on `from` and waits for it to appear on each of `replicas`. */
+export const sendCanary = (run: Run, name: string, from: NodeId, replicas: NodeId[]): Promise<GateVerdict> =>
+  act('proveReplication', `Verify replication from ${from} to ${replicas.join(', ')}`, {
     ...run.target,
     token: `${name}/${now()}`,
     from,
-    on,
+    on: replicas,
     timeoutMs: run.settings.timeouts.rejoin,
     pollMs: run.settings.poll,
   });
@@ -36,10 +41,10 @@ export async function firstCanary(run: Run): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status', run.target);
   for (const { id, nodes, primaries } of view.groups) {
     const [from] = primaries;
-    const on = nodes
+    const replicas = nodes
       .filter((n) => valueOf(n.role) === 'replica' && valueOf(n.inSync) === true && !n.aside)
       .map((n) => n.id);
-    if (from === undefined || primaries.length > 1 || on.length === 0) {
+    if (from === undefined || primaries.length > 1 || replicas.length === 0) {
       addEvent(
         run,
         'step',
@@ -47,7 +52,7 @@ export async function firstCanary(run: Run): Promise<void> {
       );
       continue;
     }
-    const canary = await sendCanary(run, `prepare/${id}`, from, on);
+    const canary = await sendCanary(run, `prepare/${id}`, from, replicas);
     const remedy =
       'No node was stopped. Make sure that the replicas are replicating and accept read queries, then retry the step.';
     requirePass(run, canary, 'CANARY_MISSING', remedy);

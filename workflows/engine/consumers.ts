@@ -4,6 +4,11 @@ import { failStep } from './failure.js';
 import { addEvent, recordError } from './record.js';
 import { interruptible, type Run } from './run.js';
 
+/*
+ * Checks at the end of a run that the consumers of the primary's WAL (archiving and logical subscribers)
+ * survived its switchovers.
+ */
+
 /** A rollback does not wait for consumers. */
 export const hasConsumersToVerify = ({ state: { consumers = [], direction, switchovers } }: Run): boolean =>
   consumers.length > 0 &&
@@ -17,7 +22,10 @@ export const mayHaveAbandonedConsumers = ({ state, settings }: Run): boolean =>
   (settings.accept.length > 0 || state.consumers.some(({ kind }) => kind === 'archive')) &&
   patched('abandoned-consumers-are-reported');
 
-/** Record what the operator has to clean up on previous primaries. A failure of this check does not fail the run. */
+/**
+ * Records what the operator has to clean up on previous primaries. A failure of this check does not fail the
+ * run.
+ */
 export async function reportAbandonedConsumers(run: Run): Promise<void> {
   const { state, settings, target } = run;
   const nodes = [...new Set(state.switchovers.map(({ from }) => from))];

@@ -37,88 +37,95 @@ import { addEvent } from './record.js';
 import { type Run, yieldToWriters } from './run.js';
 import { changeStatus, openOf } from './status.js';
 
+/*
+ * Handles requests that control a run, such as pause, approve, retry, rollback and abort. A handler validates
+ * and records the request and sets a field of the `Run`, which the control loop then acts on. A request with
+ * an `owner` comes from automation, such as a release train, and can lift only that owner's pause.
+ */
+
 /**
- * Every control exists as a validated update (the CLI and the client) and as a signal of the same name (the
- * Temporal UI and CLI). An update that cannot take effect is refused before it enters the history; a signal
- * cannot be refused, so it is recorded as a decision that did not take effect.
+ * Registers the status query and, for each control, an update (used by the rollgate client) and a signal
+ * (used by Temporal's UI and CLI). An invalid update is rejected before it enters the history. A signal
+ * cannot be rejected, so an invalid one is recorded as ignored.
  */
 export function installControls(run: Run): void {
-  // The first button of a run in the Temporal UI. Stages of a pipeline that are over have no part in it.
+  // Treat a Temporal cancellation as an abort. Finished pipeline stages also receive it and must ignore it.
   CancellationScope.current().cancelRequested.catch(() => {
-    if (run.state.status.kind !== 'ended') bySignal(run, 'abort', { by: 'a Temporal cancellation request' });
+    if (run.state.status.kind !== 'ended')
+      handleSignal(run, 'abort', { by: 'a Temporal cancellation request' });
   });
   setHandler(defineQuery<RunState>(statusQuery), () => run.state);
   for (const action of controlActions) {
     setHandler(
       defineUpdate<ControlReply, [ControlInput?]>(action),
-      (given?: ControlInput) => {
-        const input = withStepId(inputOf(action, given), 'update');
-        const ambiguity = ambiguityIn(action, given);
-        if (ambiguity === undefined) return decide(run, action, input);
+      (payload?: ControlInput) => {
+        const input = withStepId(normalizeInput(action, payload), 'update');
+        const ambiguity = ambiguityRejection(action, payload);
+        if (ambiguity === undefined) return acceptRequest(run, action, input);
         // A validator cannot record anything, so this rejection is made here.
-        record(run, action, input, false, ambiguity);
+        recordRequest(run, action, input, false, ambiguity);
         throw ApplicationFailure.nonRetryable(ambiguity, 'CONTROL_REFUSED');
       },
       {
-        validator: (given?: ControlInput) => {
-          if (ambiguityOfControl(action, given) !== undefined) return;
-          const input = withStepId(inputOf(action, given), 'update');
-          const objection = objectionTo(run, action, input, 'update');
-          if (objection === undefined) return;
-          const details = endingObjection(run.state, action, input) === undefined ? [] : [runEndingDetail];
-          throw ApplicationFailure.nonRetryable(objection, 'CONTROL_REFUSED', ...details);
+        validator: (payload?: ControlInput) => {
+          if (ambiguityOfControl(action, payload) !== undefined) return;
+          const input = withStepId(normalizeInput(action, payload), 'update');
+          const rejection = whyRejected(run, action, input, 'update');
+          if (rejection === undefined) return;
+          const details = whyTooLate(run.state, action, input) === undefined ? [] : [runEndingDetail];
+          throw ApplicationFailure.nonRetryable(rejection, 'CONTROL_REFUSED', ...details);
         },
       },
     );
-    setHandler(defineSignal<[ControlInput?]>(action), (given?: ControlInput) => {
-      bySignal(run, action, given);
+    setHandler(defineSignal<[ControlInput?]>(action), (payload?: ControlInput) => {
+      handleSignal(run, action, payload);
     });
   }
 }
 
-const ambiguityIn = (action: ControlAction, given: unknown): string | undefined => {
-  const ambiguity = ambiguityOfControl(action, given);
+const ambiguityRejection = (action: ControlAction, payload: unknown): string | undefined => {
+  const ambiguity = ambiguityOfControl(action, payload);
   return ambiguity !== undefined && patched('ambiguous-controls-are-rejected') ? ambiguity : undefined;
 };
 
 /** A pause is always safe, so invalid fields are dropped from it. With an invalid owner it is an operator's pause. */
-function inputOf(action: ControlAction, given: ControlInput | undefined): ControlInput {
-  if (action !== 'pause' || !given) return given ?? {};
-  const [by, reason, owner] = [given.by, given.reason, given.owner].map((text) =>
+function normalizeInput(action: ControlAction, payload: ControlInput | undefined): ControlInput {
+  if (action !== 'pause' || !payload) return payload ?? {};
+  const [by, reason, owner] = [payload.by, payload.reason, payload.owner].map((text) =>
     typeof text === 'string' ? text : undefined,
   );
-  return { ...given, by, reason, owner: owner === '' ? undefined : owner };
+  return { ...payload, by, reason, owner: owner === '' ? undefined : owner };
 }
 
 /** Resolves the step name `finalize` to its stored ID. Earlier releases ignored such a signal, and their histories must replay. */
-const withStepId = (input: ControlInput, by: 'update' | 'signal'): ControlInput =>
-  input.step === stepName('accept') && (by === 'update' || patched('finalize-names-a-step'))
+const withStepId = (input: ControlInput, channel: 'update' | 'signal'): ControlInput =>
+  input.step === stepName('accept') && (channel === 'update' || patched('finalize-names-a-step'))
     ? { ...input, step: 'accept' }
     : input;
 
-function bySignal(run: Run, action: ControlAction, given: ControlInput | undefined): void {
-  const isInvalid = invalidField(action, given ?? {}) !== undefined;
+function handleSignal(run: Run, action: ControlAction, payload: ControlInput | undefined): void {
+  const isInvalid = invalidField(action, payload ?? {}) !== undefined;
   const input =
     isInvalid && action === 'pause' && patched('pause-always-counts')
-      ? inputOf(action, given)
-      : withStepId(given ?? {}, 'signal');
-  const objection = ambiguityIn(action, given) ?? objectionTo(run, action, input, 'signal');
-  if (objection === undefined) decide(run, action, input);
-  else record(run, action, input, false, objection);
+      ? normalizeInput(action, payload)
+      : withStepId(payload ?? {}, 'signal');
+  const rejection = ambiguityRejection(action, payload) ?? whyRejected(run, action, input, 'signal');
+  if (rejection === undefined) acceptRequest(run, action, input);
+  else recordRequest(run, action, input, false, rejection);
 }
 
-/** Why a control cannot take effect now, or `undefined`. */
-function objectionTo(
+/** Returns the reason for rejecting a request, or `undefined` if it can be applied. */
+function whyRejected(
   run: Run,
   action: ControlAction,
   input: ControlInput,
-  by: 'update' | 'signal',
+  channel: 'update' | 'signal',
 ): string | undefined {
   const { state } = run;
   const invalid = invalidField(action, input);
   if (invalid !== undefined) return invalid;
   const owner = ownerOf(input);
-  const ending = endingObjection(state, action, input);
+  const ending = whyTooLate(state, action, input);
   if (ending !== undefined) return ending;
   switch (action) {
     case 'pause':
@@ -126,28 +133,28 @@ function objectionTo(
     case 'resume':
       return owner !== undefined || isToPause(state) ? undefined : 'the run is not paused';
     case 'proceed':
-      return proceedObjection(state, input);
+      return whyCannotProceed(state, input);
     case 'reschedule':
       return areCalendars(input.calendars)
         ? undefined
         : '"calendars" must be an object with optional "run" and "cluster" keys, each containing "windows" and "freezes" in the cluster file format and "reserve" in milliseconds';
     case 'approve':
     case 'reject':
-      return approvalObjection(state, action, input, by);
+      return whyVerdictRejected(state, action, input, channel);
     case 'retry':
       return whyNotBlocked(state);
     case 'skip':
-      return whyNotBlocked(state) ?? whyCannotSkip(run, input, by);
+      return whyNotBlocked(state) ?? whyCannotSkip(run, input, channel);
     case 'rejoin':
-      return rejoinObjection(state, input);
+      return whyCannotRejoin(state, input);
     case 'rollback':
       return state.direction === 'back'
         ? 'the run is already rolling back'
-        : run.procedure.objectionTo?.(run, action);
+        : run.procedure.whyRejected?.(run, action);
     case 'abort':
       return run.interrupt === 'abort'
         ? 'the run is already being aborted'
-        : run.procedure.objectionTo?.(run, action);
+        : run.procedure.whyRejected?.(run, action);
   }
 }
 
@@ -156,15 +163,15 @@ const whyNotBlocked = (state: RunState): string | undefined =>
     ? undefined
     : `the run is not blocked by a failed step (current phase: ${phaseOf(state)})`;
 
-function whyCannotSkip(run: Run, input: ControlInput, by: 'update' | 'signal'): string | undefined {
+function whyCannotSkip(run: Run, input: ControlInput, channel: 'update' | 'signal'): string | undefined {
   const { state } = run;
   const failed = failedWith(state)?.step;
   // The history contains only accepted updates, but every replay evaluates a signal again.
   const isOther = input.step !== undefined && input.step !== failed;
-  if (isOther && (by === 'update' || patched('skip-means-its-step'))) {
+  if (isOther && (channel === 'update' || patched('skip-means-its-step'))) {
     return `step ${stepName(input.step)} has not failed${failed === undefined ? '' : ` (the failed step is ${stepName(failed)})`}`;
   }
-  if (run.procedure.leave) return run.procedure.leave.objection(run);
+  if (run.procedure.skip) return run.procedure.skip.whyRejected(run);
   const node = state.nodes.find((n) => failed === `replace/${n.id}`);
   if (!node) return 'only a step that upgrades a node can be skipped';
   return node.status !== 'pending'
@@ -173,28 +180,29 @@ function whyCannotSkip(run: Run, input: ControlInput, by: 'update' | 'signal'): 
 }
 
 /** Release trains on workers of earlier releases match "the run is over" and "the run is finishing". Keep both phrases. */
-function endingObjection(state: RunState, action: ControlAction, input: ControlInput): string | undefined {
+function whyTooLate(state: RunState, action: ControlAction, input: ControlInput): string | undefined {
   const owner = ownerOf(input);
-  // These count for the stages that follow, too.
-  const lasts = action === 'reschedule' || (owner !== undefined && ['pause', 'resume'].includes(action));
-  if (state.status.kind === 'ended' && (!lasts || isOver(state)))
+  // These requests also apply to later pipeline stages.
+  const outlastsStage =
+    action === 'reschedule' || (owner !== undefined && ['pause', 'resume'].includes(action));
+  if (state.status.kind === 'ended' && (!outlastsStage || isOver(state)))
     return `the run is over (${state.status.outcome})`;
-  if (phaseOf(state) === 'finishing' && !lasts) return 'the run is finishing';
+  if (phaseOf(state) === 'finishing' && !outlastsStage) return 'the run is finishing';
   return undefined;
 }
 
 function invalidField(action: ControlAction, input: ControlInput): string | undefined {
-  const odd = (['by', 'reason', 'owner'] as const).find((key) => typeof (input[key] ?? '') !== 'string');
-  if (odd !== undefined) return `"${odd}" must be a string`;
+  const field = (['by', 'reason', 'owner'] as const).find((key) => typeof (input[key] ?? '') !== 'string');
+  if (field !== undefined) return `"${field}" must be a string`;
   const usesOwner = ['pause', 'resume', 'reschedule'].includes(action);
   return usesOwner && input.owner === '' ? '"owner" must not be empty' : undefined;
 }
 
-/** JSON has `null` for what is absent. */
+/** Returns the request's owner. A JSON `null` counts as no owner. */
 const ownerOf = ({ owner }: ControlInput): string | undefined =>
   typeof owner === 'string' ? printable(owner) : undefined;
 
-function proceedObjection(state: RunState, { step, reason }: ControlInput): string | undefined {
+function whyCannotProceed(state: RunState, { step, reason }: ControlInput): string | undefined {
   const awaited = windowAwaited(state);
   if (!awaited) return `no step is waiting for a maintenance window (current phase: ${phaseOf(state)})`;
   if (step !== undefined && step !== awaited.step)
@@ -204,22 +212,24 @@ function proceedObjection(state: RunState, { step, reason }: ControlInput): stri
     : undefined;
 }
 
-/** A node that is coming back already may be given back once more. */
-function rejoinObjection(state: RunState, { node }: ControlInput): string | undefined {
-  const out = state.nodes.find((n) => n.withCaller !== undefined)?.id;
-  if (out === undefined || (drainedIn(state) === undefined && !isRejoining(state))) {
+/** A repeated request for a node that is already rejoining is accepted. */
+function whyCannotRejoin(state: RunState, { node }: ControlInput): string | undefined {
+  const waitingNode = state.nodes.find((n) => n.withCaller !== undefined)?.id;
+  if (waitingNode === undefined || (drainedIn(state) === undefined && !isRejoining(state))) {
     return `no node is waiting to rejoin (current phase: ${phaseOf(state)})`;
   }
-  return node === undefined || node === out ? undefined : `the node waiting to rejoin is ${out}, not ${node}`;
+  return node === undefined || node === waitingNode
+    ? undefined
+    : `the node waiting to rejoin is ${waitingNode}, not ${node}`;
 }
 
 const isRejoining = (state: RunState): boolean => phaseOf(state) === 'rejoining';
 
-function approvalObjection(
+function whyVerdictRejected(
   state: RunState,
   action: 'approve' | 'reject',
   input: ControlInput,
-  by: 'update' | 'signal',
+  channel: 'update' | 'signal',
 ): string | undefined {
   const awaited = waitsFor(state);
   if (!awaited) return `no step is waiting for approval (current phase: ${phaseOf(state)})`;
@@ -228,40 +238,49 @@ function approvalObjection(
   }
   if (action === 'reject') return undefined;
   const hash = state.plan?.hash;
-  // A bare signal is sent in the Temporal UI, beside the hash that waits: it can only mean that hash.
-  if (input.planHash === undefined && by === 'signal') return undefined;
+  // A signal without a hash approves the current plan, which the Temporal UI displays to the sender.
+  if (input.planHash === undefined && channel === 'signal') return undefined;
   if (input.planHash !== hash) {
     return `the plan hash in the approval (${input.planHash ?? 'missing'}) does not match the run's plan (${hash ?? 'none'}); review the current plan before approving`;
   }
   return undefined;
 }
 
-function decide(run: Run, action: ControlAction, input: ControlInput): ControlReply {
+function acceptRequest(run: Run, action: ControlAction, input: ControlInput): ControlReply {
   const { state } = run;
-  if (!takeToken(state, input)) return { accepted: false, effect: 'superseded by a newer request' };
-  // Programs say the same again and again: that must not fill the record.
-  if (isSoAlready(state, action, input)) return { accepted: true, effect: 'already' };
+  if (!advanceToken(state, input)) return { accepted: false, effect: 'superseded by a newer request' };
+  // Automation repeats its requests, so do not record those that change nothing.
+  if (isRedundant(state, action, input)) return { accepted: true, effect: 'already' };
   const lifted = action === 'resume' ? liftedBy(state, input) : [];
   const note =
     lifted.length === 0 ? undefined : `lifts the pause requested by ${lifted.map(whosePause).join(' and ')}`;
   const effect = apply(run, action, input);
-  record(run, action, { ...input, step: input.step ?? waitsFor(state)?.step ?? state.step }, true, note);
+  recordRequest(
+    run,
+    action,
+    { ...input, step: input.step ?? waitsFor(state)?.step ?? state.step },
+    true,
+    note,
+  );
   return { accepted: true, effect: note === undefined ? effect : `${effect} and ${note}` };
 }
 
-/** A worker that comes back late must not undo what its program has asked for since. @returns whether the request is the latest */
-function takeToken(state: RunState, input: ControlInput): boolean {
+/**
+ * Stores the request's fencing token. Returns false if the owner has already sent a newer one, so that a
+ * delayed worker cannot revert a later request.
+ */
+function advanceToken(state: RunState, input: ControlInput): boolean {
   const [owner, { token }, { tokens = [] }] = [ownerOf(input), input, state];
   if (owner === undefined || typeof token !== 'number') return true;
-  if (tokens.some((had) => had.owner === owner && had.token > token)) return false;
-  state.tokens = [...tokens.filter((had) => had.owner !== owner), { owner, token }];
+  if (tokens.some((stored) => stored.owner === owner && stored.token > token)) return false;
+  state.tokens = [...tokens.filter((stored) => stored.owner !== owner), { owner, token }];
   return true;
 }
 
-function isSoAlready(state: RunState, action: ControlAction, input: ControlInput): boolean {
+function isRedundant(state: RunState, action: ControlAction, input: ControlInput): boolean {
   const { calendars } = input;
   if (action === 'reschedule' && calendars) {
-    // The stages that follow may have other ones in their documents.
+    // Later pipeline stages may define other calendars, so compare only with an earlier `reschedule` request.
     const current = state.pipeline ? state.calendars : ownCalendars(state);
     return current !== undefined && areSame(current, calendars);
   }
@@ -269,29 +288,31 @@ function isSoAlready(state: RunState, action: ControlAction, input: ControlInput
   return action === 'resume' && liftedBy(state, input).length === 0;
 }
 
+/** Returns the pauses that a `resume` request lifts: all of them for an operator, or only the owner's. */
 const liftedBy = (state: RunState, input: ControlInput): readonly Pause[] =>
   pausesOf(state).filter(({ owner }) => [undefined, owner].includes(ownerOf(input)));
 
+/** Applies a validated request and returns a description of when it takes effect. */
 function apply(run: Run, action: ControlAction, input: ControlInput): string {
   const { state } = run;
   const { withinMs } = input;
-  const atOnce = waitingPhases.includes(phaseOf(state));
-  const safePoint = atOnce
+  const isWaiting = waitingPhases.includes(phaseOf(state));
+  const safePoint = isWaiting
     ? 'at once'
     : `after the current step${state.step === undefined ? '' : ` (${stepName(state.step)})`}`;
   switch (action) {
     case 'pause':
-      setPauses(state, [...pausesOf(state), { owner: ownerOf(input), ...whoAndWhy(input), at: now() }]);
+      setPauses(state, [...pausesOf(state), { owner: ownerOf(input), ...senderAndReason(input), at: now() }]);
       return ['blocked', 'waiting-for-caller'].includes(state.status.kind)
         ? 'before the next step'
         : safePoint;
     case 'resume': {
       const owner = ownerOf(input);
-      const left = pausesOf(state).filter((pause) => owner !== undefined && pause.owner !== owner);
-      setPauses(state, left);
-      return left.length === 0
+      const remaining = pausesOf(state).filter((pause) => owner !== undefined && pause.owner !== owner);
+      setPauses(state, remaining);
+      return remaining.length === 0
         ? 'at once'
-        : `when the pause requested by ${left.map(whosePause).join(' and ')} is also lifted`;
+        : `when the pause requested by ${remaining.map(whosePause).join(' and ')} is also lifted`;
     }
     case 'proceed':
       state.proceeding = windowAwaited(state)?.step;
@@ -309,11 +330,11 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       return 'at once';
     case 'rejoin': {
       if (isRejoining(state)) return 'already';
-      // The time limit counts for this request alone.
+      // The timeout override applies only to this request.
       const { rejoin } = documentOf(state.spec).timeouts;
       run.settings = { ...run.settings, timeouts: { ...run.settings.timeouts, rejoin: withinMs ?? rejoin } };
-      run.isBack = true;
-      // The status shows what becomes of this request from now on, not of the one before.
+      run.rejoinRequested = true;
+      // Clear the failure of the previous request, so that the status reflects this one.
       const { pauseRequested } = openOf(state);
       changeStatus(state, { kind: 'running', work: 'rejoining', pauseRequested });
       return 'at once';
@@ -322,9 +343,9 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
     case 'abort':
       run.interrupt = action;
       run.unblock = action;
-      // A wait at a gate may end at once; an effect in progress is always finished first.
-      run.waiting?.cancel();
-      return yieldToWriters(run) || atOnce || run.waiting ? 'at once' : safePoint;
+      // Cancel an interruptible wait, such as a gate. Other activities finish first.
+      run.interruptibleWait?.cancel();
+      return yieldToWriters(run) || isWaiting || run.interruptibleWait ? 'at once' : safePoint;
   }
 }
 
@@ -337,25 +358,25 @@ function setPauses(state: RunState, pauses: readonly Pause[]): void {
   } else if (status.kind !== 'ended') state.status = { ...status, pauseRequested };
 }
 
-/** Text from operators comes to terminals and into files: it must not steer them. */
+/** Replaces control characters, because request text is written to terminals and files. */
 const printable = (text: string): string => text.replace(/\p{Cc}+/gu, ' ');
 
-const textOr = (told: unknown, otherwise: string): string =>
-  typeof told === 'string' ? printable(told) : otherwise;
+const textOr = (value: unknown, fallback: string): string =>
+  typeof value === 'string' ? printable(value) : fallback;
 
-const whoAndWhy = (input: ControlInput): Pick<Pause, 'by' | 'reason'> => ({
+const senderAndReason = (input: ControlInput): Pick<Pause, 'by' | 'reason'> => ({
   by: textOr(input.by, ownerOf(input) ?? 'an anonymous sender'),
   reason: textOr(input.reason, ''),
 });
 
-function record(
+function recordRequest(
   run: Run,
   action: ControlAction,
   input: ControlInput,
   accepted: boolean,
   note?: string,
 ): void {
-  const { by, reason } = whoAndWhy(input);
+  const { by, reason } = senderAndReason(input);
   run.state.decisions.push({
     action,
     by,
@@ -365,7 +386,7 @@ function record(
     accepted,
     note,
   });
-  const more = note === undefined ? '' : `${accepted ? ', which' : ':'} ${note}`;
-  addEvent(run, 'decision', `${accepted ? 'Received' : 'Ignored'} "${action}" from ${by}${more}`);
+  const suffix = note === undefined ? '' : `${accepted ? ', which' : ':'} ${note}`;
+  addEvent(run, 'decision', `${accepted ? 'Received' : 'Ignored'} "${action}" from ${by}${suffix}`);
   publish(run.state);
 }

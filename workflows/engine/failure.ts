@@ -2,10 +2,12 @@ import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
 import type { RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 
-/** Workflow time: the sandbox's clock, the same on every replay. */
+/* The errors that end a step of a run early. `attempt.ts` catches them and decides how the run continues. */
+
+/** Returns the current workflow time, which the Temporal sandbox keeps identical on replay. */
 export const now = (): string => new Date().toISOString();
 
-/** A step that cannot go on, with what an operator needs to know. */
+/** A step failed. `failure` contains the error code, message and remedy for the operator. */
 export class StepFailure extends Error {
   override readonly name = 'StepFailure';
   constructor(readonly failure: RunFailure) {
@@ -13,24 +15,30 @@ export class StepFailure extends Error {
   }
 }
 
-/** The operator asked for a rollback or an abort while a step was waiting. */
+/** An operator requested a rollback or abort while a step was waiting. */
 export class Interrupted extends Error {
   override readonly name = 'Interrupted';
 }
 
-/** What was decided does not fit what the gates saw: the loop observes and decides again. Nothing was changed. */
+/**
+ * The selected step no longer matches the state of the cluster. This is not a failure: the loop observes
+ * again and selects a new step.
+ */
 export class Overtaken extends Error {
   override readonly name = 'Overtaken';
 }
 
-/** The step has not begun, because of its window or a pause. It has a message where the timeline does not say why already. */
+/**
+ * A maintenance window or a pause postponed the step before it started. The message is empty if the timeline
+ * already gives the reason.
+ */
 export class Deferred extends Overtaken {}
 
 export function failStep(code: string, message: string, remedy: string, node?: NodeId): never {
   throw new StepFailure({ code, message, remedy, node, at: now() });
 }
 
-/** The failure behind whatever a step threw. */
+/** Converts any error thrown by a step to a `RunFailure`. */
 export function failureOf(error: unknown, node?: NodeId): RunFailure {
   if (error instanceof StepFailure) return error.failure;
   const cause = error instanceof ActivityFailure ? error.cause : error;

@@ -26,7 +26,15 @@ import { compareAtEnd } from './safeguards.js';
 import { compensate, settle } from './saga.js';
 import { changeStatus, setFailure, setWork } from './status.js';
 
-/** Every node on its target, the cluster healthy: asked of the cluster, not of the run's own record. */
+/*
+ * The final checks and cleanup of every kind of run. The probe is the process that writes to the cluster
+ * throughout the run and records each acknowledged write.
+ */
+
+/**
+ * Verifies on the live cluster that all members are healthy and run their target versions. A node without an
+ * entry in `targets` must run its original version.
+ */
 export async function verifyEnd(
   run: Run,
   targets: Readonly<Record<string, string>>,
@@ -48,14 +56,14 @@ export async function verifyEnd(
   await compareAtEnd(run);
   if (hasConsumersToVerify(run)) await verifyConsumers(run);
   const { stall } = run.state;
-  // A run can still be rolled back as long as it has not begun to end.
+  // Fail on blocked writes here, while the run can still be rolled back.
   if (stall) {
-    const { code, message, remedy } = waitingWriters(stall);
+    const { code, message, remedy } = stallFailure(stall);
     failStep(code, message, remedy);
   }
 }
 
-const waitingWriters = ({ what: message, causes }: Stall) => ({
+const stallFailure = ({ what: message, causes }: Stall) => ({
   code: 'WRITES_WAIT',
   message,
   remedy:
@@ -64,16 +72,17 @@ const waitingWriters = ({ what: message, causes }: Stall) => ({
 });
 
 /**
- * The proof and the cleaning up, in every ending: stop the probe, read the write ledger back, give back what is
- * still borrowed. Lost writes fail the run whatever else went well.
+ * Ends a run, regardless of its outcome. Restarts stopped nodes, stops the probe and verifies its writes,
+ * tries a final write, runs the remaining undo actions, and writes the report. A lost write always fails the
+ * run.
  */
-export async function finish(run: Run, wanted: Ending): Promise<void> {
+export async function finish(run: Run, ending: Ending): Promise<void> {
   const { state } = run;
   setWork(state, 'finishing');
   await CancellationScope.nonCancellable(async () => {
-    let outcome = wanted;
-    run.ending = wanted;
-    await bringBack(run);
+    let outcome = ending;
+    run.ending = ending;
+    await restoreNodes(run);
     if (state.borrowed.some((b) => b.kind === 'probe')) {
       try {
         const place = state.probePlace;
@@ -90,7 +99,7 @@ export async function finish(run: Run, wanted: Ending): Promise<void> {
           `Checked the probe's writes: ${state.writes.acknowledged} acknowledged, ${state.writes.lost} lost`,
         );
       } catch (error) {
-        // Without a ledger there is no proof: a run that promised one has not completed.
+        // A run cannot succeed if its probe's writes could not be verified.
         const failure = failureOf(error);
         if (!failedWith(state)) setFailure(state, failure);
         addEvent(run, 'failure', `Could not check for lost writes: ${failure.message}`);
@@ -100,19 +109,19 @@ export async function finish(run: Run, wanted: Ending): Promise<void> {
     if (state.writes && state.writes.lost > 0) {
       outcome = 'failed';
       const { acknowledged, lost, groups } = state.writes;
-      const found = kindOf(state).acceptedLoss?.(state) ?? {
+      const failure = kindOf(state).acceptedLoss?.(state) ?? {
         code: 'WRITES_LOST',
         message: `the cluster lost ${lost} of ${acknowledged} acknowledged probe writes${groups ? `: ${lostByGroup(groups)}` : ''}`,
         remedy:
           'Application writes may also have been lost. Preserve every data directory, and search each node for the keys listed under `lostKeys` in summary.json.',
       };
-      setFailure(state, { ...found, at: now() });
+      setFailure(state, { ...failure, at: now() });
     }
     if (state.writes?.linearizability?.verdict === 'violated') {
       outcome = 'failed';
       const failure = {
         code: 'NOT_LINEARIZABLE',
-        message: `the history of ${state.writes.linearizability.operations} probe reads and writes is not linearizable${reasonOf(state.writes.linearizability)}`,
+        message: `the history of ${state.writes.linearizability.operations} probe reads and writes is not linearizable${reasonSuffix(state.writes.linearizability)}`,
         remedy:
           'Treat the cluster as inconsistent. Preserve every data directory and the probe history in the report directory, and identify the node that returned stale or incorrect data.',
         at: now(),
@@ -125,18 +134,18 @@ export async function finish(run: Run, wanted: Ending): Promise<void> {
     const stall = state.stall ?? state.probeStall;
     if (stall && outcome === 'completed') {
       outcome = 'failed';
-      setFailure(state, { ...waitingWriters(stall), at: now() });
+      setFailure(state, { ...stallFailure(stall), at: now() });
     }
     if (state.leftUndone.length > 0 && outcome === 'completed') outcome = 'failed';
-    await end(run, outcome);
+    await closeRun(run, outcome);
   });
 }
 
-async function bringBack(run: Run): Promise<void> {
-  // A run that has not begun to prepare has stopped nothing.
-  if (!run.procedure.bringBack || !run.state.steps.some((s) => s.id === 'prepare')) return;
+async function restoreNodes(run: Run): Promise<void> {
+  // No node is stopped before the `prepare` step.
+  if (!run.procedure.restoreNodes || !run.state.steps.some((s) => s.id === 'prepare')) return;
   try {
-    await run.procedure.bringBack(run);
+    await run.procedure.restoreNodes(run);
   } catch (error) {
     const { message, remedy, code } = failureOf(error);
     run.state.leftUndone.push({
@@ -147,8 +156,11 @@ async function bringBack(run: Run): Promise<void> {
   }
 }
 
-/** The outcome of a stage goes into its own report, and so does that of the pipeline after the last stage. */
-function settleStage(state: RunState, outcome: Ending): void {
+/**
+ * Records the outcome of a pipeline stage, and of the pipeline after its last stage, so that the report
+ * includes them.
+ */
+function recordStageOutcome(state: RunState, outcome: Ending): void {
   const { pipeline, plan } = state;
   const stage = pipeline?.stages[pipeline.stage];
   if (!pipeline || !stage) return;
@@ -157,15 +169,15 @@ function settleStage(state: RunState, outcome: Ending): void {
   if (nextStage(state) === undefined) pipeline.outcome = outcome;
 }
 
-const reasonOf = ({ reason }: { reason?: string }): string => (reason === undefined ? '' : `: ${reason}`);
+const reasonSuffix = ({ reason }: { reason?: string }): string => (reason === undefined ? '' : `: ${reason}`);
 
-async function end(run: Run, outcome: Ending): Promise<void> {
+async function closeRun(run: Run, outcome: Ending): Promise<void> {
   const { state } = run;
   state.step = undefined;
-  // The next stage of a pipeline begins with them.
+  // Keep the pauses for the next pipeline stage.
   if (isToPause(state)) state.pauses = pausesOf(state);
   changeStatus(state, { kind: 'ended', outcome, at: now(), failure: failedWith(state) });
-  settleStage(state, outcome);
+  recordStageOutcome(state, outcome);
   if (run.procedure.isResumable !== true || outcome === 'completed' || outcome === 'rolled-back')
     state.resumeHint = '';
   publish(state);

@@ -9,48 +9,59 @@ import { failStep, Overtaken } from './failure.js';
 import { recordVerdicts, remember } from './record.js';
 import { interruptible, type Run } from './run.js';
 
-interface Wait {
+/*
+ * Waits for gates, which are health conditions such as low replication lag or an intact quorum. The
+ * `awaitGates` activity polls the cluster and returns intermediate verdicts, so that the run's status can
+ * show them.
+ */
+
+interface GateOptions {
   /** Completes "wait until …" in the Temporal UI and in the timeout error. */
   readonly what: string;
   readonly gates: readonly Gate[];
   /** The default is `timeouts.gate`. */
   readonly timeoutMs?: number;
   readonly node?: NodeId;
+  /** Uses the short heartbeat timeout, so that a worker crash is detected quickly. */
   readonly urgent?: boolean;
-  /** In a migration: the cluster of the servers that gates ask about, and the pair of the streams. */
+  /**
+   * For a major upgrade, the cluster that node gates check and the pair of clusters that replication gates
+   * check.
+   */
   readonly on?: { readonly cluster: ClusterSpec; readonly pair: Pair };
-  /** What an operator does about a gate that holds; default: what is true of all. */
+  /** Advice for the operator if the wait times out. The default is generic. */
   readonly remedy?: string;
 }
 
 /**
- * Wait until every gate passes on one fresh observation; then that observation is returned.
- * A gate that does not pass within `timeoutMs` fails the step: time never opens a gate.
+ * Waits until all gates pass on the same fresh observation, and returns that observation. A timeout fails the
+ * step.
  */
-export async function passGates(run: Run, options: Wait): Promise<ClusterView | undefined> {
+export async function passGates(run: Run, options: GateOptions): Promise<ClusterView | undefined> {
   const call = options.urgent === true ? actUrgently : act;
   let input = waitFor(run, options);
   const limitMs = input.timeoutMs;
-  const began = Date.now();
+  const startedAt = Date.now();
   for (;;) {
     const wait = await interruptible(run, () => call('awaitGates', `Wait until ${options.what}`, input));
-    // A migration has the nodes of two clusters, and changes none of them.
+    // A major upgrade observes two clusters and does not track the progress of their nodes.
     if (wait.view && !options.on) remember(run, wait.view);
     recordVerdicts(run, wait.verdicts, wait.result !== 'timed-out');
     if (wait.result === 'passed') return wait.view;
-    if (wait.result === 'timed-out') refuse(run, wait.verdicts, options);
-    // The next turn of the loop puts that right, and then comes back to this step.
+    if (wait.result === 'timed-out') failOnTimeout(run, wait.verdicts, options);
+    // If the roles need reconciling, abandon the step. The next loop iteration reconciles them and selects it
+    // again.
     const reason = run.shielded ? undefined : run.procedure.whyReconcileFirst?.(run, wait.view);
     if (reason !== undefined) throw new Overtaken(reason);
-    const timeoutMs = Math.max(0, limitMs - (Date.now() - began));
+    const timeoutMs = Math.max(0, limitMs - (Date.now() - startedAt));
     input = { ...input, timeoutMs, reported: wait.verdicts, held: wait.held };
   }
 }
 
-/** What the waiter is given. With `timeoutMs: 0` it looks once. */
+/** Builds the input of the `awaitGates` activity. With `timeoutMs: 0`, the activity checks only once. */
 export const waitFor = (
   run: Run,
-  { gates, timeoutMs = run.settings.timeouts.gate, on }: Pick<Wait, 'gates' | 'timeoutMs' | 'on'>,
+  { gates, timeoutMs = run.settings.timeouts.gate, on }: Pick<GateOptions, 'gates' | 'timeoutMs' | 'on'>,
 ): Parameters<Activities['awaitGates']>[0] => ({
   ...run.target,
   ...on,
@@ -58,7 +69,7 @@ export const waitFor = (
     gate.gate === 'no-obstacles'
       ? {
           ...gate,
-          accepted: [...gate.accepted, ...opened(run)],
+          accepted: [...gate.accepted, ...expectedBlockers(run)],
           primaryStays: run.state.plan?.growth?.primaryStays,
         }
       : gate,
@@ -73,21 +84,21 @@ export const waitFor = (
 const unmetText = ({ name, verdict, observed, required }: GateVerdict): string =>
   `gate ${name} ${verdictTexts[verdict]}: ${observed} (required: ${required})`;
 
-function refuse(
+function failOnTimeout(
   { procedure, settings }: Run,
   verdicts: readonly GateVerdict[],
-  { what, timeoutMs = settings.timeouts.gate, node, remedy }: Wait,
+  { what, timeoutMs = settings.timeouts.gate, node, remedy }: GateOptions,
 ): never {
-  const held = verdicts.filter((v) => v.verdict !== 'pass');
+  const unmet = verdicts.filter((v) => v.verdict !== 'pass');
   failStep(
     'GATE_HELD',
-    `timed out after ${timeoutMs} ms waiting until ${what}: ${held.map(unmetText).join('; ')}`,
-    remedy ?? procedure.remedyOfGate ?? 'Fix the problem and retry the step, or roll back or abort the run.',
+    `timed out after ${timeoutMs} ms waiting until ${what}: ${unmet.map(unmetText).join('; ')}`,
+    remedy ?? procedure.gateRemedy ?? 'Fix the problem and retry the step, or roll back or abort the run.',
     node,
   );
 }
 
-/** Fail the step unless the single verdict of an activity is a pass. */
+/** Records a verdict returned by an activity, and fails the step unless it is a pass. */
 export function requirePass(run: Run, verdict: GateVerdict, code: string, remedy: string): void {
   recordVerdicts(run, [verdict]);
   if (verdict.verdict !== 'pass') {
@@ -95,9 +106,8 @@ export function requirePass(run: Run, verdict: GateVerdict, code: string, remedy
   }
 }
 
-/** Obstacles that are there only because the run has borrowed a setting. */
-const opened = ({ state }: Run): string[] => state.borrowed.flatMap((b) => b.opens ?? []);
+/** Returns the blockers caused by the run's own temporary overrides. Gates ignore them. */
+const expectedBlockers = ({ state }: Run): string[] => state.borrowed.flatMap((b) => b.opens ?? []);
 
-/** Nodes that this run keeps out of client routing. */
 const drainedNodes = (run: Run): NodeId[] =>
   run.state.borrowed.flatMap((b) => (b.kind === 'routing' && b.node !== undefined ? [b.node] : []));

@@ -5,22 +5,32 @@ import { isToPause } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import type { Run } from './run.js';
 
-const isOut = ({ status, withCaller }: NodeProgress): boolean =>
+/*
+ * Decides whether a pause or maintenance window may delay the next step of a run. A pause with an owner was
+ * requested by automation, such as a release train.
+ */
+
+const isOutOfService = ({ status, withCaller }: NodeProgress): boolean =>
   withCaller !== undefined || status === 'joining' || outOfService.includes(status);
 
-/** Rollbacks, and steps that finish what has begun, wait for no window. */
+/**
+ * Returns whether the step must ignore maintenance windows, because it rolls back or completes a partial
+ * change.
+ */
 export const cannotWait = (run: Run, node: NodeId | undefined): boolean =>
   isGoingBack(run.state) ||
   run.procedure.isHalfDone?.(run) === true ||
-  run.state.nodes.some((n) => n.id === node && isOut(n));
+  run.state.nodes.some((n) => n.id === node && isOutOfService(n));
 
-/** A person's pause holds whatever comes next. */
+/** Returns whether the run must pause before its next step. An operator's pause applies to every step. */
 export const isHeld = (run: Run): boolean => isPausedBy(run.state, undefined) || isHeldByOwner(run);
 
-/** That of a program holds no rollback and no repair. */
+/**
+ * Returns whether an owner's pause applies. It never delays a rollback or the completion of a partial change.
+ */
 export function isHeldByOwner(run: Run): boolean {
   const { state } = run;
-  const isOwned = isToPause(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
-  const isHalfDone = state.nodes.some(isOut) || state.switchovers.at(-1)?.result === 'failed';
-  return isOwned && !isHalfDone && !cannotWait(run, undefined);
+  const hasOwnerPause = isToPause(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
+  const isHalfDone = state.nodes.some(isOutOfService) || state.switchovers.at(-1)?.result === 'failed';
+  return hasOwnerPause && !isHalfDone && !cannotWait(run, undefined);
 }

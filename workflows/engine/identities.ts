@@ -9,10 +9,10 @@ import type { Run } from './run.js';
  * verify them. A step that replaces a node's data or host unpins that part first, and pins the new identity when it is done.
  */
 
-/** Pin what is not pinned yet. */
+/** Records the host and server identities that are not yet pinned. */
 export async function pinIdentities(run: Run, cluster: ClusterSpec): Promise<void> {
   if (!patched('identities-are-pinned')) return;
-  // A migration does not need access to every host.
+  // A major upgrade does not need access to every host.
   const input = { ...run.target, cluster, accessibleOnly: run.state.kind === 'StorageMigration' };
   store(run, await act('identifyNodes', `Record the identity of each node in ${cluster.name}`, input));
 }

@@ -7,31 +7,35 @@ import { whileProbeIsWatched } from './probe-stalls.js';
 import type { Run } from './run.js';
 import { safePoint } from './safe-point.js';
 
-/** Turn after turn, with a safe point before each, until nothing is left to do or nothing more can be done. */
-export const loop: typeof takeTurns = (run, forward, turnOnce) =>
-  whileProbeIsWatched(run, () => takeTurns(run, forward, turnOnce));
+/**
+ * The control loop of every kind of run. Calls `iterate`, which observes the cluster and executes one step,
+ * until the run completes, fails or is aborted. Pause, rollback and abort requests are applied between
+ * iterations.
+ */
+export const loop: typeof runIterations = (run, work, iterate) =>
+  whileProbeIsWatched(run, () => runIterations(run, work, iterate));
 
-async function takeTurns<R extends Run>(
+async function runIterations<R extends Run>(
   run: R,
-  forward: Work,
-  turnOnce: (run: R) => Promise<Answer | 'complete'>,
+  work: Work,
+  iterate: (run: R) => Promise<Answer | 'complete'>,
 ): Promise<Ending> {
   const { state } = run;
   for (;;) {
     try {
-      await safePoint(run, state.direction === 'forward' ? forward : 'rolling-back');
+      await safePoint(run, state.direction === 'forward' ? work : 'rolling-back');
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
       if (!(await turn(run))) return 'aborted';
       continue;
     }
-    const answer = await turnOnce(run);
-    switch (answer) {
+    const result = await iterate(run);
+    switch (result) {
       case 'done':
         break;
       case 'complete':
         if (state.direction === 'back') return 'rolled-back';
-        // A request that came in the last step takes effect as in any other.
+        // Iterate once more to apply a request that arrived during the last step.
         if (run.interrupt !== undefined) break;
         return 'completed';
       case 'abort':
@@ -43,8 +47,8 @@ async function takeTurns<R extends Run>(
 }
 
 /**
- * From now on the run's activities see the cluster with these nodes only: a node that is not a member yet, or not
- * any more, has nothing to say. `undefined`: every node that is declared.
+ * Restricts later activities to the given nodes, so that they ignore nodes that are not currently members.
+ * `undefined` selects all configured nodes.
  */
 export function focus(run: Run, nodes: readonly NodeId[] | undefined): void {
   const { cluster } = run.state.spec;
@@ -54,5 +58,5 @@ export function focus(run: Run, nodes: readonly NodeId[] | undefined): void {
   };
 }
 
-/** How long members that say nothing are looked at again before a run asks an operator. */
+/** How long unresponsive members are polled before the step fails. */
 export const patienceMs = 30_000;

@@ -4,18 +4,19 @@ import { failedWith, outcomeOf } from '../../core/run/status.js';
 import { outcomeTexts } from '../../core/run/wording.js';
 
 /**
- * What a run gives back at its end. A run that did not complete ends its workflow as failed, so that
- * Temporal's own lists and counters tell it; its state is the detail of the failure, see `temporal/executions.ts`.
+ * Returns the final state of a completed run. Any other outcome fails the workflow, so that Temporal's lists
+ * and metrics reflect it. The failure carries the state in its details, where `temporal/executions.ts` reads
+ * it.
  */
 export function outcome(state: RunState): RunState {
-  const ended = state.pipeline?.outcome ?? outcomeOf(state);
-  if (ended === 'completed') return state;
+  const ending = state.pipeline?.outcome ?? outcomeOf(state);
+  if (ending === 'completed') return state;
   const reasons = [(failedWith(state) ?? state.cause)?.message, (state.stall ?? state.probeStall)?.what];
-  const why = [...new Set(reasons)].filter(Boolean).join('; ');
-  const summary = `the run ${ended === 'running' ? 'did not finish' : outcomeTexts[ended]}`;
+  const reason = [...new Set(reasons)].filter(Boolean).join('; ');
+  const summary = `the run ${ending === 'running' ? 'did not finish' : outcomeTexts[ending]}`;
   throw ApplicationFailure.create({
-    type: ended,
-    message: why === '' ? summary : `${summary}: ${why}`,
+    type: ending,
+    message: reason === '' ? summary : `${summary}: ${reason}`,
     nonRetryable: true,
     details: [state],
   });

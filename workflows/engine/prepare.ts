@@ -14,14 +14,23 @@ import { holdData, runProbe, saveAndCompare } from './safeguards.js';
 import { borrow, manualUndo } from './saga.js';
 import { setFailure } from './status.js';
 
-/** A rollback makes no new objects: it uses those of the way forward, or does without. */
+/*
+ * The first two steps of every run: planning and preparation. Preparation creates scratch objects (temporary
+ * tables or keys) and starts the probe, a process that writes to them throughout the run to detect lost
+ * writes.
+ */
+
+/** A rollback never prepares. It uses the existing scratch objects and probe, if there are any. */
 export const needsPrepare = ({ state }: Run): boolean =>
   state.direction === 'forward' && !state.steps.some((s) => s.id === 'prepare' && s.result === 'done');
 
 export const prepareOnce = (run: Run): Promise<Answer> =>
   attempt(run, 'prepare', 'Prepare', undefined, () => prepare(run));
 
-/** Make our own objects in the cluster and start the probe. Nothing of the user's changes. */
+/**
+ * Locks the nodes, fetches packages, takes a backup if supported, and starts the test writes. User data is
+ * not changed.
+ */
 async function prepare(run: Run): Promise<void> {
   await holdData(run);
   await fetchArtifacts(run);
@@ -32,7 +41,7 @@ async function prepare(run: Run): Promise<void> {
 }
 
 async function fetchArtifacts(run: Run): Promise<void> {
-  const versions = run.procedure.needed?.(run) ?? {};
+  const versions = run.procedure.requiredVersions?.(run) ?? {};
   if (Object.keys(versions).length === 0 || !patched('artifacts-are-fetched')) return;
   addEvent(run, 'step', 'Making sure that the required packages or binaries are on each host');
   await act('fetchArtifacts', 'Fetch the required packages or binaries', { ...run.target, versions });
@@ -56,51 +65,55 @@ export async function startProbe(run: Run): Promise<void> {
   addEvent(run, 'probe', `Started the write probe with ${counted(writers, 'writer')}`);
 }
 
-/** Plan once. Returns how the run ends where nothing can or need be done. */
+/**
+ * Calls `plan` unless the run already has a plan. Returns the run's outcome if it must end now, or
+ * `undefined` if there are steps to execute.
+ */
 export async function planned(run: Run, plan: () => Promise<void>): Promise<Ending | undefined> {
   const { state } = run;
   if (state.plan) return undefined;
   addEvent(run, 'step', 'Running preflight checks and creating the plan');
-  const answer = await attempt(run, 'plan', 'Plan', undefined, plan);
-  if (answer !== 'done') return answer === 'abort' ? 'aborted' : 'failed';
-  const kind = kindOf(state);
+  const result = await attempt(run, 'plan', 'Plan', undefined, plan);
+  if (result !== 'done') return result === 'abort' ? 'aborted' : 'failed';
+  const kind = planKind(state);
   if (kind === 'possible') return undefined;
   return kind === 'done' ? 'completed' : 'failed';
 }
 
-const kindOf = ({ plan }: RunState): Plan['kind'] => plan?.kind ?? 'refused';
+const planKind = ({ plan }: RunState): Plan['kind'] => plan?.kind ?? 'refused';
 
 /**
- * Take a plan as the run's own; one that is refused, or is not the one that was read, is reported as the failure.
- * @param expected the hash of the plan that was read; `undefined`: none was
- * @param command by which one reads it again, e.g. `form plan`
+ * Stores a plan in the run state. Records a failure if the plan is refused or differs from the one that the
+ * operator reviewed.
+ * @param expectedHash The hash of the reviewed plan, if any.
+ * @param command The subcommand that shows the plan again, such as `form plan`.
  */
-export function acceptPlan(run: Run, made: Plan, expected: string | undefined, command: string): void {
+export function acceptPlan(run: Run, plan: Plan, expectedHash: string | undefined, command: string): void {
   const { state } = run;
-  const changed = expected !== undefined && expected !== made.hash;
-  state.plan = changed ? { ...made, kind: 'refused' } : made;
-  if (made.artifacts) {
-    // From here on the run installs nothing but what was planned, also when it goes on in another workflow execution.
-    Object.assign(state.spec.cluster.artifacts, made.artifacts);
-    Object.assign(run.target.cluster.artifacts, made.artifacts);
+  const changed = expectedHash !== undefined && expectedHash !== plan.hash;
+  state.plan = changed ? { ...plan, kind: 'refused' } : plan;
+  if (plan.artifacts) {
+    // Pin the planned artifacts, so that the run installs no others, even after continue-as-new.
+    Object.assign(state.spec.cluster.artifacts, plan.artifacts);
+    Object.assign(run.target.cluster.artifacts, plan.artifacts);
   }
   state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
   const refused = {
     code: 'PLAN_REFUSED',
-    message: made.refusals.map((r) => `${r.code}: ${r.message}`).join('; '),
-    remedy: [...new Set(made.refusals.map((r) => r.remedy))].join(' '),
+    message: plan.refusals.map((r) => `${r.code}: ${r.message}`).join('; '),
+    remedy: [...new Set(plan.refusals.map((r) => r.remedy))].join(' '),
     at: now(),
   };
   if (changed) {
-    const { code, message, remedy, at } = planChanged(made.hash, expected, command);
+    const { code, message, remedy, at } = planChanged(plan.hash, expectedHash, command);
     setFailure(
       state,
-      made.kind === 'refused'
+      plan.kind === 'refused'
         ? { code, message: `${message}; ${refused.message}`, remedy: `${refused.remedy} ${remedy}`, at }
         : { code, message, remedy, at },
     );
-  } else if (made.kind === 'refused') setFailure(state, refused);
-  addEvent(run, 'step', `Plan ${made.hash} ${planVerdicts[state.plan.kind]}`);
+  } else if (plan.kind === 'refused') setFailure(state, refused);
+  addEvent(run, 'step', `Plan ${plan.hash} ${planVerdicts[state.plan.kind]}`);
 }
 
 /** Creates the progress record of a planned node. */
@@ -114,9 +127,9 @@ const planVerdicts: Readonly<Record<Plan['kind'], string>> = {
   refused: 'was refused',
 };
 
-export const planChanged = (hash: string, expected: string, command: string): RunFailure => ({
+export const planChanged = (hash: string, expectedHash: string, command: string): RunFailure => ({
   code: 'PLAN_CHANGED',
-  message: `the plan has changed: its hash is now ${hash}, expected ${expected}`,
+  message: `the plan has changed: its hash is now ${hash}, expected ${expectedHash}`,
   remedy: `No steps were executed. Run \`rollgate ${command}\` again and review the new plan.`,
   at: now(),
 });

@@ -7,7 +7,13 @@ import { addEvent, recordError } from './record.js';
 import { type Run, writable } from './run.js';
 import { compensate } from './saga.js';
 
-/** Longer than a normal switchover or leader election. */
+/*
+ * Detects that a cluster has stopped accepting writes. During a run, the evidence comes from the probe, a
+ * process that writes continuously (`probePlace` is its location). At the end, the run attempts one more
+ * write.
+ */
+
+/** The threshold for a stall, which is longer than a normal switchover or leader election. */
 const stallAfterMs = 5000;
 /** The final write gets this time, or three times `probe.timeout` if that is longer. */
 const finalWriteMs = 15_000;
@@ -21,15 +27,15 @@ async function watchProbe(run: Run): Promise<void> {
   try {
     await condition(() => state.probePlace !== undefined);
     while (state.probePlace) {
-      const seen = await watch('watchProbe', 'Monitor the probe for stalled writes', {
+      const result = await watch('watchProbe', 'Monitor the probe for stalled writes', {
         runId: run.target.runId,
         place: state.probePlace,
         forMs: stallAfterMs,
         known: state.probeStall,
       });
-      state.probeStall = seen.kind === 'stalled' ? seen.stall : undefined;
-      if (seen.kind === 'stalled') addEvent(run, 'failure', capitalized(seen.stall.what));
-      else if (seen.kind === 'pass') addEvent(run, 'probe', 'The cluster is accepting writes again');
+      state.probeStall = result.kind === 'stalled' ? result.stall : undefined;
+      if (result.kind === 'stalled') addEvent(run, 'failure', capitalized(result.stall.what));
+      else if (result.kind === 'pass') addEvent(run, 'probe', 'The cluster is accepting writes again');
       else
         addEvent(
           run,
@@ -57,10 +63,10 @@ export async function tryFinalWrite(run: Run): Promise<void> {
       cluster: writable(run),
       timeoutMs: Math.max(finalWriteMs, 3 * run.settings.probe.timeout),
     });
-    const before = state.probeStall;
-    state.probeStall = stall && { ...stall, since: before?.since ?? stall.since };
+    const previous = state.probeStall;
+    state.probeStall = stall && { ...stall, since: previous?.since ?? stall.since };
     if (stall) addEvent(run, 'failure', capitalized(stall.what));
-    else if (before) addEvent(run, 'probe', 'The cluster is accepting writes again');
+    else if (previous) addEvent(run, 'probe', 'The cluster is accepting writes again');
   } catch (error) {
     state.leftUndone.push({
       what: 'could not perform the final test write',

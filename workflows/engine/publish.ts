@@ -3,23 +3,22 @@ import type { RunState } from '../../core/run/state.js';
 import type { Tone, ViewBlock, ViewLine } from '../../core/run/view-block.js';
 import { viewOf } from '../../core/run/view.js';
 
-/** Show the run in the Temporal UI: the node table, what it waits for, and what to do. */
+/** Displays the run's status, node table and suggested commands in the Temporal UI. */
 export function publish(state: RunState): void {
   setCurrentDetails(describe(state));
 }
 
 /**
- * The view of a run as Markdown, as the Temporal UI renders it; its first lines matter most, the rest may be cut off.
- *
- * @param at now, ISO 8601
+ * Renders a run as Markdown. The most important lines come first, because the UI may cut off the rest.
+ * @param at The current time in ISO 8601 format.
  */
 export const describe = (state: RunState, at: string = new Date().toISOString()): string =>
   viewOf(state, at).map(markdownOf).join('\n\n');
 
 export function markdownOf(block: ViewBlock): string {
   if (block.kind === 'table') {
-    // The UI leaves no room between columns; an em space is not trimmed as others are.
-    const spaced = (cells: readonly string[]): string[] => cells.map((cell) => `${asText(cell)}\u2003`);
+    // The UI has no padding between columns. Unlike ordinary spaces, an em space is not trimmed.
+    const spaced = (cells: readonly string[]): string[] => cells.map((cell) => `${escapeText(cell)}\u2003`);
     const rows = [
       spaced(block.head),
       // Headings are centered by default, while cells are left-aligned.
@@ -29,23 +28,31 @@ export function markdownOf(block: ViewBlock): string {
     return rows.map((cells) => `| ${cells.map((c) => c.replaceAll('|', '\\|')).join(' | ')} |`).join('\n');
   }
   const [first, ...others] = block.lines;
-  if (first?.tone === 'title') return [`### ${asText(first.text)}`, '', ...hardLines(others)].join('\n');
-  return hardLines(block.lines).join('\n');
+  if (first?.tone === 'title')
+    return [`### ${escapeText(first.text)}`, '', ...renderLines(others)].join('\n');
+  return renderLines(block.lines).join('\n');
 }
 
-/** Each line stands on its own; what must be seen is bold, and commands are code. */
-const hardLines = (lines: readonly ViewLine[]): string[] =>
+/** Renders lines with hard breaks (two trailing spaces), important text in bold, and commands as code. */
+const renderLines = (lines: readonly ViewLine[]): string[] =>
   lines.map(({ text, tone }, i) => {
-    const bare = text.trim();
-    const isCommand = bare.startsWith('rollgate ') && !/[`\n]/.test(bare);
-    const shown = isCommand ? `\`${bare}\`` : loud.includes(tone) ? `**${asText(bare)}**` : asText(bare);
-    return i === lines.length - 1 ? shown : `${shown}  `;
+    const trimmed = text.trim();
+    const isCommand = trimmed.startsWith('rollgate ') && !/[`\n]/.test(trimmed);
+    const rendered = isCommand
+      ? `\`${trimmed}\``
+      : boldTones.includes(tone)
+        ? `**${escapeText(trimmed)}**`
+        : escapeText(trimmed);
+    return i === lines.length - 1 ? rendered : `${rendered}  `;
   });
 
-const loud: readonly Tone[] = ['attention', 'bad', 'busy', 'good'];
+const boldTones: readonly Tone[] = ['attention', 'bad', 'busy', 'good'];
 
-/** Reasons, names and the words of servers are no Markdown. An underscore inside a word means nothing there. */
-const asText = (text: string): string =>
+/**
+ * Joins lines and escapes Markdown punctuation, HTML entities and underscores. An underscore inside a word
+ * has no meaning and is left alone.
+ */
+const escapeText = (text: string): string =>
   text
     .replace(/\s*[\r\n]\s*/g, ' ')
     .replace(/[\\`*[\]<~]|&(?=#?\w+;)|(?<![\p{L}\p{N}])_|_(?![\p{L}\p{N}])/gu, '\\$&');

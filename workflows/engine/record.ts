@@ -9,11 +9,17 @@ import { publish } from './publish.js';
 import type { Run } from './run.js';
 import { setWork } from './status.js';
 
+/*
+ * Records events, node progress, lag samples and gate verdicts in the run state, from which the status and
+ * report are rendered. The timeline and samples are bounded, because the state must fit in a Temporal
+ * payload.
+ */
+
 const maxTimeline = 1500;
 
 const maxSamples = 900;
 
-/** @param at when the event happened, if an activity reports it afterwards; ISO 8601 */
+/** Adds an event to the timeline. Pass `at` (ISO 8601) if an activity reports the event after it happened. */
 export function addEvent(
   run: Run,
   kind: TimelineEvent['kind'],
@@ -54,9 +60,9 @@ export const notBefore = (earliest: string, at: string | undefined): string | un
   at !== undefined && Date.parse(at) < Date.parse(earliest) ? earliest : at;
 
 export function progressOf(run: Run, node: NodeId): NodeProgress {
-  const found = run.state.nodes.find((n) => n.id === node);
+  const progress = run.state.nodes.find((n) => n.id === node);
   const remedy = 'This is a bug in rollgate. Report it, and include the worker log.';
-  return found ?? failStep('INTERNAL', `the run has no progress record for node ${node}`, remedy);
+  return progress ?? failStep('INTERNAL', `the run has no progress record for node ${node}`, remedy);
 }
 
 export function setStatus(run: Run, node: NodeId, status: NodeProgress['status'], reason?: string): void {
@@ -93,7 +99,7 @@ function upgradeVerb(state: Run['state'], node: NodeId): string {
   return isDowngrade ? 'Downgrading' : 'Upgrading';
 }
 
-/** Keep what an observation showed, for status and report. */
+/** Records the versions, roles, feature levels and lag from an observation. */
 export function remember(run: Run, view: ClusterView): void {
   const { state } = run;
   for (const node of nodesOf(view)) {
@@ -108,21 +114,25 @@ export function remember(run: Run, view: ClusterView): void {
     if (lag !== undefined) state.samples.push({ at: view.observedAt, node: node.id, lag });
   }
   if (state.samples.length > maxSamples) {
-    // Thin evenly rather than forget the beginning. Whole observations go, so that nodes stay comparable.
+    // Drop every second observation, so that the samples still cover the whole run and all nodes share the
+    // same times.
     const times = [...new Set(state.samples.map((s) => s.at))].filter((_, i) => i % 2 === 1);
     state.samples = state.samples.filter((s) => !times.includes(s.at));
   }
 }
 
-/** Keep the latest verdict of each gate and node; a gate that stopped passing or began to is an event. */
+/**
+ * Stores the latest verdict per gate and node, and adds an event when a verdict changes to anything but a
+ * pass.
+ */
 export function recordVerdicts(run: Run, verdicts: readonly GateVerdict[], isWaiting = false): void {
   for (const verdict of verdicts) {
-    const at = run.state.gates.findIndex((g) => g.name === verdict.name && g.node === verdict.node);
-    const before = at < 0 ? undefined : run.state.gates[at];
-    if (at < 0) run.state.gates.push(verdict);
-    else run.state.gates[at] = verdict;
-    // A soak that is counting is no event.
-    if (verdict.verdict !== 'pass' && before?.verdict !== verdict.verdict && verdict.name !== 'soak-held') {
+    const index = run.state.gates.findIndex((g) => g.name === verdict.name && g.node === verdict.node);
+    const previous = index < 0 ? undefined : run.state.gates[index];
+    if (index < 0) run.state.gates.push(verdict);
+    else run.state.gates[index] = verdict;
+    // The soak gate is expected to block until its period is over.
+    if (verdict.verdict !== 'pass' && previous?.verdict !== verdict.verdict && verdict.name !== 'soak-held') {
       const gate = isWaiting
         ? `Waiting for gate ${verdict.name}`
         : `Gate ${verdict.name} ${verdictTexts[verdict.verdict]}`;

@@ -5,16 +5,21 @@ import type { Run } from './run.js';
 import { holdData, runProbe, saveAndCompare } from './safeguards.js';
 import { hasCompensation } from './saga.js';
 
-/** A wait of more than this is worth giving back probe and timers for, ms. The lease of the probe lasts a day. */
+/*
+ * Suspends a run during a long pause or a wait for a maintenance window, and reactivates it afterward.
+ * `state.restingSince` is set while the run is suspended.
+ */
+
+/** A run is suspended for waits longer than this. The write probe's lease would expire after a day. */
 export const longWaitMs = 3_600_000;
 
-/** Whether no step has changed anything of the user's so far. */
+/** Returns whether no step other than `prepare` has completed. */
 export const isAtStart = ({ state }: Run): boolean =>
   state.steps.every((s) => s.id === 'prepare' || s.result !== 'done');
 
 /**
- * Before a long wait: the probe stops, and the machines get their own updates again. The data stays the run's, and the
- * journals of the probe go on later.
+ * Stops the write probe and re-enables automatic package updates on the hosts. The nodes stay locked, and the
+ * probe later continues its journals.
  */
 export async function rest(run: Run): Promise<void> {
   const { state, target } = run;
@@ -22,7 +27,7 @@ export async function rest(run: Run): Promise<void> {
   if (state.restingSince !== undefined || !hasAnythingToStop) return;
   state.restingSince = now();
   if (hasCompensation(run, 'probe')) {
-    await unlessItFails(run, 'Could not stop the write probe', async () => {
+    await bestEffort(run, 'Could not stop the write probe', async () => {
       await act('stopProbe', 'Stop the write probe while the run is waiting', {
         ...target,
         place: state.probePlace,
@@ -31,7 +36,7 @@ export async function rest(run: Run): Promise<void> {
     });
   }
   if (!hasCompensation(run, 'data-lock')) return;
-  await unlessItFails(run, 'Could not re-enable automatic package updates on one or more hosts', () =>
+  await bestEffort(run, 'Could not re-enable automatic package updates on one or more hosts', () =>
     act('releaseData', 'Re-enable automatic package updates while the run is waiting', {
       ...target,
       cluster: state.spec.cluster,
@@ -40,37 +45,40 @@ export async function rest(run: Run): Promise<void> {
   );
 }
 
-/** Take again what {@link rest} has given back. */
+/** Reverts {@link suspend}. After a shorter wait, it still ensures that the probe is running. */
 export async function wake(run: Run): Promise<void> {
   const { state } = run;
-  const rests = state.restingSince !== undefined;
-  if (!rests && run.hasWaited !== true) return;
-  if (rests && hasCompensation(run, 'data-lock')) await holdData(run);
-  // That of the start may be weeks old.
+  const isSuspended = state.restingSince !== undefined;
+  if (!isSuspended && run.hasWaited !== true) return;
+  if (isSuspended && hasCompensation(run, 'data-lock')) await holdData(run);
+  // The initial backup may be weeks old by now.
   if (state.direction === 'forward' && state.backups.length > 0 && isAtStart(run))
     await saveAndCompare(run, 'after-waiting');
   if (hasCompensation(run, 'probe')) {
     await runProbe(run, 'Ensure that the write probe is running');
-    if (rests) addEvent(run, 'probe', 'Restarted the write probe');
+    if (isSuspended) addEvent(run, 'probe', 'Restarted the write probe');
   }
   state.restingSince = undefined;
   run.hasWaited = false;
 }
 
-/** A rollback or a repair is not kept from its work by a probe that does not start. */
+/**
+ * Reactivates a suspended run but only records errors, so that a probe failure cannot block a rollback or
+ * repair.
+ */
 export async function wakeIfItCan(run: Run): Promise<void> {
   if (run.state.restingSince === undefined) return;
-  await unlessItFails(
+  await bestEffort(
     run,
     'Continuing the run without confirming that the write probe restarted and automatic package updates are suspended',
     () => wake(run),
   );
 }
 
-async function unlessItFails(run: Run, otherwise: string, body: () => Promise<unknown>): Promise<void> {
+async function bestEffort(run: Run, context: string, body: () => Promise<unknown>): Promise<void> {
   try {
     await body();
   } catch (error) {
-    recordError(run, otherwise, error);
+    recordError(run, context, error);
   }
 }

@@ -12,113 +12,134 @@ import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { Interrupted, now } from './failure.js';
 
-/** What the operator has asked for that ends the procedure in progress. */
+/*
+ * Defines the in-memory context of a run and the hooks through which each kind of run customizes the shared
+ * engine. The helpers at the end determine which waits an operator's rollback or abort can cancel.
+ */
+
+/** An operator request that interrupts the current step. */
 type Interrupt = 'rollback' | 'abort';
 
-/** The answer of an operator to a blocked run. */
+/** An operator's decision for a run that a failed step has blocked. */
 export type Unblock = 'retry' | 'skip' | Interrupt;
 
-/** What only one kind of run knows of how it is run and undone; what people are told of it is in `core/kinds/`. */
+/** The hooks that are specific to one kind of run. Its planning and presentation are in `core/kinds/`. */
 export interface Procedure<S extends RunState = RunState> {
-  /** From here on the run goes back: the next turn of its loop decides how. */
-  goBack(run: Run<S>, cause: 'operator' | 'failure'): void;
+  /** Switches the run to rolling back. The following loop iterations perform the rollback. */
+  rollBack(run: Run<S>, cause: 'operator' | 'failure'): void;
   /** Lists the tasks that remain for the operator, beyond the ledger, when an automatic rollback fails. */
   remainingWork?(run: Run<S>): FollowUp[];
-  /** Whether a failure must wait for an operator, whatever the spec says: the run can neither turn nor end. */
-  mustWait?(run: Run<S>): boolean;
-  /** Why a request to turn back or to end cannot take effect now, or `undefined`. */
-  objectionTo?(run: Run<S>, request: Interrupt): string | undefined;
-  /** What an operator may leave undone other than the replacement of a node. */
-  readonly leave?: { objection(run: Run<S>): string | undefined; take?(run: Run<S>): void };
-  /** See to it that a node takes writes. */
-  settle?(run: Run<S>): Promise<void>;
-  /** See to it that a node takes writes for as long as the run waits for an operator. */
-  meanwhile?<T>(run: Run<S>, wait: () => Promise<T>): Promise<T>;
-  /** Bring back, at every end, what was stopped. */
-  bringBack?(run: Run<S>): Promise<void>;
-  /** Take back what only this kind of run does. */
+  /** Returns whether a failure must wait for an operator even if `onFailure` is `rollback`. */
+  needsOperator?(run: Run<S>): boolean;
+  /** Returns the reason for rejecting a rollback or abort request, or `undefined` to allow it. */
+  whyRejected?(run: Run<S>, request: Interrupt): string | undefined;
+  /** Validates and applies `skip` requests. By default, only the upgrade of a node can be skipped. */
+  readonly skip?: { whyRejected(run: Run<S>): string | undefined; apply?(run: Run<S>): void };
+  /** Ensures that each replication group has a writable primary. */
+  reconcile?(run: Run<S>): Promise<void>;
+  /** Wraps a long wait, such as for an operator, to keep the cluster writable during it. */
+  duringWait?<T>(run: Run<S>, wait: () => Promise<T>): Promise<T>;
+  /** Returns stopped nodes to service when the run ends, regardless of the outcome. */
+  restoreNodes?(run: Run<S>): Promise<void>;
+  /** Executes an undo action that is specific to this kind of run. */
   undo?(run: Run<S>, compensation: KindCompensation): Promise<void>;
-  /** The cluster of a node, where it is not the run's own. */
+  /** Returns the cluster that contains a node, or `undefined` for the run's own cluster. */
   clusterOf?(run: Run<S>, node: NodeId | undefined): ClusterSpec | undefined;
-  /** The cluster that takes the writes, where it is not the run's own. */
-  writable?(run: Run<S>): ClusterSpec | undefined;
-  /** The clusters that have scratch objects at the end; default: the run's own. */
-  scratchOn?(run: Run<S>): readonly { readonly what: string; readonly cluster?: ClusterSpec }[];
-  /** Node → the versions whose software must be on its machine before any node is touched; default: none. */
-  needed?(run: Run<S>): Readonly<Record<NodeId, readonly string[]>>;
-  /** Nodes whose copies are given up, so that they are not compared. */
-  uncompared?(run: Run<S>): ClusterSpec['nodes'];
-  /** Where the probe finds the primary, beside what the step in progress sees. */
-  probed?(run: Run<S>): { readonly cluster?: ClusterSpec; readonly also?: ClusterSpec };
-  /** Why the step in progress does not fit what is seen while it waits for a gate. */
+  /** Returns the cluster that accepts writes, or `undefined` for the run's own cluster. */
+  writableCluster?(run: Run<S>): ClusterSpec | undefined;
+  /**
+   * Lists the clusters from which temporary test data must be removed. The default is the run's own cluster.
+   */
+  scratchClusters?(run: Run<S>): readonly { readonly what: string; readonly cluster?: ClusterSpec }[];
+  /** Returns the versions to fetch to each node's host before any node is changed. */
+  requiredVersions?(run: Run<S>): Readonly<Record<NodeId, readonly string[]>>;
+  /** Returns the nodes to exclude from data comparisons. */
+  excludedFromComparison?(run: Run<S>): ClusterSpec['nodes'];
+  /**
+   * Returns the clusters in which the write probe searches for the primary, if they differ from `run.target`.
+   */
+  probeTarget?(run: Run<S>): { readonly cluster?: ClusterSpec; readonly also?: ClusterSpec };
+  /** Returns a reason to abandon a gate wait and reconcile the roles, or `undefined` to keep waiting. */
   whyReconcileFirst?(run: Run<S>, view: ClusterView | undefined): string | undefined;
-  /** Codes of failures that say no more than that the cluster has changed: the run decides anew. */
-  readonly overtakenBy?: readonly string[];
-  /** Whether the caller does the work on a node, and not the run. */
+  /** Error codes that only mean that the cluster changed. The run selects a step again instead of failing. */
+  readonly obsoleteStepCodes?: readonly string[];
+  /** Returns whether the caller (an operator or external tool) performs the maintenance on drained nodes. */
   isByCaller?(run: Run<S>): boolean;
-  /** What an operator does about a gate that does not pass. */
-  readonly remedyOfGate?: string;
-  /** Whether clients are without something until the next step is done, though no node is out of service. */
+  /** Advice for the operator when a gate times out. */
+  readonly gateRemedy?: string;
+  /**
+   * Returns whether a partial change must be completed without delay, although no node is marked as out of
+   * service.
+   */
   isHalfDone?(run: Run<S>): boolean;
-  /** Whether another run goes on from where this one has stopped. */
+  /** Set if a later run can resume the work of an unfinished one. */
   readonly isResumable?: true;
 }
 
-/** One run in memory: its state, and what only lives between two safe points. */
+/** The context of a run. Only `state` survives continue-as-new. */
 export interface Run<S extends RunState = RunState> {
   readonly state: S;
   readonly procedure: Procedure<S>;
-  /** The input with which this workflow goes on after continue-as-new. */
-  carry(state: S): InputOfEvery;
-  /** What the user has set; a caller may change how long its node may take to catch up. */
+  /** Builds the workflow input for continue-as-new. */
+  nextInput(state: S): InputOfEvery;
+  /** The settings from the run's document. A `rejoin` request can override the rejoin timeout. */
   settings: RunSettings;
-  /** The cluster as the step in progress sees it: a formation has more members with each stage. */
+  /** The common input of activities. Its node list follows membership changes (see `targetNodes`). */
   target: Target;
   interrupt?: Interrupt;
   unblock?: Unblock;
-  /** The operator's verdict on the approval that waits. */
+  /** The operator's response to the pending approval request. */
   verdict?: 'approved' | 'rejected';
-  /** The caller has said that its node is back. */
-  isBack?: boolean;
-  /** The wait that an interrupt may end at once; nothing else is ever cancelled. */
-  waiting?: CancellationScope;
-  /** The wait that no request interrupts, unless writers wait in vain meanwhile. */
-  underway?: CancellationScope;
-  /** The step in progress has not disturbed a client yet. `drained`: its node is out of a routing that there is not. */
-  unbegun?: 'untouched' | 'drained';
-  /** A step has waited for its window, and the next one has not seen to the probe yet: its lease may be over. */
+  /** Set by a `rejoin` request, which reports that external maintenance has finished. */
+  rejoinRequested?: boolean;
+  /** The current wait, if a rollback or abort request can cancel it immediately. */
+  interruptibleWait?: CancellationScope;
+  /** The current wait, if a request can cancel it only while writes are stalled. */
+  shieldedWait?: CancellationScope;
+  /**
+   * Set until the current step first affects clients, so that it can still be postponed. `drained` means that
+   * its node was drained without any effect, because no proxy routes to it.
+   */
+  deferrable?: 'untouched' | 'drained';
+  /**
+   * Set after a wait for a maintenance window, until the run has checked the probe, whose lease may have
+   * expired.
+   */
   hasWaited?: boolean;
-  /** Who led and who followed when a run that waits looked last. */
+  /** The replication roles that were last observed during a wait. */
   roles?: string;
-  /** How the run is about to end: it waits for little any more, and for nothing once it is aborted. */
+  /**
+   * The expected outcome, set during cleanup. Waits for a primary are then limited, or skipped after an
+   * abort.
+   */
   ending?: Ending;
-  /** No request of an operator takes effect now: a switchover is under way and ends within its own time. */
+  /** Whether operator requests are deferred, as during a switchover, which has its own timeout. */
   shielded: boolean;
 }
 
-/** The target of an activity that asks about a node. */
+/** Returns the activity target for the cluster that contains `node`. */
 export function targetOf(run: Run, node: NodeId | undefined): Target {
   const cluster = run.procedure.clusterOf?.(run, node);
   return cluster ? { ...run.target, cluster } : run.target;
 }
 
-/** The cluster that takes the writes, as the run has made it. */
-export const writable = (run: Run): ClusterSpec => run.procedure.writable?.(run) ?? run.target.cluster;
+/** Returns the cluster that currently accepts writes. */
+export const writable = (run: Run): ClusterSpec => run.procedure.writableCluster?.(run) ?? run.target.cluster;
 
 export const runOf = <S extends RunState>(
   state: S,
   procedure: Procedure<S>,
-  carry: Run<S>['carry'],
+  nextInput: Run<S>['nextInput'],
 ): Run<S> => ({
   state,
   procedure,
-  carry,
+  nextInput,
   settings: documentOf(state.spec),
   target: { cluster: state.spec.cluster, runId: state.run.id, identities: state.identities },
   shielded: false,
 });
 
-/** The state of a run that has done nothing yet, but for what only its kind has. */
+/** Creates the initial state fields that all kinds of run share. */
 export function newState<S extends RunState>(
   spec: S['spec'],
 ): RunRecord & { readonly kind: S['kind']; readonly spec: S['spec'] } {
@@ -156,21 +177,24 @@ export function newState<S extends RunState>(
   };
 }
 
-/** Leave the procedure in progress if the operator has asked for a rollback or an abort. */
+/** Throws `Interrupted` if an operator has requested a rollback or abort. */
 export function checkInterrupt(run: Run): void {
   if (run.interrupt !== undefined) throw new Interrupted(run.interrupt);
 }
 
-/** Wait for something that an operator's rollback or abort may end at once. */
+/**
+ * Runs `wait`, and throws `Interrupted` if a rollback or abort cancels it. In a shielded section, that
+ * happens only while writes are stalled.
+ */
 export async function interruptible<T>(run: Run, wait: () => Promise<T>): Promise<T> {
   if (run.shielded) {
-    const answer = await unlessStalled(run, async () => ({ of: await wait() }));
-    if (!answer) throw new Interrupted(run.interrupt ?? '');
-    return answer.of;
+    const result = await unlessStalled(run, async () => ({ value: await wait() }));
+    if (!result) throw new Interrupted(run.interrupt ?? '');
+    return result.value;
   }
   checkInterrupt(run);
   const scope = new CancellationScope();
-  run.waiting = scope;
+  run.interruptibleWait = scope;
   try {
     return await scope.run(wait);
   } catch (error) {
@@ -178,46 +202,52 @@ export async function interruptible<T>(run: Run, wait: () => Promise<T>): Promis
       throw new Interrupted(run.interrupt);
     throw error;
   } finally {
-    run.waiting = undefined;
+    run.interruptibleWait = undefined;
   }
 }
 
 /**
- * A wait that a request ends where everything else is shielded.
- * @returns `undefined`: a request has come, which takes effect later unless it ends the run
+ * Runs a wait that a rollback or abort request cancels even in a shielded section. Returns `undefined` if it
+ * was canceled; the request stays pending.
  */
 export const unlessAsked = <T>(run: Run, wait: () => Promise<T>): Promise<T | undefined> =>
-  until(run, 'waiting', wait);
+  runCancelable(run, 'interruptibleWait', wait);
 
-/** A wait that a request ends only while writers wait too: for them it may be the only way out. */
+/**
+ * Runs a wait that a request cancels only while writes are stalled, because that may be the only way to
+ * unblock them. Returns `undefined` if it was canceled.
+ */
 export const unlessStalled = <T>(run: Run, wait: () => Promise<T>): Promise<T | undefined> =>
-  until(run, 'underway', wait);
+  runCancelable(run, 'shieldedWait', wait);
 
-async function until<T>(
+async function runCancelable<T>(
   run: Run,
-  place: 'waiting' | 'underway',
+  slot: 'interruptibleWait' | 'shieldedWait',
   wait: () => Promise<T>,
 ): Promise<T | undefined> {
   const scope = new CancellationScope();
-  run[place] = scope;
+  run[slot] = scope;
   try {
     return await scope.run(wait);
   } catch (error) {
     if (isCancellation(error) && scope.consideredCancelled) return undefined;
     throw error;
   } finally {
-    run[place] = undefined;
+    run[slot] = undefined;
   }
 }
 
-/** Give up the wait under way if an operator turns the run while writers wait. @returns whether it was given up */
+/**
+ * Cancels the shielded wait if writes are stalled and a rollback or abort is pending. Returns whether it did
+ * so.
+ */
 export function yieldToWriters(run: Run): boolean {
-  if (run.interrupt === undefined || !run.state.stall || !run.underway) return false;
-  run.underway.cancel();
+  if (run.interrupt === undefined || !run.state.stall || !run.shieldedWait) return false;
+  run.shieldedWait.cancel();
   return true;
 }
 
-/** Run what an operator's request must not interrupt; the request takes effect at the next safe point. */
+/** Runs a critical section. Operator requests are deferred until the next safe point between steps. */
 export async function shielded<T>(run: Run, body: () => Promise<T>): Promise<T> {
   run.shielded = true;
   try {
@@ -227,8 +257,8 @@ export async function shielded<T>(run: Run, body: () => Promise<T>): Promise<T> 
   }
 }
 
-/** The target of an activity that is about a node which the step in progress may not see any more. */
+/** Returns the activity target extended by `node`, which may not be a current member. */
 export const targetWith = (run: Run, node: NodeId): Target => {
-  const seen = [node, ...run.target.cluster.nodes.map((n) => n.id)];
-  return { ...run.target, cluster: withOnly(run.state.spec.cluster, seen) };
+  const nodes = [node, ...run.target.cluster.nodes.map((n) => n.id)];
+  return { ...run.target, cluster: withOnly(run.state.spec.cluster, nodes) };
 };

@@ -14,9 +14,14 @@ import { longWaitMs, rest } from './rest.js';
 import { checkInterrupt, type Run, type Unblock } from './run.js';
 import { changeStatus, openOf, setWork } from './status.js';
 
+/*
+ * The places where a run waits for outside input: a pause, an approval, the end of external maintenance, or a
+ * decision about a failed step. The handlers in `controls.ts` set the fields that end these waits.
+ */
+
 /**
- * Between two steps, where nothing is half done: a paused run waits here, a rollback or an abort begins here,
- * and a long history is exchanged for a new one here.
+ * Runs between two steps. Waits while the run is paused, and continues as new if the history is long.
+ * @throws Interrupted if a rollback or abort is pending.
  */
 export async function safePoint(run: Run, work: Work): Promise<void> {
   const { state } = run;
@@ -29,36 +34,39 @@ export async function safePoint(run: Run, work: Work): Promise<void> {
   setWork(state, work);
   if (workflowInfo().continueAsNewSuggested) {
     await condition(allHandlersFinished);
-    // A request that came meanwhile is not part of the state: it takes effect here, before the history changes.
+    // A pending interrupt is not stored in the state, so continue-as-new would lose it.
     checkInterrupt(run);
-    await continueAsNew<(input: unknown) => Promise<RunState>>(run.carry(state));
+    await continueAsNew<(input: unknown) => Promise<RunState>>(run.nextInput(state));
   }
 }
 
-/** Returns when the run may go on, or needs a new history. */
+/**
+ * Waits until the run is resumed or interrupted. During a pause by automation, it also returns when
+ * continue-as-new is due.
+ */
 export async function hold(run: Run, work: Work): Promise<void> {
   const { state } = run;
-  const show = (): void => {
+  const showPaused = (): void => {
     if (isHeld(run)) changeStatus(state, { kind: 'paused', work, failure: failedWith(state) });
   };
-  const byPerson = (): boolean => isPausedBy(state, undefined);
+  const byOperator = (): boolean => isPausedBy(state, undefined);
   const isOver = (): boolean => !isHeld(run) || run.interrupt !== undefined;
   state.proceeding = undefined;
-  show();
+  showPaused();
   addEvent(run, 'step', 'Paused before the next step');
   while (!isOver()) {
-    if (byPerson()) {
-      // A person may be working on the nodes: nothing is put right behind their back.
-      show();
-      await condition(() => !byPerson() || run.interrupt !== undefined);
+    if (byOperator()) {
+      // The operator may be working on the nodes, so do not reconcile them during this pause.
+      showPaused();
+      await condition(() => !byOperator() || run.interrupt !== undefined);
       continue;
     }
-    if (await attend(run, show, () => isOver() || byPerson(), longWaitMs)) await rest(run);
+    if (await attend(run, showPaused, () => isOver() || byOperator(), longWaitMs)) await rest(run);
     if (workflowInfo().continueAsNewSuggested) return;
   }
 }
 
-/** Wait for an operator's approval of a step; its expiry is a rejection. */
+/** Waits for an operator to approve a step. Fails the step if the request is rejected or expires. */
 export async function awaitApproval(run: Run, step: string, title: string): Promise<void> {
   const { state } = run;
   if (state.approved.includes(step)) return;
@@ -74,14 +82,11 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   );
   delete run.verdict;
   state.proceeding = undefined;
-  const answered = await condition(
-    () => run.verdict !== undefined || run.interrupt !== undefined,
-    expireAfter,
-  );
+  const inTime = await condition(() => run.verdict !== undefined || run.interrupt !== undefined, expireAfter);
   changeStatus(state, openOf(state));
   checkInterrupt(run);
   const remedy = 'Retry the step to request approval again, or roll back or abort the run.';
-  if (!answered) {
+  if (!inTime) {
     state.decisions.push({
       action: 'approval-expired',
       by: 'rollgate',
@@ -102,7 +107,7 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   state.approved.push(step);
 }
 
-/** Wait until whoever has taken a node over says that it is back. */
+/** Waits for the `rejoin` request that ends the external maintenance of a node. */
 export async function awaitCaller(run: Run, node: NodeId): Promise<void> {
   const { state } = run;
   const since = state.nodes.find((n) => n.id === node)?.withCaller ?? now();
@@ -115,22 +120,23 @@ export async function awaitCaller(run: Run, node: NodeId): Promise<void> {
     `${node} is out of service and ready for maintenance. When it is back up, run: ${state.resumeHint}`,
     node,
   );
-  await condition(() => run.isBack === true || run.interrupt !== undefined);
-  delete run.isBack;
+  await condition(() => run.rejoinRequested === true || run.interrupt !== undefined);
+  delete run.rejoinRequested;
   state.resumeHint = resumeHint;
   if (state.status.kind === 'waiting-for-caller') changeStatus(state, openOf(state));
   checkInterrupt(run);
 }
 
+/** Reads the verdict through a function, because TypeScript narrows it to `undefined` after `delete`. */
 const verdictOf = (run: Run): Run['verdict'] => run.verdict;
 
-/** Block a run whose step has failed until an operator decides. */
+/** Blocks the run after a failed step, and returns the operator's decision. */
 export async function awaitUnblock(run: Run, failure: RunFailure): Promise<Unblock> {
   run.unblock = run.interrupt;
   changeStatus(run.state, { ...openOf(run.state), kind: 'blocked', failure });
   await condition(() => run.unblock !== undefined);
-  const answer = run.unblock;
+  const decision = run.unblock;
   run.unblock = undefined;
-  if (answer === undefined) throw new Interrupted('the run was unblocked without an operator decision');
-  return answer;
+  if (decision === undefined) throw new Interrupted('the run was unblocked without an operator decision');
+  return decision;
 }

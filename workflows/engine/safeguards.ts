@@ -8,7 +8,8 @@ import type { Run } from './run.js';
 import { push } from './saga.js';
 
 /*
- * What a run sees to before it changes anything, and again after a long wait.
+ * The precautions that a run takes before its first change and repeats after a long wait: node locks, the
+ * write probe (a process that detects lost writes), data comparison and backups.
  */
 
 export async function holdData(run: Run): Promise<void> {
@@ -18,56 +19,65 @@ export async function holdData(run: Run): Promise<void> {
   await pinIdentities(run, cluster);
 }
 
-/** Start the probe, or see that it still writes: it may have died, or its time was over during a long approval. */
-export async function runProbe(run: Run, what: string): Promise<void> {
+/**
+ * Starts the probe unless it is running. It may have crashed, or its lease may have expired during a long
+ * wait.
+ */
+export async function runProbe(run: Run, summary: string): Promise<void> {
   const { state, settings, target } = run;
-  state.probePlace = await act('startProbe', what, {
+  state.probePlace = await act('startProbe', summary, {
     ...target,
     probe: settings.probe,
     place: state.probePlace,
-    ...run.procedure.probed?.(run),
+    ...run.procedure.probeTarget?.(run),
   });
 }
 
-/** The copies of all nodes are equal; asked where the system can compare them. */
+/**
+ * Fails the step unless all nodes contain the same data. Does nothing if the system's capabilities (`means`)
+ * do not include comparison.
+ */
 export async function compareCopies(run: Run): Promise<void> {
   const { state, target } = run;
   if (!comparesCopies(state.plan?.means)) return;
-  const without = run.procedure.uncompared?.(run);
+  const excluded = run.procedure.excludedFromComparison?.(run);
   addEvent(run, 'step', 'Comparing the data on all nodes');
-  const copies = await act('compareCopies', 'Compare the data on all nodes', {
+  const comparison = await act('compareCopies', 'Compare the data on all nodes', {
     ...target,
-    ...(without && { without }),
+    ...(excluded && { without: excluded }),
   });
   requirePass(
     run,
-    copies,
+    comparison,
     'COPIES_DIFFER',
-    copies.verdict === 'hold'
+    comparison.verdict === 'hold'
       ? 'Determine which node has the correct data before you make any other change to this cluster.'
       : 'Retry the step when all nodes are reachable and no compaction is running. The run cannot continue until the data has been compared.',
   );
 }
 
-/** Copies are compared again at the end: two versions may have made two things of one entry. */
+/**
+ * Repeats the comparison at the end of a run, because two versions may have applied the same log entry
+ * differently.
+ */
 export async function compareAtEnd(run: Run): Promise<void> {
   const { direction, plan } = run.state;
   if (direction === 'forward' && comparesAtEnd(plan?.means)) await compareCopies(run);
 }
 
 /**
- * Compare the copies, and save everything to a file. `name` is unique in the run: asked again after a crash,
- * the same file is checked and kept.
+ * Compares the nodes' data and saves a backup, if the system supports it. `name` must be unique within the
+ * run, because a retry verifies and reuses the existing file.
  */
 export async function saveAndCompare(run: Run, name: string): Promise<void> {
   const { state, target } = run;
   await compareCopies(run);
-  const saves = state.plan?.means?.backup ?? false;
-  if (saves === false) return;
+  const backupMode = state.plan?.means?.backup ?? false;
+  if (backupMode === false) return;
   if (state.backups.some((b) => b.name === name)) return;
   addEvent(run, 'step', `Saving backup ${name}`);
   const backup = await act('saveBackup', `Save backup ${name}`, { ...target, name });
-  if (saves === 'unrestored') {
+  if (backupMode === 'unrestored') {
     state.backups.push({ ...backup, name, at: now(), restored: false });
     addEvent(run, 'step', `Saved backup ${name} (${backup.content}) without a test restore`);
     return;

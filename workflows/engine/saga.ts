@@ -10,6 +10,13 @@ import { failureOf, now } from './failure.js';
 import { addEvent } from './record.js';
 import { type Run, targetOf, targetWith } from './run.js';
 
+/*
+ * Tracks and reverts a run's temporary changes (the saga pattern). The ledger, `state.borrowed`, lists the
+ * changes that are in effect, each with manual undo instructions (`giveBack`). The stack
+ * `state.compensations` contains the undo actions that run automatically when a step fails or the run ends.
+ * Entries for the same change share an ID.
+ */
+
 export const hasCompensation = ({ state }: Run, id: string): boolean =>
   state.compensations.some((c) => c.id === id);
 
@@ -21,18 +28,18 @@ export const routingId = (node: NodeId): string => `routing/${node}`;
 
 const settingName = ({ name, node }: BorrowedSetting): string => `${name} on ${node ?? 'the cluster'}`;
 
-/** Record how to undo a step, before it acts. */
+/** Records an undo action unless it already exists. Call this function before making the change. */
 export function push(run: Run, compensation: Compensation): void {
   if (!hasCompensation(run, compensation.id)) run.state.compensations.push(compensation);
 }
 
-/** Forget a loan: it has been given back in the ordinary course, or cannot be undone any more. */
+/** Removes a change from the ledger and the undo stack, because it was reverted or has become permanent. */
 export function settle(run: Run, id: string): void {
   run.state.compensations = run.state.compensations.filter((c) => c.id !== id);
   run.state.borrowed = run.state.borrowed.filter((b) => b.id !== id);
 }
 
-/** Keep a loan, but do not give it back by itself any more. */
+/** Removes the undo action of a change but keeps its ledger entry. */
 export function withdraw(run: Run, id: string): void {
   run.state.compensations = run.state.compensations.filter((c) => c.id !== id);
 }
@@ -47,31 +54,34 @@ export type LedgerEntry = Omit<BorrowedSetting, 'borrowedAt'> & { readonly borro
  *
  * @param undo The compensation. Omit it if another compensation or an operator reverts the change.
  */
-export function borrow(run: Run, borrowed: LedgerEntry, undo?: Undo): void {
-  const { id } = borrowed;
-  if (!isInLedger(run, id)) run.state.borrowed.push({ borrowedAt: now(), ...borrowed });
+export function borrow(run: Run, entry: LedgerEntry, undo?: Undo): void {
+  const { id } = entry;
+  if (!isInLedger(run, id)) run.state.borrowed.push({ borrowedAt: now(), ...entry });
   if (undo) push(run, { id, ...undo });
 }
 
 /**
- * Borrow the settings that an accepted window needs.
- * @param again somebody may have changed a setting that is borrowed already
+ * Overrides settings temporarily and records their previous values.
+ * @param reapply Also applies overrides that are already in the ledger, in case the setting was changed
+ * externally.
  */
 export async function borrowSettings(
   run: Run,
   requests: readonly BorrowRequest[],
-  again = false,
+  reapply = false,
 ): Promise<void> {
   for (const request of requests) {
     const id = `setting/${request.node}/${request.setting}`;
     const { value, opens } = request;
-    const there = run.state.borrowed.find((b) => b.id === id);
-    if (there) {
-      const giveBack = giveBackBy(request, there.formerValue);
-      const entry = again ? { ...there, value, giveBack, ...(opens !== undefined && { opens }) } : there;
-      run.state.borrowed = run.state.borrowed.map((b) => (b === there ? entry : b));
+    const existing = run.state.borrowed.find((b) => b.id === id);
+    if (existing) {
+      const instructions = restoreInstructions(request, existing.formerValue);
+      const entry = reapply
+        ? { ...existing, value, giveBack: instructions, ...(opens !== undefined && { opens }) }
+        : existing;
+      run.state.borrowed = run.state.borrowed.map((b) => (b === existing ? entry : b));
       push(run, { id, kind: 'give-back', borrowed: entry });
-      if (again) await take(run, entry);
+      if (reapply) await applyOverride(run, entry);
       continue;
     }
     const { formerValue } = await act('readSetting', `Read ${request.setting} on ${request.node}`, {
@@ -87,55 +97,58 @@ export async function borrowSettings(
       value,
       ...(opens !== undefined && { opens }),
       borrowedAt: now(),
-      giveBack: giveBackBy(request, formerValue),
+      giveBack: restoreInstructions(request, formerValue),
     };
     borrow(run, entry, { kind: 'give-back', borrowed: entry });
-    await take(run, entry);
+    await applyOverride(run, entry);
   }
 }
 
-/** Where a setting was changed to let writers go, its former value is no advice: with it they waited. */
-function giveBackBy(
+/**
+ * Returns instructions for restoring a setting manually. If the override unblocked writes (`opens` is set),
+ * the previous value is not recommended, because it would block them again.
+ */
+function restoreInstructions(
   { node, setting, opens, restoreBy }: BorrowRequest,
   formerValue: string | undefined,
 ): string {
   if (restoreBy !== undefined) return restoreBy;
-  const former = formerValue === undefined ? 'unset' : `"${formerValue}"`;
+  const previous = formerValue === undefined ? 'unset' : `"${formerValue}"`;
   if (opens !== undefined)
-    return `set ${setting} on ${node} to a value that the available replicas can satisfy (previously ${former})`;
+    return `set ${setting} on ${node} to a value that the available replicas can satisfy (previously ${previous})`;
   return formerValue === undefined
     ? `unset ${setting} on ${node}`
     : `set ${setting} on ${node} to ${formerValue}`;
 }
 
-async function take(run: Run, borrowed: BorrowedSetting): Promise<void> {
-  const { node } = borrowed;
-  const what = settingName(borrowed);
-  await act('borrowSetting', `Temporarily override ${what}`, { ...targetOf(run, node), borrowed });
-  addEvent(run, 'step', `Temporarily changed ${what}`, node);
+async function applyOverride(run: Run, entry: BorrowedSetting): Promise<void> {
+  const { node } = entry;
+  const name = settingName(entry);
+  await act('borrowSetting', `Temporarily override ${name}`, { ...targetOf(run, node), borrowed: entry });
+  addEvent(run, 'step', `Temporarily changed ${name}`, node);
 }
 
-/** Give every borrowed setting back, in the ordinary course. */
+/** Restores all overridden settings in reverse order. */
 export async function giveBackSettings(run: Run): Promise<void> {
-  for (const borrowed of run.state.borrowed.filter((b) => b.kind === 'setting').reverse()) {
-    const name = settingName(borrowed);
+  for (const entry of run.state.borrowed.filter((b) => b.kind === 'setting').reverse()) {
+    const name = settingName(entry);
     try {
-      await act('giveBackSetting', `Restore ${name}`, { ...targetOf(run, borrowed.node), borrowed });
+      await act('giveBackSetting', `Restore ${name}`, { ...targetOf(run, entry.node), borrowed: entry });
     } catch (error) {
       const { code, message } = failureOf(error);
-      // With the former value writers would wait again. The run goes on, and tries once more at its end.
-      if (borrowed.opens === undefined || code !== 'SYSTEM_REFUSED') throw error;
+      // If the previous value would block writes again, continue and retry at the end of the run.
+      if (entry.opens === undefined || code !== 'SYSTEM_REFUSED') throw error;
       addEvent(run, 'failure', `Could not restore ${name} yet: ${message}`);
       continue;
     }
-    settle(run, borrowed.id);
-    addEvent(run, 'step', `Restored ${name}`, borrowed.node);
+    settle(run, entry.id);
+    addEvent(run, 'step', `Restored ${name}`, entry.node);
   }
 }
 
 /**
- * Undo everything that is recorded, but what was in `kept`, newest first. It cannot be cancelled; a compensation
- * that fails is recorded with what undoes it by hand, and the rest still runs.
+ * Runs all undo actions except those in `kept`, newest first, in a scope that cannot be canceled. A failed
+ * action is recorded with manual instructions, and the others still run.
  */
 export async function compensate(run: Run, kept: readonly Compensation[] = []): Promise<void> {
   await CancellationScope.nonCancellable(async () => {
@@ -157,7 +170,7 @@ export async function compensate(run: Run, kept: readonly Compensation[] = []): 
           'compensation',
           `Could not clean up ${describeChange(compensation.id) ?? compensation.id}: ${failure.message}`,
         );
-        // The entry leaves the stack so that the rest runs; the ledger keeps what is still borrowed.
+        // Drop the failed action so that the loop advances. The ledger still shows the change.
         withdraw(run, compensation.id);
         if (compensation.kind === 'unfence-side')
           keepReverseReplication(run, opposite(compensation.direction));
@@ -168,7 +181,10 @@ export async function compensate(run: Run, kept: readonly Compensation[] = []): 
   });
 }
 
-/** The other side may take writes by now: the stream that carries them back stays, and the wait for it too. */
+/**
+ * Cancels the removal of reverse replication and its synchronous commit setting. After unfencing fails, the
+ * other cluster may already be accepting writes.
+ */
 function keepReverseReplication(run: Run, direction: Direction): void {
   run.state.compensations = run.state.compensations.filter(
     (c) => c.kind !== 'give-back' && (c.kind !== 'stop-stream' || c.direction !== direction),
@@ -211,7 +227,7 @@ async function undo(run: Run, compensation: Compensation): Promise<void> {
       await act('stopProbe', 'Stop the write probe', { ...run.target, place: run.state.probePlace });
       return;
     case 'drop-scratch':
-      for (const { what, cluster } of run.procedure.scratchOn?.(run) ?? [
+      for (const { what, cluster } of run.procedure.scratchClusters?.(run) ?? [
         { what: 'the temporary test data' },
       ]) {
         await act('dropScratch', `Remove ${what}`, { ...run.target, ...(cluster && { cluster }) });

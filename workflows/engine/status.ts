@@ -8,18 +8,18 @@ import { publish } from './publish.js';
 
 const phaseKey = defineSearchAttributeKey(searchAttributes.phase, SearchAttributeType.KEYWORD);
 
-/** Change where the run stands; search and the Temporal UI follow. */
+/** Sets the status of a run. If its phase changes, also updates the search attribute and the Temporal UI. */
 export function changeStatus(state: RunState, status: RunStatus): void {
-  const before = phaseOf(state);
+  const previous = phaseOf(state);
   state.status = status;
   const phase = phaseOf(state);
-  if (phase === before) return;
+  if (phase === previous) return;
   if (workflowInfo().memo?.[withoutSearchAttributes] === undefined)
     upsertSearchAttributes([{ key: phaseKey, value: phase }]);
   publish(state);
 }
 
-/** The status of a run that goes on, with what is known of it now. */
+/** Returns a `running` status that preserves the current work, pause request and failure. */
 export const openOf = (state: RunState): Extract<RunStatus, { kind: 'running' }> => ({
   kind: 'running',
   work: state.status.kind === 'ended' ? 'finishing' : state.status.work,
@@ -27,9 +27,9 @@ export const openOf = (state: RunState): Extract<RunStatus, { kind: 'running' }>
   failure: failedWith(state),
 });
 
-/** The run goes on, with this work. */
+/** Marks the run as running the given kind of work. */
 export const setWork = (state: RunState, work: Work): void => changeStatus(state, { ...openOf(state), work });
 
-/** The failure of a step; `undefined`: what had failed is done, or of no concern any more. */
+/** Marks the run as running and sets its failure. `undefined` clears the failure. */
 export const setFailure = (state: RunState, failure: RunFailure | undefined): void =>
   changeStatus(state, { ...openOf(state), failure });

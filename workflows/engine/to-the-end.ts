@@ -1,8 +1,8 @@
 import { CancellationScope } from '@temporalio/workflow';
 
 /**
- * A workflow that a cancellation in Temporal does not cut off, with nodes down and settings borrowed: `installControls` makes an abort
- * of it.
+ * Wraps a workflow so that a Temporal cancellation cannot end it with nodes stopped or settings overridden.
+ * The workflow's control handlers convert the cancellation to an orderly abort.
  */
 export const toTheEnd =
   <Input, Result>(workflow: (input: Input) => Promise<Result>) =>

@@ -15,36 +15,52 @@ import { checkInterrupt, interruptible, type Run } from './run.js';
 import { hold } from './safe-point.js';
 import { changeStatus, openOf } from './status.js';
 
+/*
+ * Enforces maintenance windows and change freezes. A step that affects clients calls `awaitWindow` first,
+ * then waits for its gates (health checks), and makes its first change through `startChange`, which checks
+ * the window again. After that change, the step continues even if the window closes.
+ */
+
 type Closed = Extract<CalendarLook, { kind: 'closed' }>;
 
-/** Between two looks at a closed window: a worker may learn new rules of a time zone, or its clock be behind. In ms. */
-const lookAgain = { least: 1000, most: 6 * 3_600_000 };
+/**
+ * The bounds on the interval between checks of a closed window. A worker's clock may be behind, or its time
+ * zone data may be updated.
+ */
+const recheckMs = { min: 1000, max: 6 * 3_600_000 };
 
-const mostWaits = 100;
+const maxWaits = 100;
 
 /**
- * At the head of a step that disturbs clients; its first change is made by {@link begin}.
- * @throws Deferred when it had to wait: what was seen before is old by then
+ * Checks at the start of a step that the schedule allows it, and waits if it does not.
+ * @throws Deferred after a wait or for a pause, so that the loop observes the cluster again.
  */
 export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
   if (cannotWait(run, node)) return wakeIfItCan(run);
   if (isHeldByOwner(run)) throw new Deferred();
-  const seen = await look(run);
-  if (seen.kind === 'closed') {
-    await waitOut(run, seen, true);
+  const schedule = await checkSchedule(run);
+  if (schedule.kind === 'closed') {
+    await waitUntilOpen(run, schedule, true);
     throw new Deferred();
   }
   endWait(run.state);
   if (!isProceeding(run.state, run.state.step)) run.state.proceeding = undefined;
   await wake(run);
-  run.unbegun = 'untouched';
+  run.deferrable = 'untouched';
 }
 
-/** In a step that has worked for hours without disturbing anybody, and would lose that: it stays, and asks its gates again. */
+/**
+ * Waits for a window without leaving the step, to preserve hours of work that has not affected clients. The
+ * caller must check its gates again afterward.
+ */
 export async function stayForWindow(run: Run): Promise<void> {
-  if (run.unbegun === undefined) return;
-  for (let seen = await look(run); seen.kind === 'closed'; seen = await look(run)) {
-    await waitOut(run, seen, false);
+  if (run.deferrable === undefined) return;
+  for (
+    let schedule = await checkSchedule(run);
+    schedule.kind === 'closed';
+    schedule = await checkSchedule(run)
+  ) {
+    await waitUntilOpen(run, schedule, false);
     while (isHeld(run)) {
       await hold(run, openOf(run.state).work);
       checkInterrupt(run);
@@ -54,30 +70,30 @@ export async function stayForWindow(run: Run): Promise<void> {
 }
 
 /**
- * Make the first change of a step, if its window is open still: gates may have held for minutes.
- *
- * @param node whose progress is put back where nothing is changed
- * @param change gives the limit to its activity, which refuses when it comes later
- * @throws Deferred
+ * Makes a change. If it is the step's first, checks the window again, because the gates may have taken
+ * minutes.
+ * @param node The node whose progress is reset if the change is postponed.
+ * @param change Must pass the deadline to its activity, which rejects a late start.
+ * @throws Deferred if the window has closed or automation has paused the run.
  */
 export async function begin<T>(
   run: Run,
   node: NodeId | undefined,
   change: (limit: NotAfter) => Promise<T>,
 ): Promise<T> {
-  if (run.unbegun === undefined) return change({});
+  if (run.deferrable === undefined) return change({});
   const { state } = run;
-  const seen = await look(run);
-  if (seen.kind === 'closed')
+  const schedule = await checkSchedule(run);
+  if (schedule.kind === 'closed')
     throw new Deferred(
-      `Postponed step ${stepName(state.step ?? '')} because the current time is ${seen.why}`,
+      `Postponed step ${stepName(state.step ?? '')} because the current time is ${schedule.why}`,
     );
-  if (run.unbegun === 'untouched' && isHeldByOwner(run)) throw new Deferred();
+  if (run.deferrable === 'untouched' && isHeldByOwner(run)) throw new Deferred();
   const progress = state.nodes.find((n) => n.id === node);
   const { status, swappedAt, startedAt } = progress ?? {};
-  run.unbegun = undefined;
+  run.deferrable = undefined;
   try {
-    return await change(seen.notAfter === undefined ? {} : { notAfter: seen.notAfter });
+    return await change(schedule.notAfter === undefined ? {} : { notAfter: schedule.notAfter });
   } catch (error) {
     const { code, message } = failureOf(error);
     if (code !== 'WINDOW_CLOSED') throw error;
@@ -86,23 +102,26 @@ export async function begin<T>(
   }
 }
 
-const verbOf = (step: string | undefined): string | undefined => step?.split('/')[0];
+const stepType = (step: string | undefined): string | undefined => step?.split('/')[0];
 
 /**
- * Whether a person has told this step not to wait. The run looks at the nodes again before it, and may then take another
- * replica first.
+ * Returns whether an operator's `proceed` request exempts this step from the schedule. Only the step type is
+ * compared, because the run observes again and may select a different replica.
  */
 export const isProceeding = ({ proceeding }: RunState, step: string | undefined): boolean =>
-  proceeding !== undefined && verbOf(proceeding) === verbOf(step);
+  proceeding !== undefined && stepType(proceeding) === stepType(step);
 
-/** A run without windows and freezes asks nobody, as runs did before there were any. */
-async function look(run: Run): Promise<CalendarLook> {
+/**
+ * Checks the schedule, and repeats the check if it was replaced in the meantime. A run without calendars
+ * calls no activity, which keeps older histories replayable.
+ */
+async function checkSchedule(run: Run): Promise<CalendarLook> {
   const { state } = run;
   for (;;) {
-    const told = state.calendars;
+    const override = state.calendars;
     const calendars = calendarsOf(state);
     if (calendars.length === 0 || isProceeding(state, state.step)) return { kind: 'open' };
-    const seen = await interruptible(run, () =>
+    const schedule = await interruptible(run, () =>
       watch(
         'lookAtCalendars',
         `Check whether the schedule allows ${stepName(state.step ?? 'the step')} to start`,
@@ -113,39 +132,43 @@ async function look(run: Run): Promise<CalendarLook> {
       ),
     );
     checkInterrupt(run);
-    if (state.calendars === told) return seen;
+    if (state.calendars === override) return schedule;
   }
 }
 
 /**
- * Returns when it is open, and for a `proceed` or a pause.
- * @param mayLeave also for a new history, which is had at the safe point
+ * Waits until the window opens, or until a `proceed` or pause request arrives.
+ * @param mayLeave Also returns when continue-as-new is due, which happens between steps.
  */
-async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void> {
+async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promise<void> {
   const { state } = run;
   const title = state.steps.at(-1)?.title ?? state.step ?? '';
   state.proceeding = undefined;
   run.hasWaited = true;
   const isOver = (): boolean => run.interrupt !== undefined || state.proceeding !== undefined || isHeld(run);
-  let said: string | undefined;
+  let lastText: string | undefined;
   try {
-    for (let seen: CalendarLook = first; seen.kind === 'closed'; seen = await look(run)) {
-      const told = state.calendars;
-      const wait = waitOf(state, seen);
-      const window = awaited({ ...wait, from: waitingSince(state, wait) }, title, seen);
-      const opensAt = seen.opens?.at ?? Infinity;
+    for (
+      let schedule: CalendarLook = first;
+      schedule.kind === 'closed';
+      schedule = await checkSchedule(run)
+    ) {
+      const override = state.calendars;
+      const wait = ensureWaitRecord(state, schedule);
+      const window = describeWait({ ...wait, from: waitingSince(state, wait) }, title, schedule);
+      const opensAt = schedule.opens?.at ?? Infinity;
       if (isAtStart(run) || opensAt - Date.now() > longWaitMs) await rest(run);
       if (state.restingSince !== undefined) wait.rested = true;
-      if (window.text !== said) addEvent(run, 'step', window.text);
-      said = window.text;
+      if (window.text !== lastText) addEvent(run, 'step', window.text);
+      lastText = window.text;
       await attend(
         run,
         () => changeStatus(state, { ...openOf(state), kind: 'waiting-for-window', window }),
-        () => isOver() || state.calendars !== told,
-        Math.min(Math.max(opensAt - Date.now(), lookAgain.least), lookAgain.most),
+        () => isOver() || state.calendars !== override,
+        Math.min(Math.max(opensAt - Date.now(), recheckMs.min), recheckMs.max),
       );
       if (isOver()) break;
-      // The same wait goes on in the next execution.
+      // Leave the wait record open, so that the next workflow execution continues it.
       if (mayLeave && workflowInfo().continueAsNewSuggested) return;
     }
     endWait(state);
@@ -155,18 +178,21 @@ async function waitOut(run: Run, first: Closed, mayLeave: boolean): Promise<void
   }
 }
 
-/** A wait for another reason, as after a `reschedule`, is another one: the report says why of each. */
-function waitOf(state: RunState, { why }: Closed): WindowWait {
+/**
+ * Returns the open wait record, or starts a new one if the step or reason changed. The report lists each
+ * reason separately.
+ */
+function ensureWaitRecord(state: RunState, { why }: Closed): WindowWait {
   const { waits = [], step = '' } = state;
   const last = waits.at(-1);
   if (last?.step === step && last.why === why && last.to === undefined) return last;
   const wait = { step, why, from: now() };
   endWait(state, wait.from);
-  state.waits = [...waits, wait].slice(-mostWaits);
+  state.waits = [...waits, wait].slice(-maxWaits);
   return wait;
 }
 
-/** The step has waited without a break since then, for whichever reasons. */
+/** Returns the start of the step's uninterrupted wait, across changes of reason. */
 const waitingSince = ({ waits = [] }: RunState, { step, from }: WindowWait): string =>
   waits.reduceRight((since, wait) => (wait.step === step && wait.to === since ? wait.from : since), from);
 
@@ -175,7 +201,7 @@ function endWait({ waits }: RunState, at: string = now()): void {
   if (last) last.to ??= at;
 }
 
-const awaited = ({ step, from }: WindowWait, title: string, { why, opens }: Closed): AwaitedWindow => ({
+const describeWait = ({ step, from }: WindowWait, title: string, { why, opens }: Closed): AwaitedWindow => ({
   step,
   title,
   since: from,

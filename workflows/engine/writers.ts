@@ -6,43 +6,51 @@ import { addEvent, recordError } from './record.js';
 import { type Run, writable, yieldToWriters } from './run.js';
 import { borrowSettings } from './saga.js';
 
-/** Pause after a look that has failed for good, ms. */
-const againMs = 10_000;
+/*
+ * Monitors the database for blocked client writes during a run, such as commits that wait for a missing
+ * synchronous replica.
+ */
 
-/** As long as `body` goes on the status says when writers wait, for whatever reason. */
+/** The delay before the monitor restarts after a non-retryable failure. */
+const retryMs = 10_000;
+
+/** Keeps `state.stall` current while `body` runs. */
 export const whileWritersAreWatched = <T>(run: Run, body: () => Promise<T>): Promise<T> =>
-  // Runs that were begun by a release before it have no such look in their history.
+  // Histories from earlier releases do not contain this monitor.
   patched('writers-are-watched') ? beside(() => watchWriters(run), body) : body();
 
 async function watchWriters(run: Run): Promise<void> {
   try {
-    while (await look(run));
+    while (await recordNextChange(run));
   } catch (error) {
     ignoreCancellation(error);
   }
 }
 
-/** @returns false: nobody can say who waits */
-async function look(run: Run): Promise<boolean> {
+/**
+ * Waits until the stall status changes, and records it. Returns false if the system cannot report blocked
+ * writes.
+ */
+async function recordNextChange(run: Run): Promise<boolean> {
   const { state } = run;
-  const before = state.stall;
+  const previous = state.stall;
   try {
-    const seen = await watch('watchWriters', 'Monitor the cluster for blocked writes', {
+    const result = await watch('watchWriters', 'Monitor the cluster for blocked writes', {
       ...run.target,
       cluster: writable(run),
-      ...(before && { known: before }),
+      ...(previous && { known: previous }),
     });
-    if (seen.kind === 'unwatched') return false;
-    state.stall = seen.kind === 'stalled' ? seen.stall : undefined;
+    if (result.kind === 'unwatched') return false;
+    state.stall = result.kind === 'stalled' ? result.stall : undefined;
   } catch (error) {
     if (isCancellation(error)) throw error;
     recordError(run, 'Could not monitor the cluster for blocked writes', error);
-    await sleep(againMs);
+    await sleep(retryMs);
     return true;
   }
   const { stall } = state;
   if (!stall) addEvent(run, 'step', 'Writes are no longer blocked');
-  else if (stall.what !== before?.what) addEvent(run, 'failure', `Writes are blocked: ${stall.what}`);
+  else if (stall.what !== previous?.what) addEvent(run, 'failure', `Writes are blocked: ${stall.what}`);
   for (const { code, message } of stall?.causes ?? []) addEvent(run, 'failure', `${code}: ${message}`);
   publish(state);
   yieldToWriters(run);
@@ -50,8 +58,8 @@ async function look(run: Run): Promise<boolean> {
 }
 
 /**
- * An operator turns the run while writers wait: the system does without what they wait for, where it can.
- * That setting is borrowed, and given back as soon as writes would pass with it.
+ * Before a rollback or abort, applies the temporary overrides that the system proposes to unblock writes
+ * (`relief`). They are restored when writes can succeed without them.
  */
 export async function letWritersGo(run: Run): Promise<void> {
   const { relief } = run.state.stall ?? {};

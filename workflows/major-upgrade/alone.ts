@@ -10,41 +10,53 @@ import { enter, type MigrationRun, partsOf } from './migration-run.js';
 import { tellOfClients } from './move-writes.js';
 import { forget } from './undo.js';
 
-/** A cut-back needs both sides. Whether a silent side is lost for good is for an operator to say. */
+/*
+ * Handles the loss of a cluster during the rollback of a major upgrade. The rollback blocks until the cluster
+ * returns or an operator declares it lost with `rollgate skip`. The run then finishes on the surviving
+ * cluster. `destination` is the stored name of the target cluster.
+ */
+
+/**
+ * Fails the step if a cluster is unreachable, and records that cluster in `course.silent`. Only an operator
+ * can declare it lost.
+ */
 export async function requireBothSides(run: MigrationRun): Promise<void> {
   const { state, pair, target } = partsOf(run);
-  const seen = await act('observeSides', 'Check that both clusters are reachable', target);
-  const silent = (['destination', 'source'] as const).find((side) => seen[side].kind === 'unknown');
+  const clusters = await act('observeSides', 'Check that both clusters are reachable', target);
+  const unreachable = (['destination', 'source'] as const).find((side) => clusters[side].kind === 'unknown');
   const { course } = state;
   const discard = course.kind === 'back' && course.discard;
-  state.course = { kind: 'back', discard, silent };
-  if (silent === undefined) return;
-  const [gone, other] = [pair[silent].name, pair[silent === 'source' ? 'destination' : 'source'].name];
-  const { reason } = seen[silent].kind === 'unknown' ? seen[silent] : { reason: '' };
+  state.course = { kind: 'back', discard, silent: unreachable };
+  if (unreachable === undefined) return;
+  const [missing, other] = [
+    pair[unreachable].name,
+    pair[unreachable === 'source' ? 'destination' : 'source'].name,
+  ];
+  const { reason } = clusters[unreachable].kind === 'unknown' ? clusters[unreachable] : { reason: '' };
   failStep(
     'SYSTEM_UNREACHABLE',
-    `could not query cluster ${gone}: ${reason}`,
-    `Bring ${gone} back online, then retry. If it is permanently lost, make sure that all of its servers are stopped, then run rollgate skip ${pair.source.name} to continue with ${other} only.`,
+    `could not query cluster ${missing}: ${reason}`,
+    `Bring ${missing} back online, then retry. If it is permanently lost, make sure that all of its servers are stopped, then run rollgate skip ${pair.source.name} to continue with ${other} only.`,
   );
 }
 
-/** One side is declared lost: the other one takes the writes, and nothing of ours is left there. */
+/** Makes the surviving cluster the active one and removes rollgate's objects from it. */
 export async function goOnAlone(
   run: MigrationRun,
   { lost, discard }: Extract<Course, { kind: 'alone' }>,
 ): Promise<void> {
   const { state } = partsOf(run);
   try {
-    if (lost === 'destination') await openSource(run);
-    else await keepDestination(run);
+    if (lost === 'destination') await reactivateSource(run);
+    else await finalizeWithoutSource(run);
   } catch (error) {
-    // The lost side may have come back: both sides are asked again, and then the operator.
+    // The lost cluster may have returned. A retry must check both clusters and ask the operator again.
     state.course = { kind: 'back', discard, silent: lost };
     throw error;
   }
 }
 
-async function openSource(run: MigrationRun): Promise<void> {
+async function reactivateSource(run: MigrationRun): Promise<void> {
   const { spec, state, pair, target } = partsOf(run);
   const { source, destination } = pair;
   const survival = await actLong(
@@ -55,7 +67,7 @@ async function openSource(run: MigrationRun): Promise<void> {
   state.authority = 'source';
   state.fenceCut = undefined;
   forget(run);
-  forgetSettingsOf(run, 'destination');
+  forgetOverrides(run, 'destination');
   addEvent(
     run,
     'migration',
@@ -82,8 +94,11 @@ async function openSource(run: MigrationRun): Promise<void> {
   enter(run, 'discarded');
 }
 
-/** Commits on the destination may wait for the source: that wait is ended first. */
-async function keepDestination(run: MigrationRun): Promise<void> {
+/**
+ * Finalizes the upgrade without the source. Settings are restored first, because synchronous commits on the
+ * target may be waiting for the source.
+ */
+async function finalizeWithoutSource(run: MigrationRun): Promise<void> {
   const { state, pair, target } = partsOf(run);
   await shielded(run, async () => {
     await giveBackSettings(run);
@@ -104,8 +119,8 @@ async function keepDestination(run: MigrationRun): Promise<void> {
   enter(run, 'accepted');
 }
 
-/** Settings that were borrowed on a lost side are gone with it. */
-function forgetSettingsOf(run: MigrationRun, side: Side): void {
+/** Forgets the temporary overrides on a lost cluster, which cannot be restored. */
+function forgetOverrides(run: MigrationRun, side: Side): void {
   const { pair } = partsOf(run);
   const isLost = (node: string | undefined): boolean => targetOf(run, node).cluster.name === pair[side].name;
   const { state } = run;

@@ -10,8 +10,10 @@ import { type MigrationRun, partsOf } from './migration-run.js';
 import { isHalfMoved } from './move-writes.js';
 
 /*
- * One watch audits the fenced cluster alongside all steps, also while the run is paused or blocked, and stores its latest result in
- * `fenceAudit`. Steps react to that result: `unlessFenceBypassed` ends a wait, and `requireFenceIntact` audits once more before a decision.
+ * During a major upgrade, the cluster that receives replication is fenced against client writes. A monitor
+ * audits that cluster alongside all steps, even while the run is paused or blocked, and stores its latest
+ * result in `fenceAudit`. `unlessFenceBypassed` ends a wait on a violation, and `requireFenceIntact` audits
+ * again before a decision.
  */
 
 /** The cluster that is fenced and receives replication. There is none during a cutover or rollback, which make their own checks. */
@@ -48,11 +50,11 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
   for (;;) {
     try {
       const summary = `Monitor the fenced cluster ${pair[side].name} for client writes`;
-      record(run, await watch('watchFence', summary, { ...target, side, known }));
+      recordAudit(run, await watch('watchFence', summary, { ...target, side, known }));
       return;
     } catch (error) {
       if (isCancellation(error)) throw error;
-      record(run, { side, kind: 'unverified', message: failureOf(error).message });
+      recordAudit(run, { side, kind: 'unverified', message: failureOf(error).message });
       await sleep('1m');
     }
   }
@@ -60,7 +62,7 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
 
 const verdicts = { intact: 'pass', bypassed: 'hold', unverified: 'unknown' } as const;
 
-function record(run: MigrationRun, audit: FenceAudit | null): void {
+function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
   if (!audit) return;
   const { state } = partsOf(run);
   state.fenceAudit = audit;
@@ -79,7 +81,7 @@ function record(run: MigrationRun, audit: FenceAudit | null): void {
   ]);
 }
 
-function bypassOf(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed' }> | undefined {
+function currentBypass(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed' }> | undefined {
   const audit = partsOf(run).state.fenceAudit;
   return audit?.kind === 'bypassed' && audit.side === fencedSide(run) ? audit : undefined;
 }
@@ -92,25 +94,31 @@ export async function requireFenceIntact(run: MigrationRun): Promise<void> {
   const { pair, target } = partsOf(run);
   const side = fencedSide(run);
   if (!isAudited(side)) return;
-  record(
+  recordAudit(
     run,
     await actLong('auditFence', `Check the fenced cluster ${pair[side].name} for client writes`, {
       ...target,
       side,
     }),
   );
-  const bypass = bypassOf(run);
+  const bypass = currentBypass(run);
   if (bypass) failStep('FENCE_BYPASSED', bypass.message, bypass.remedy);
 }
 
-/** Cancels `wait` as soon as the watch finds that the fence was bypassed. @throws StepFailure FENCE_BYPASSED */
+/**
+ * Cancels `wait` as soon as the monitor finds that the fence was bypassed.
+ * @throws StepFailure FENCE_BYPASSED
+ */
 export async function unlessFenceBypassed<T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> {
   // After a retry, the stored result may predate the repair.
-  if (bypassOf(run)) await requireFenceIntact(run);
+  if (currentBypass(run)) await requireFenceIntact(run);
   const scope = new CancellationScope();
-  let bypass: ReturnType<typeof bypassOf>;
+  let bypass: ReturnType<typeof currentBypass>;
   const cancelOnBypass = (): Promise<void> =>
-    condition(() => (bypass = bypassOf(run)) !== undefined).then(() => scope.cancel(), ignoreCancellation);
+    condition(() => (bypass = currentBypass(run)) !== undefined).then(
+      () => scope.cancel(),
+      ignoreCancellation,
+    );
   return beside(cancelOnBypass, () => scope.run(wait)).catch((error: unknown) => {
     if (bypass && isCancellation(error)) failStep('FENCE_BYPASSED', bypass.message, bypass.remedy);
     throw error;

@@ -21,15 +21,24 @@ import { borrow, settle } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { cutId, cutOf, inLanes, type MigrationRun, partsOf, tablesOf } from './migration-run.js';
 
-/** The most tables in which rows that differ are looked for: more tell no more. */
-const mostLocated = 20;
+/*
+ * Validates that the source and target clusters of a major upgrade contain the same rows. The comparison uses
+ * a cut: a pair of snapshots, one per cluster, that reflect the same source transactions. Taking a cut during
+ * replication pauses writes briefly.
+ */
 
-/** The most cuts of a comparison: a table that was emptied or rewritten since a cut needs another one. */
-const cuts = 3;
+/** The maximum number of differing tables that are searched for individual mismatched rows. */
+const maxSearchedTables = 20;
 
 /**
- * Make a cut and compare both copies at it; the result is recorded under `name`, also where it took more than one cut.
- * @param direction `undefined`: the receiver stands still
+ * The maximum number of cuts per validation. A table that is truncated or rewritten after a cut requires a
+ * new one.
+ */
+const maxCuts = 3;
+
+/**
+ * Takes a cut, compares both clusters at it, and records the result under `name`.
+ * @param direction The direction of replication, or `undefined` if it has not started.
  */
 export async function compareAtCut(
   run: MigrationRun,
@@ -38,7 +47,7 @@ export async function compareAtCut(
 ): Promise<void> {
   const { spec, state, target } = partsOf(run);
   const { maxWritePause } = spec.cutover;
-  const { unbegun } = run;
+  const { deferrable } = run;
   for (let attempt = 1; ; attempt++) {
     const cutName = attempt === 1 ? name : `${name}.${attempt}`;
     const cut = await begin(run, undefined, (limit) => {
@@ -55,12 +64,12 @@ export async function compareAtCut(
     const unread = await compareCut(run, cut, name, direction);
     await releaseCut(run, cutName);
     if (unread.length === 0) return;
-    // The next cut lets writes wait again, and may be hours after this one.
-    run.unbegun = unbegun;
-    if (attempt === cuts) {
+    // The next cut pauses writes again, possibly hours later, so it must recheck the maintenance window.
+    run.deferrable = deferrable;
+    if (attempt === maxCuts) {
       failStep(
         'CUT_REFUSED',
-        `could not complete validation in ${cuts} attempts, because tables were truncated or rewritten each time: ${listed(unread)}`,
+        `could not complete validation in ${maxCuts} attempts, because tables were truncated or rewritten each time: ${listed(unread)}`,
         'Suspend jobs that run TRUNCATE, VACUUM FULL or CLUSTER for the duration of the validation, then retry.',
       );
     }
@@ -79,10 +88,10 @@ export async function releaseCut(run: MigrationRun, name: string): Promise<void>
 }
 
 /**
- * Compare both copies at a cut. The result is recorded under `name` when every table could be read.
- * @param direction in which changes flow; `undefined`: in none, both are as they were at the export. Another cut of that
- * would show no more, so tables that could not be read are left to the next comparison
- * @returns tables that could not be read
+ * Compares table checksums at an existing cut, locates mismatched rows, and records the result under `name`.
+ * @param direction The direction of replication, or `undefined` to validate the initial copy. A new cut would
+ * not help in that case, so unreadable tables are deferred to the next validation.
+ * @returns The unreadable tables that require a new cut. If there are any, no result is recorded.
  * @throws StepFailure COPIES_DIFFER
  */
 export async function compareCut(
@@ -119,13 +128,13 @@ export async function compareCut(
   );
   const hashes: TableHash[] = [];
   await inLanes(run, work, streams, async ({ side, ranges }) => {
-    const what = `Compute checksums for ${counted(ranges.length, 'chunk')} on the ${sideName(side)}`;
-    const found = await actLong('hashRanges', what, { ...target, cut, side, ranges });
-    hashes.push(...found);
+    const summary = `Compute checksums for ${counted(ranges.length, 'chunk')} on the ${sideName(side)}`;
+    const batchHashes = await actLong('hashRanges', summary, { ...target, cut, side, ranges });
+    hashes.push(...batchHashes);
     progress.done += ranges.length;
     progress.worked += workOf(ranges, sizes[side]);
     if (side === 'source') {
-      progress.rows += found.reduce((n, h) => n + h.rows, 0);
+      progress.rows += batchHashes.reduce((n, h) => n + h.rows, 0);
       progress.bytes += bytesOf(ranges, sizes.source);
     }
     publish(run.state);
@@ -133,9 +142,9 @@ export async function compareCut(
   const { tables, unread } = compareSums(sizes, hashes);
   progress.endedAt = now();
   if (unread.length > 0 && direction !== undefined) return unread;
-  const differ = tables.filter((t) => !t.equal);
+  const unequal = tables.filter((t) => !t.equal);
   const differing: TableDifference[] = [];
-  for (const { table, rows, only } of differ.slice(0, mostLocated)) {
+  for (const { table, rows, only } of unequal.slice(0, maxSearchedTables)) {
     const mismatches =
       only === undefined
         ? await actLong('locateMismatches', `Find mismatched rows in ${table}`, {
@@ -156,8 +165,8 @@ export async function compareCut(
     differing,
     ...(unread.length > 0 && { left: unread.length }),
     rows: tables.reduce((n, t) => n + t.rows.source, 0),
-    // A table whose sums differ counts even where no row could be shown.
-    mismatches: differ.reduce((n, _, i) => n + Math.max(1, differing[i]?.mismatches.length ?? 0), 0),
+    // A table with differing checksums counts as a mismatch even if no row was located.
+    mismatches: unequal.reduce((n, _, i) => n + Math.max(1, differing[i]?.mismatches.length ?? 0), 0),
     writePauseMs: cut.writePauseMs,
     startedAt,
     endedAt: now(),
@@ -185,7 +194,7 @@ export async function compareCut(
     addEvent(run, 'migration', `Validated ${compared} with no mismatches`);
     return [];
   }
-  const names = differ.map((t) =>
+  const names = unequal.map((t) =>
     t.only === undefined ? t.table : `${t.table} (only on the ${sideName(t.only)})`,
   );
   return failStep(
@@ -195,7 +204,7 @@ export async function compareCut(
   );
 }
 
-/** Wait until the receiver of a stream has caught up. */
+/** Waits until logical replication in the given direction has caught up. */
 export async function awaitStream(run: MigrationRun, direction: Direction): Promise<void> {
   const { spec, pair } = partsOf(run);
   await passGates(run, {

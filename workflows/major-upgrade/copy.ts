@@ -23,7 +23,16 @@ import {
   tablesOf,
 } from './migration-run.js';
 
-/** From here on A keeps every change for B; B gets roles and definitions. */
+/*
+ * The steps that seed the target cluster of a major upgrade by copying rows: export a snapshot, copy the
+ * data, validate the copy, and start logical replication. `standby-start.ts` implements the alternative based
+ * on `pg_upgrade`.
+ */
+
+/**
+ * Creates the replication slot that retains all later changes, exports its snapshot, and copies roles and
+ * schema.
+ */
 export async function exportSource(run: MigrationRun): Promise<void> {
   const { state, target } = partsOf(run);
   borrow(run, streamOf('forward'));
@@ -34,7 +43,10 @@ export async function exportSource(run: MigrationRun): Promise<void> {
   enter(run, 'bootstrapping');
 }
 
-/** Every row as it was at the export; ranges that were copied are not copied again. */
+/**
+ * Copies all rows from the exported snapshot, then builds the indexes. A retry skips ranges that were already
+ * copied.
+ */
 export async function bootstrap(run: MigrationRun): Promise<void> {
   const { spec, state, target } = partsOf(run);
   const cut = state.export ?? failInternal('cannot start the initial copy without an exported snapshot');
@@ -53,12 +65,12 @@ export async function bootstrap(run: MigrationRun): Promise<void> {
       worked: 0,
     };
     state.copy = progress;
-    // A rollback need not wait for the whole copy, nor for a destination that is gone.
+    // The copy is interruptible, so that a rollback does not wait for it or for an unreachable target.
     await interruptible(run, () =>
       inLanes(run, [batchesOf(ranges, tables, streams)], streams, async (batch) => {
         const [first] = batch;
-        const what = `Copy ${counted(batch.length, 'chunk')}, starting with table ${first?.table ?? ''}`;
-        const { rows, bytes } = await actLong('copyRanges', what, { ...target, cut, ranges: batch });
+        const summary = `Copy ${counted(batch.length, 'chunk')}, starting with table ${first?.table ?? ''}`;
+        const { rows, bytes } = await actLong('copyRanges', summary, { ...target, cut, ranges: batch });
         progress.done += batch.length;
         progress.worked += workOf(batch, tables);
         progress.rows += rows;
@@ -75,24 +87,29 @@ export async function bootstrap(run: MigrationRun): Promise<void> {
   enter(run, 'validating-export');
 }
 
-/** Both copies at the export, as long as nothing flows: nobody waits for it. */
+/**
+ * Validates the copy against the exported snapshot. Replication has not started, so writes need not be
+ * paused.
+ */
 export async function compareExport(run: MigrationRun): Promise<void> {
   try {
     await compareAtCut(run, exportCut, undefined);
   } catch (error) {
-    // A retry asks for the export first: the same one if the source has it still, otherwise a new one.
+    // A retry repeats the export step, which reuses the snapshot if it still exists.
     if (failureOf(error).code === 'CUT_LOST') enter(run, 'exporting');
     throw error;
   }
   enter(run, 'dual-writing');
 }
 
-/** Let the changes since the export flow. That is undone only together with the whole migration. */
+/**
+ * Starts replicating the changes made since the export. Only discarding the whole upgrade undoes this step.
+ */
 export async function dualWrite(run: MigrationRun): Promise<void> {
   const { target } = partsOf(run);
   await startForward(run);
   await awaitStream(run, 'forward');
-  // An open snapshot keeps a server from tidying up.
+  // An open snapshot prevents vacuum from removing dead rows.
   await actLong('releaseCut', 'Release the snapshot used for the initial copy', {
     ...target,
     name: exportHold,
@@ -101,7 +118,7 @@ export async function dualWrite(run: MigrationRun): Promise<void> {
   enter(run, 'validating-cutover');
 }
 
-/** Where the source has not kept its changes, the copy begins anew. */
+/** Starts forward replication, or restarts the copy if the source no longer retains the required WAL. */
 export async function startForward(run: MigrationRun): Promise<void> {
   const { target } = partsOf(run);
   try {
@@ -112,7 +129,7 @@ export async function startForward(run: MigrationRun): Promise<void> {
     });
   } catch (error) {
     if (failureOf(error).code === 'MIGRATION_RESTART') {
-      // A new copy would discard the writes of a client.
+      // Check for client writes on the target first, because a new copy would discard them.
       await requireFenceIntact(run);
       await stopStream(run, 'forward');
       settle(run, streamId('forward'));
@@ -121,15 +138,15 @@ export async function startForward(run: MigrationRun): Promise<void> {
   }
 }
 
-/** The number of new exports after which an operator is asked. */
-const restarts = 3;
+/** The step fails after this many restarts, instead of restarting indefinitely. */
+const maxRestarts = 3;
 
-/** Begin with the export again, if nothing that was copied can be used any more. */
+/** Returns to the export phase if the error means that the copy is unusable. Rethrows any other error. */
 export function beginAnew(run: MigrationRun, error: unknown): never {
   const { code, message } = failureOf(error);
   if (code !== 'MIGRATION_RESTART') throw error;
   enter(run, 'exporting');
-  const made = partsOf(run).state.phases.filter((p) => p.phase === 'exporting').length - 1;
-  if (made % restarts === 0) throw error;
+  const restartCount = partsOf(run).state.phases.filter((p) => p.phase === 'exporting').length - 1;
+  if (restartCount % maxRestarts === 0) throw error;
   throw new Overtaken(`restarting the initial copy: ${message}`);
 }

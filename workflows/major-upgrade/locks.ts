@@ -5,8 +5,9 @@ import { push } from '../engine/saga.js';
 import { type MigrationRun, partsOf } from './migration-run.js';
 
 /*
- * A migration locks the nodes of both clusters. It may have only SQL access, so an inaccessible host is reported and
- * skipped. One locked node is enough to exclude a run that locks them all.
+ * A major upgrade locks the nodes of both clusters against concurrent runs. It may have only SQL access, so
+ * an inaccessible host is reported and skipped. One locked node is enough to exclude a run that locks them
+ * all.
  */
 
 export async function lockClusters(run: MigrationRun): Promise<void> {
@@ -15,7 +16,7 @@ export async function lockClusters(run: MigrationRun): Promise<void> {
   await onBothClusters(run, 'holdData', 'Lock');
 }
 
-/** A lock that stays behind is taken over by the next run of its cluster. */
+/** Releases the locks. The next run on a cluster takes over any lock that remains. */
 export const unlockClusters = (run: MigrationRun): Promise<void> =>
   onBothClusters(run, 'releaseData', 'Unlock');
 

@@ -34,8 +34,11 @@ import { discard, discardStep } from './undo.js';
 import { requireNothingLeftBehind, whileCommitsPass, whileLooking } from './watch-sides.js';
 
 /**
- * A live copy A becomes B on other storage (R-MIG): one phase after the other, each entered only when the one before
- * has shown what it must. Until it is accepted, a rollback leads back to A.
+ * Performs a major upgrade by migrating a live source cluster to a target cluster (`destination`). The run
+ * copies the data, starts logical replication (`dual-writing`), validates both clusters, cuts over, monitors
+ * the target with reverse replication (`observing`), and finalizes (`accept`). Until finalization, a rollback
+ * returns writes to the source (`cut-back`). `authority` names the cluster that accepts writes. See R-MIG in
+ * test/RULES.md.
  */
 export async function storageMigration(input: MigrationInput): Promise<RunState> {
   const run = createMigrationRun(input, migrationProcedure);
@@ -43,30 +46,30 @@ export async function storageMigration(input: MigrationInput): Promise<RunState>
   return outcome(run.state);
 }
 
-/** The whole of one migration, alone or as a stage of a pipeline. */
-async function runMigration(run: MigrationRun, expected?: string): Promise<void> {
+/** Executes a major upgrade, either as its own workflow or as a pipeline stage. */
+async function runMigration(run: MigrationRun, expectedHash?: string): Promise<void> {
   installControls(run);
-  const ended = await planned(run, () => plan(run, expected));
-  await finish(run, ended ?? (await whileAuditing(run, () => loop(run, 'migrating', turnOnce))));
+  const ending = await planned(run, () => planRun(run, expectedHash));
+  await finish(run, ending ?? (await whileAuditing(run, () => loop(run, 'migrating', iterate))));
 }
 
-async function plan(run: MigrationRun, expected: string | undefined): Promise<void> {
+async function planRun(run: MigrationRun, expectedHash: string | undefined): Promise<void> {
   const { spec, pair, target } = partsOf(run);
-  const what = `Plan the major upgrade from ${pair.source.name} to ${pair.destination.name}`;
-  const made = await actToPlan('makeMigrationPlan', what, { ...target, migration: spec });
-  run.state.nodes = made.nodes.map((n) => ({ ...initialProgress(n), version: n.from }));
-  acceptPlan(run, made, expected, 'plan');
+  const summary = `Plan the major upgrade from ${pair.source.name} to ${pair.destination.name}`;
+  const result = await actToPlan('makeMigrationPlan', summary, { ...target, migration: spec });
+  run.state.nodes = result.nodes.map((n) => ({ ...initialProgress(n), version: n.from }));
+  acceptPlan(run, result, expectedHash, 'plan');
 }
 
-/** One phase. */
-function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
+/** Executes the step for the current phase. */
+function iterate(run: MigrationRun): Promise<Answer | 'complete'> {
   const { state } = partsOf(run);
-  if (run.state.direction === 'back') return goOnBack(run);
+  if (run.state.direction === 'back') return stepBack(run);
   const fromStandby = stepFromStandby(run);
   if (fromStandby) return step(run, ...fromStandby);
   switch (state.phase) {
     case 'preflight':
-      return step(run, 'prepare', 'Prepare the cluster', begin);
+      return step(run, 'prepare', 'Prepare the cluster', prepare);
     case 'exporting':
       return step(run, 'export', 'Take a snapshot of the source and copy its schema', exportSource);
     case 'bootstrapping':
@@ -78,12 +81,12 @@ function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
     case 'cut-back':
       return step(
         run,
-        nth('validate/cut-back', latest(run)),
+        nth('validate/cut-back', lastCutover(run)),
         'Validate both clusters after the rollback',
         async () => {
           await compareAtCutBack(run);
           if (state.course.kind === 'back' && state.course.discard) {
-            run.procedure.goBack(run, 'failure');
+            run.procedure.rollBack(run, 'failure');
             return;
           }
           state.course = { kind: 'forward' };
@@ -91,13 +94,18 @@ function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
         },
       );
     case 'validating-cutover':
-      return step(run, nth('validate/cutover', next(run)), 'Validate both clusters before cutover', validate);
+      return step(
+        run,
+        nth('validate/cutover', nextCutover(run)),
+        'Validate both clusters before cutover',
+        validate,
+      );
     case 'awaiting-approval':
     case 'cutting-over':
-      return attempt(run, nth('cutover', next(run)), cutoverTitle, undefined, () => cutOver(run));
+      return attempt(run, nth('cutover', nextCutover(run)), cutoverTitle, undefined, () => cutOver(run));
     case 'observing':
       return state.observedUntil === undefined
-        ? observe(run)
+        ? monitorTarget(run)
         : attempt(run, 'accept', 'Finalize the upgrade', undefined, async () => {
             await whileLooking(run, async () => {
               await unlessFenceBypassed(run, () => approvalFor(run, 'accept', 'Finalize the upgrade'));
@@ -112,12 +120,12 @@ function turnOnce(run: MigrationRun): Promise<Answer | 'complete'> {
   }
 }
 
-/** The name of a step that is taken again after a cut-back: `cutover`, then `cutover/2`. */
-const nth = (id: string, time: number): string => (time === 1 ? id : `${id}/${time}`);
-/** The cutover that comes next, or is done again. */
-const next = (run: MigrationRun): number => cutovers(partsOf(run).state) + 1;
-/** The cutover that is observed, or taken back. */
-const latest = (run: MigrationRun): number => cutovers(partsOf(run).state);
+/** Numbers the ID of a step that repeats after a rollback: `cutover`, then `cutover/2`. */
+const nth = (id: string, count: number): string => (count === 1 ? id : `${id}/${count}`);
+/** Returns the number of the upcoming or retried cutover. */
+const nextCutover = (run: MigrationRun): number => cutovers(partsOf(run).state) + 1;
+/** Returns the number of the last completed cutover. */
+const lastCutover = (run: MigrationRun): number => cutovers(partsOf(run).state);
 
 const step = (run: MigrationRun, ...[id, title, body]: Step): Promise<Answer> =>
   attempt(run, id, title, undefined, async () => {
@@ -125,12 +133,12 @@ const step = (run: MigrationRun, ...[id, title, body]: Step): Promise<Answer> =>
     await body(run);
   });
 
-async function begin(run: MigrationRun): Promise<void> {
+async function prepare(run: MigrationRun): Promise<void> {
   await pinIdentities(run, run.state.spec.cluster);
   await pinIdentities(run, run.state.spec.destination);
   const { target } = partsOf(run);
   await lockClusters(run);
-  // Scratch objects come before definitions are guarded, so that the copy has them too.
+  // Create the test tables before DDL is blocked, so that they are copied to the target.
   await makeScratch(run);
   borrow(run, bookkeeping(), { kind: 'discard-migration' });
   await actLong(
@@ -138,7 +146,7 @@ async function begin(run: MigrationRun): Promise<void> {
     "Create rollgate's progress tables and DDL-blocking event triggers",
     target,
   );
-  // The probe is an ordinary client, whose role is part of what has just been made.
+  // The write probe connects as an ordinary client, with a role that was just created.
   await startProbe(run);
   enter(run, 'exporting');
 }
@@ -147,10 +155,12 @@ async function validate(run: MigrationRun): Promise<void> {
   const { state } = partsOf(run);
   await requireFenceIntact(run);
   await requireNothingLeftBehind(run, 'forward');
-  // After a cut-back the comparison is new. After a failure it is made again: something may have been mended.
-  const fresh = momentOfCutover(cutoverValidation(state), undefined, now()).kind === 'now';
-  if (!fresh || failedWith(run.state) !== undefined) {
-    // Writes wait for a cut. A cutover that is to proceed does so with the comparison that it needs.
+  // A recent validation, such as the one after a rollback, is reused. After a failure it is repeated, because
+  // data may have been repaired.
+  const isRecent = momentOfCutover(cutoverValidation(state), undefined, now()).kind === 'now';
+  if (!isRecent || failedWith(run.state) !== undefined) {
+    // Validation pauses writes, so it needs a maintenance window. A `proceed` request for the cutover covers
+    // it too.
     await (isProceeding(run.state, 'cutover') ? wake(run) : awaitWindow(run));
     await compareAtCut(run, cutoverCut(state), 'forward');
   }
@@ -161,7 +171,7 @@ const cutoverTitle = 'Cut over to the target';
 
 async function cutOver(run: MigrationRun): Promise<void> {
   const { state } = partsOf(run);
-  const time = next(run);
+  const count = nextCutover(run);
   const whileFenced = (wait: () => Promise<void>): Promise<void> =>
     unlessFenceBypassed(run, wait).catch((error: unknown) => {
       // A retry must compare the repaired clusters first.
@@ -169,9 +179,9 @@ async function cutOver(run: MigrationRun): Promise<void> {
       throw error;
     });
   await whileFenced(async () => {
-    await approvalFor(run, nth('cutover', time), cutoverTitle);
+    await approvalFor(run, nth('cutover', count), cutoverTitle);
     // After a failback, the next cutover always needs an approval.
-    if (time > 1) await awaitApproval(run, nth('cutover', time), 'Cut over to the target again');
+    if (count > 1) await awaitApproval(run, nth('cutover', count), 'Cut over to the target again');
   });
   if (!isHalfMoved(run, 'forward')) {
     await awaitWindow(run);
@@ -180,7 +190,7 @@ async function cutOver(run: MigrationRun): Promise<void> {
       await requireFenceIntact(run);
       await requireNothingLeftBehind(run, 'forward');
     } catch (error) {
-      // A repair is compared before the writes move: a retry begins with that.
+      // A retry must validate any repair before the cutover.
       enter(run, 'validating-cutover');
       throw error;
     }
@@ -191,14 +201,15 @@ async function cutOver(run: MigrationRun): Promise<void> {
   enter(run, 'observing');
 }
 
-function observe(run: MigrationRun): Promise<Answer> {
-  const id = nth('observe', latest(run));
+function monitorTarget(run: MigrationRun): Promise<Answer> {
+  const id = nth('observe', lastCutover(run));
   const title = 'Monitor the target';
   return attempt(run, id, title, undefined, async () => {
-    // The stream ends here, and not in the cutover, whose failure would undo the reverse replication.
+    // Stop forward replication here, because a failure within the cutover step would undo reverse
+    // replication.
     await endStream(run, 'forward');
     await unlessFenceBypassed(run, () => approvalFor(run, id, title));
-    // The comparison is not worth waiting for when an operator wants to go back.
+    // A rollback request does not wait for this validation.
     await whileCommitsPass(run, () =>
       unlessFenceBypassed(run, () =>
         interruptible(run, () => compareAtFence(run, fenceCut(partsOf(run).state), 'back')),
@@ -208,8 +219,11 @@ function observe(run: MigrationRun): Promise<Answer> {
   });
 }
 
-/** With the writes on the destination: the cut-back. With the writes on the source: everything of ours is removed. */
-async function goOnBack(run: MigrationRun): Promise<Answer | 'complete'> {
+/**
+ * Executes the next rollback step. If the target accepts writes, they return to the source. Otherwise, the
+ * run resolves an unfinished cutover, stops reverse replication, or discards the upgrade.
+ */
+async function stepBack(run: MigrationRun): Promise<Answer | 'complete'> {
   const { state } = partsOf(run);
   if (state.phase === 'discarded') return 'complete';
   const { course } = state;
@@ -219,11 +233,12 @@ async function goOnBack(run: MigrationRun): Promise<Answer | 'complete'> {
     );
   }
   if (state.authority === 'destination') {
-    return attempt(run, nth('cut-back', latest(run)), 'Roll back to the source', undefined, async () => {
+    return attempt(run, nth('cut-back', lastCutover(run)), 'Roll back to the source', undefined, async () => {
       await requireBothSides(run);
-      // Clients write to B until it is closed, and A may be lost during any of these steps.
+      // Clients write to the target until it is fenced, and their commits must not hang if the source fails.
       await whileCommitsPass(run, async () => {
-        // If the source may be open already, the forward stream stays: it is the way back from there.
+        // If the source may already accept writes, keep forward replication, which carries them to the
+        // target.
         if (!isHalfMoved(run, 'back')) await endStream(run, 'forward');
         await releaseFenceCut(run);
         await moveWrites(run, 'back');
@@ -243,12 +258,18 @@ async function goOnBack(run: MigrationRun): Promise<Answer | 'complete'> {
     );
   }
   if (isInLedger(run, streamId('back'))) {
-    return attempt(run, nth('cut-back/end', latest(run)), 'Stop reverse replication', undefined, async () => {
-      await endStream(run, 'back');
-      // The next step compares what came back; only then the migration may be discarded.
-      run.state.direction = 'forward';
-      setFailure(run.state, undefined);
-    });
+    return attempt(
+      run,
+      nth('cut-back/end', lastCutover(run)),
+      'Stop reverse replication',
+      undefined,
+      async () => {
+        await endStream(run, 'back');
+        // The forward loop validates the source in phase `cut-back`. Only then can the upgrade be discarded.
+        run.state.direction = 'forward';
+        setFailure(run.state, undefined);
+      },
+    );
   }
   return attempt(run, discardStep, 'Discard the major upgrade', undefined, async () => {
     await discard(run);
@@ -258,6 +279,6 @@ async function goOnBack(run: MigrationRun): Promise<Answer | 'complete'> {
 
 export const migrationStage: Stage<MigrationRunState> = {
   procedure: migrationProcedure,
-  begin: newMigration,
+  initialState: newMigration,
   run: runMigration,
 };

@@ -15,6 +15,11 @@ import { addEvent } from '../engine/record.js';
 import { checkInterrupt, newState, type Procedure, type Run, runOf } from '../engine/run.js';
 import type { LedgerEntry } from '../engine/saga.js';
 
+/*
+ * Shared helpers for the steps of a major upgrade (stored as `migration`): creating the run, changing phases,
+ * and parallel work. The ledger entries describe the temporary objects that the upgrade must remove later.
+ */
+
 export type MigrationRun = Run<MigrationRunState>;
 
 export function createMigrationRun(
@@ -23,10 +28,10 @@ export function createMigrationRun(
 ): MigrationRun {
   const { cluster, destination, migration } = input;
   const state = input.state ?? newMigration({ cluster, destination, migration });
-  return runOf(state, procedure, (later) => ({ cluster, destination, migration, state: later }));
+  return runOf(state, procedure, (next) => ({ cluster, destination, migration, state: next }));
 }
 
-/** Where every migration begins. */
+/** Creates the initial state of a major upgrade. */
 export const newMigration = (spec: MigrationRunSpec): MigrationRunState => ({
   ...newState<MigrationRunState>(spec),
   migration: {
@@ -39,16 +44,16 @@ export const newMigration = (spec: MigrationRunSpec): MigrationRunState => ({
   },
 });
 
-interface PartsOfMigration {
+interface MigrationParts {
   readonly spec: StorageMigrationSpec;
   readonly state: MigrationState;
   readonly pair: Pair;
-  /** What every activity of a migration is given. */
+  /** The common input of activities, not to be confused with the target cluster, `pair.destination`. */
   readonly target: PairTarget;
 }
 
-/** What nearly every step of a migration needs of its run. */
-export function partsOf({ state: { spec, migration, run, identities } }: MigrationRun): PartsOfMigration {
+/** Returns the parts of the run that most steps need. */
+export function partsOf({ state: { spec, migration, run, identities } }: MigrationRun): MigrationParts {
   const target = { ...pairTarget(spec, run.id), identities };
   return { spec: spec.migration, state: migration, pair: target.pair, target };
 }
@@ -63,8 +68,9 @@ export const pairTarget = (
 });
 
 /**
- * The tables of a side. They are not in the state of the run, which goes with every message about it.
- * @param direction in which changes flow; `undefined`: nothing flows yet
+ * Lists a cluster's tables page by page. The list is too large to keep in the run state, which every status
+ * response contains.
+ * @param direction The direction of replication, or `undefined` if it has not started.
  */
 export async function tablesOf(
   run: MigrationRun,
@@ -72,29 +78,29 @@ export async function tablesOf(
   direction: Direction | undefined,
 ): Promise<TableSize[]> {
   const { target, pair } = partsOf(run);
-  const found: TableSize[] = [];
+  const tables: TableSize[] = [];
   for (let from: number | undefined = 0; from !== undefined;) {
-    const what = `List the tables in ${pair[side].name}`;
-    const page: Awaited<ReturnType<Activities['listTables']>> = await actLong('listTables', what, {
+    const summary = `List the tables in ${pair[side].name}`;
+    const page: Awaited<ReturnType<Activities['listTables']>> = await actLong('listTables', summary, {
       ...target,
       side,
       from,
       ...(direction !== undefined && { direction }),
     });
-    found.push(...page.tables);
+    tables.push(...page.tables);
     from = page.next;
   }
-  return found;
+  return tables;
 }
 
-/** Go on to a phase, if what it needs has been shown. */
+/** Enters a phase, or fails the step if its preconditions are not met. */
 export function enter(run: MigrationRun, phase: MigrationPhase): void {
   const { state } = partsOf(run);
-  const objection = objectionToPhase(state, phase);
-  if (objection !== undefined) {
+  const reason = objectionToPhase(state, phase);
+  if (reason !== undefined) {
     failStep(
       'STUCK',
-      objection,
+      reason,
       'Roll back or abort the run. Report this as a bug in rollgate, and include the workflow history.',
     );
   }
@@ -107,51 +113,54 @@ export function enter(run: MigrationRun, phase: MigrationPhase): void {
 export const stopStream = (run: MigrationRun, direction: Direction): Promise<void> =>
   actLong('stopStream', `Stop ${replicationName(direction)}`, { ...partsOf(run).target, direction });
 
-const byHand = 'fix the cause, then run rollgate major discard';
+const manualCleanup = 'fix the cause, then run rollgate major discard';
 
-const ofOurs = (id: string, name: string): LedgerEntry => ({
+const objectEntry = (id: string, name: string): LedgerEntry => ({
   id,
   kind: 'migration',
   name,
   value: 'present',
-  giveBack: byHand,
+  giveBack: manualCleanup,
 });
 
 export const migrationId = 'migration';
 export const bookkeeping = (): LedgerEntry =>
-  ofOurs(migrationId, "rollgate's progress tables and DDL-blocking event triggers on both clusters");
+  objectEntry(migrationId, "rollgate's progress tables and DDL-blocking event triggers on both clusters");
 
 export const streamId = (direction: Direction): string => `stream/${direction}`;
 export const streamOf = (direction: Direction): LedgerEntry =>
-  ofOurs(streamId(direction), `the publication, slot and subscription for ${replicationName(direction)}`);
+  objectEntry(
+    streamId(direction),
+    `the publication, slot and subscription for ${replicationName(direction)}`,
+  );
 
 export const snapshotId = 'snapshot/export';
 export const exportedSnapshot = (): LedgerEntry =>
-  ofOurs(snapshotId, 'the source snapshot for the initial copy');
+  objectEntry(snapshotId, 'the source snapshot for the initial copy');
 
 export const fenceId = (direction: Direction): string => `fence/${direction}`;
-/** @param cluster the one that is closed */
+/** Returns the ledger entry for the fence that blocks client access to `cluster`. */
 export const fenceOf = (direction: Direction, cluster: string): LedgerEntry => ({
   id: fenceId(direction),
   kind: 'fence',
   name: `client access to ${cluster}`,
   formerValue: 'open',
   value: 'closed',
-  giveBack: byHand,
+  giveBack: manualCleanup,
 });
 
 export const cutId = (name: string): string => `cut/${name}`;
 export const cutOf = (name: string): LedgerEntry =>
-  ofOurs(cutId(name), `the snapshots for validation ${name} on both clusters`);
+  objectEntry(cutId(name), `the snapshots for validation ${name} on both clusters`);
 
 /**
- * Work through lists, all at once, each in `width` lanes of its own. After the first failure, or an operator's request to
- * turn, no lane takes another item, and all are waited for: nothing is still running when this throws.
+ * Processes all lists concurrently, with up to `concurrency` items in flight per list. No item starts after a
+ * failure or an interrupt. The function waits for all running items before it throws.
  */
 export async function inLanes<T>(
   run: MigrationRun,
   lists: readonly (readonly T[])[],
-  width: number,
+  concurrency: number,
   work: (item: T) => Promise<void>,
 ): Promise<void> {
   let failed = false;
@@ -168,11 +177,11 @@ export async function inLanes<T>(
       }
     }
   };
-  const ended = await Promise.allSettled(
+  const results = await Promise.allSettled(
     lists.flatMap((list) => {
       const items = list[Symbol.iterator]();
-      return Array.from({ length: Math.min(width, list.length) }, () => lane(items));
+      return Array.from({ length: Math.min(concurrency, list.length) }, () => lane(items));
     }),
   );
-  for (const end of ended) if (end.status === 'rejected') throw end.reason;
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
 }

@@ -35,17 +35,24 @@ import {
   streamOf,
 } from './migration-run.js';
 
+/*
+ * The cutover of a major upgrade (direction `forward`) and its rollback (`back`). The sender is the cluster
+ * that accepts writes beforehand, and the receiver is the one that takes over. They must never both accept
+ * writes.
+ */
+
 /**
- * Move the writes to the other side: the reverse replication first, then the fence, then the opening (R-MIG 1, 2). Fails without
- * a trace while the sending side can be opened again. Nothing of the run may be awaited between its end and the
- * next phase.
+ * Starts replication from the receiver to the sender, fences the sender, and enables writes on the receiver.
+ * A failure is fully undone if the sender can be unfenced. The caller must enter the next phase before
+ * awaiting anything else. See R-MIG 1 and 2 in test/RULES.md.
  */
 export async function moveWrites(run: MigrationRun, direction: Direction): Promise<void> {
   const { spec, state, target } = partsOf(run);
   const validation = validationFor(run, direction);
   const back = opposite(direction);
   const synchronous = direction === 'forward' && spec.observe.synchronousReverse;
-  // The stream must flow: a sender that failed over has lost its slot. If it is closed, clients wait: go on.
+  // Check replication, because a sender that failed over has lost its slot. Skip the check if the sender is
+  // already fenced and clients are waiting.
   if (!isHalfMoved(run, direction)) await awaitStream(run, direction);
   await startReverseReplication(run, back, synchronous);
   await requireReplicas(run, direction);
@@ -61,12 +68,12 @@ export async function moveWrites(run: MigrationRun, direction: Direction): Promi
     await borrowSettings(run, [request]);
     delete state.asynchronousSince;
   }
-  // A request that came until now takes effect here; a later one is told when it will.
+  // Apply a pending rollback or abort now. Requests are deferred once fencing starts.
   checkInterrupt(run);
-  await begin(run, undefined, (limit) => switchSides(run, direction, validation, limit));
+  await begin(run, undefined, (limit) => switchClusters(run, direction, validation, limit));
 }
 
-async function switchSides(
+async function switchClusters(
   run: MigrationRun,
   direction: Direction,
   validation: PassedValidation,
@@ -81,7 +88,7 @@ async function switchSides(
   };
   state.switches.push(record);
   try {
-    await shielded(run, () => closeAndOpen(run, direction, validation, record, limit));
+    await shielded(run, () => fenceAndEnable(run, direction, validation, record, limit));
   } catch (error) {
     record.result = 'undone';
     if (failureOf(error).code === 'WINDOW_CLOSED') state.switches.pop();
@@ -89,13 +96,16 @@ async function switchSides(
   }
 }
 
-/** The comparison that allows the move; back, that of the cutover: A has had nothing but B's writes since. */
+/**
+ * Returns the validation that permits the move. A rollback uses the cutover's validation, because the source
+ * has since received only the target's writes.
+ */
 function validationFor(run: MigrationRun, direction: Direction): PassedValidation {
   const { state } = partsOf(run);
   const forward = state.switches.findLastIndex((s) => s.direction === 'forward' && s.result === 'done');
   const before = direction === 'forward' ? state.switches : state.switches.slice(0, Math.max(0, forward));
-  const found = cutoverValidation({ ...state, switches: before });
-  const passed = found && passedFrom(found);
+  const validation = cutoverValidation({ ...state, switches: before });
+  const passed = validation && passedFrom(validation);
   if (!passed)
     failStep(
       'STUCK',
@@ -105,7 +115,7 @@ function validationFor(run: MigrationRun, direction: Direction): PassedValidatio
   return passed;
 }
 
-/** The changes of the side that will take the writes flow to the one that takes them now. */
+/** Starts replication from the cluster that will accept writes to the one that accepts them now. */
 async function startReverseReplication(
   run: MigrationRun,
   direction: Direction,
@@ -118,8 +128,8 @@ async function startReverseReplication(
   await awaitStream(run, direction);
 }
 
-/** Clients wait from here to the end. */
-async function closeAndOpen(
+/** Fences the sender and enables writes on the receiver. Client writes are blocked in between. */
+async function fenceAndEnable(
   run: MigrationRun,
   direction: Direction,
   validation: PassedValidation,
@@ -127,19 +137,20 @@ async function closeAndOpen(
   limit: NotAfter,
 ): Promise<void> {
   const { state, pair, target } = partsOf(run);
-  const fence = await closeSender(run, direction, limit);
+  const fence = await fenceSender(run, direction, limit);
   record.position = fence.position;
   const receiver = pair[receiverOf(direction)].name;
-  const opens = `Enable writes on ${receiver}`;
+  const summary = `Enable writes on ${receiver}`;
   try {
-    const opening = await actPatiently('openSide', opens, { ...target, direction, fence, validation });
+    const opening = await actPatiently('openSide', summary, { ...target, direction, fence, validation });
     record.openedAt = opening.at;
     record.writeGapMs = opening.writeGapMs;
     const text = `${receiver} is accepting writes (paused for ${Math.round(opening.writeGapMs)} ms)`;
     addEvent(run, 'migration', text, undefined, opening.at);
     tellOfClients(run, opening);
   } catch (error) {
-    // The reply may be lost although the receiver is open: the sender must never be opened beside it.
+    // The activity may have succeeded with its response lost. Check first, because failing the step would
+    // unfence the sender.
     const sides = await observeSides(run);
     if (valueOf(sides[receiverOf(direction)]) !== true) throw error;
     record.openedAt = now();
@@ -152,22 +163,22 @@ async function closeAndOpen(
   state.fenceCut = fence.cut;
   const { name } = fence.cut;
   borrow(run, cutOf(name), { kind: 'release-cut', name });
-  // The sender stays closed until the writes come back; the receiver, if it was closed, is open now.
+  // The sender stays fenced until writes return to it. Any earlier fence on the receiver is now gone.
   withdraw(run, fenceId(direction));
   settle(run, fenceId(opposite(direction)));
-  // The migration cannot be discarded while the destination has writes of its own.
+  // The upgrade must not be discarded automatically while the target accepts writes.
   if (direction === 'forward') withdraw(run, migrationId);
   else borrow(run, bookkeeping(), { kind: 'discard-migration' });
 }
 
-async function closeSender(run: MigrationRun, direction: Direction, limit: NotAfter): Promise<SideFence> {
+async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAfter): Promise<SideFence> {
   const { spec, state, pair, target } = partsOf(run);
-  const closes = pair[senderOf(direction)].name;
-  borrow(run, fenceOf(direction, closes), { kind: 'unfence-side', direction });
-  addEvent(run, 'migration', `Preparing to fence ${closes}`);
+  const sender = pair[senderOf(direction)].name;
+  borrow(run, fenceOf(direction, sender), { kind: 'unfence-side', direction });
+  addEvent(run, 'migration', `Preparing to fence ${sender}`);
   try {
-    // The fence is tried again and again: no client waits while a side cannot be reached.
-    state.fence = await actPatiently('fenceSide', `Fence ${closes}`, {
+    // Many retries are acceptable here, because clients are not blocked while a cluster is unreachable.
+    state.fence = await actPatiently('fenceSide', `Fence ${sender}`, {
       ...target,
       ...limit,
       direction,
@@ -175,18 +186,19 @@ async function closeSender(run: MigrationRun, direction: Direction, limit: NotAf
       timeoutMs: spec.timeouts.switchover,
     });
     const { from, at, position } = state.fence;
-    addEvent(run, 'migration', `Paused writes on ${closes}`, undefined, from);
-    addEvent(run, 'migration', `Fenced ${closes} at LSN ${position.text}`, undefined, at);
+    addEvent(run, 'migration', `Paused writes on ${sender}`, undefined, from);
+    addEvent(run, 'migration', `Fenced ${sender} at LSN ${position.text}`, undefined, at);
   } catch (error) {
-    // The other side was opened, and nobody has learned of it: to open it again by the same fence tells.
+    // An earlier attempt may have enabled the receiver without reporting it. Repeating `openSide` with the
+    // stored fence confirms that.
     if (failureOf(error).code !== 'PRIMARY_MOVED' || state.fence?.side !== senderOf(direction)) throw error;
   }
   return state.fence;
 }
 
 /**
- * Settle a cutover that was neither finished nor undone, before it is rolled back. If the destination is open
- * after all, the writes are there, and the way back is a cut-back; if not, the source is opened again.
+ * Resolves an unfinished cutover before a rollback. If the target already accepts writes, completes the
+ * cutover so that it can be rolled back normally. Otherwise, unfences the source.
  */
 export async function settleCutover(run: MigrationRun): Promise<'done' | 'undone'> {
   const { pair, target } = partsOf(run);
@@ -199,11 +211,11 @@ export async function settleCutover(run: MigrationRun): Promise<'done' | 'undone
     );
   }
   if (destination.value) {
-    await switchSides(run, 'forward', validationFor(run, 'forward'));
+    await switchClusters(run, 'forward', validationFor(run, 'forward'));
     return 'done';
   }
-  const what = `Unfence ${pair.source.name}`;
-  tellOfClients(run, await actPatiently('unfenceSide', what, { ...target, direction: 'forward' }));
+  const summary = `Unfence ${pair.source.name}`;
+  tellOfClients(run, await actPatiently('unfenceSide', summary, { ...target, direction: 'forward' }));
   settle(run, fenceId('forward'));
   run.state.leftUndone = run.state.leftUndone.filter((l) => l.what !== fenceId('forward'));
   await endStream(run, 'back');
@@ -222,26 +234,23 @@ export function tellOfClients(
   else addEvent(run, 'failure', `Could not route client connections to ${node}: ${clients.error}`);
 }
 
-/**
- * End the stream that brought the writes to where they are now: it has carried its last one. Called again,
- * this does nothing.
- */
+/** Stops replication in a direction that is no longer needed. Does nothing if it is already stopped. */
 export async function endStream(run: MigrationRun, direction: Direction): Promise<void> {
   if (!isInLedger(run, streamId(direction))) return;
-  // The setting by which commits wait for a stream goes before that stream, and never while it is needed.
+  // Disable synchronous commits immediately before stopping the replication that they wait for.
   if (direction === 'back') await giveBackSettings(run);
   await stopStream(run, direction);
   settle(run, streamId(direction));
 }
 
 /**
- * An attempt to move the writes could not be undone: the sender is still closed, and clients wait until the
- * next attempt goes on with it.
+ * Returns whether the sender may still be fenced. After a move that could not be undone, clients wait until a
+ * retry completes it.
  */
 export const isHalfMoved = (run: MigrationRun, direction: Direction): boolean =>
   isInLedger(run, fenceId(direction));
 
-/** The snapshots at the fence keep both servers from tidying up. */
+/** Releases the snapshots taken at the fence, which hold back vacuum on both clusters. */
 export async function releaseFenceCut(run: MigrationRun): Promise<void> {
   const { state } = partsOf(run);
   if (!state.fenceCut) return;
@@ -249,7 +258,7 @@ export async function releaseFenceCut(run: MigrationRun): Promise<void> {
   state.fenceCut = undefined;
 }
 
-/** Every node of the side that takes the writes after a move in this direction serves and follows. */
+/** Waits until the receiver's nodes are running and its replicas are streaming. */
 export async function requireReplicas(run: MigrationRun, direction: Direction): Promise<void> {
   const { spec, pair } = partsOf(run);
   const cluster = pair[receiverOf(direction)];

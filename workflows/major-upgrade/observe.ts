@@ -14,9 +14,15 @@ import { enter, fenceId, migrationId, type MigrationRun, partsOf, streamId } fro
 import { releaseFenceCut, requireReplicas } from './move-writes.js';
 import { requireNothingLeftBehind, whileLooking } from './watch-sides.js';
 
+/*
+ * The steps around the cutover of a major upgrade: waiting for the cutover window, validating afterward,
+ * monitoring the target, and finalizing. Validations compare a cut, which is a pair of matching snapshots of
+ * both clusters.
+ */
+
 /**
- * Wait for the moment of an approved cutover: the window is open, and the comparison is not too old. The loop goes
- * back to make an old one again. A rollback asks for none of this.
+ * Waits for the cutover window. Returns to the validation phase if the last validation would be too old by
+ * then. A rollback does not use this wait.
  */
 export async function awaitMoment(run: MigrationRun): Promise<void> {
   const { spec, state } = partsOf(run);
@@ -40,10 +46,10 @@ export async function awaitMoment(run: MigrationRun): Promise<void> {
 }
 
 /**
- * Compare both copies as they were at the fence, while the side that has opened takes writes. If they can no
- * longer be read there, another cut is made, which has to show the same.
- * @param name under which it is recorded
- * @param direction in which the changes flow now
+ * Compares the snapshots taken at the fence, while the active cluster accepts writes. Takes a new cut if they
+ * are no longer readable.
+ * @param name The name under which the result is recorded.
+ * @param direction The current direction of replication.
  */
 export async function compareAtFence(run: MigrationRun, name: string, direction: Direction): Promise<void> {
   const { state } = partsOf(run);
@@ -63,14 +69,14 @@ export async function compareAtFence(run: MigrationRun, name: string, direction:
       `Restarting validation, because tables were truncated or rewritten after the cutover: ${listed(unread)}`,
     );
   }
-  const found = validationOf(state, name);
-  if (!found || !passedFrom(found)) await compareAtCut(run, name, direction);
+  const validation = validationOf(state, name);
+  if (!validation || !passedFrom(validation)) await compareAtCut(run, name, direction);
 }
 
 /**
- * Compare both copies as they were at the fence of the cut-back, while the source takes the writes already:
- * did everything come back? What B alone has, and no stream carries, is reported too. B is removed only after
- * that, or when an operator says so.
+ * Verifies after a rollback that the source received all of the target's data, and reports changes that
+ * replication does not cover. The target's data is deleted only after this check passes or on an operator's
+ * request.
  */
 export async function compareAtCutBack(run: MigrationRun): Promise<void> {
   const { state, pair } = partsOf(run);
@@ -79,7 +85,8 @@ export async function compareAtCutBack(run: MigrationRun): Promise<void> {
   } catch (error) {
     const { code, message } = failureOf(error);
     if (code !== 'COPIES_DIFFER') throw error;
-    // The copies at this fence will always differ: once the rows are mended, another cut shows that.
+    // These snapshots will always differ. Release them, so that a retry takes a new cut that includes the
+    // repair.
     await releaseFenceCut(run);
     const { source, destination } = pair;
     failStep(
@@ -91,42 +98,45 @@ export async function compareAtCutBack(run: MigrationRun): Promise<void> {
   await requireNothingLeftBehind(run, 'back');
 }
 
-/** Wait for the time of observation, or until an operator wants to go back. */
+/**
+ * Monitors the target for the period `observe.for`, then waits for reverse replication to catch up. A
+ * rollback request interrupts the wait.
+ */
 export async function observeFor(run: MigrationRun): Promise<void> {
   const { spec, state } = partsOf(run);
   state.observedSince ??= now();
-  const left = Date.parse(state.observedSince) + spec.observe.for - Date.parse(now());
-  if (left > 0)
+  const remainingMs = Date.parse(state.observedSince) + spec.observe.for - Date.parse(now());
+  if (remainingMs > 0)
     await whileLooking(run, () =>
-      unlessFenceBypassed(run, () => condition(() => run.interrupt !== undefined, left)),
+      unlessFenceBypassed(run, () => condition(() => run.interrupt !== undefined, remainingMs)),
     );
   checkInterrupt(run);
   await awaitStream(run, 'back');
   state.observedUntil = now();
 }
 
-/** The source is retired: it cannot be rolled back from here. */
+/** Finalizes the upgrade and retires the source. This is the point of no return. */
 export async function accept(run: MigrationRun): Promise<void> {
   const { state } = partsOf(run);
   checkInterrupt(run);
-  // From here on no other cluster has the data of the destination.
+  // The target needs healthy replicas, because the source will no longer receive its data.
   await requireReplicas(run, 'forward');
   state.course = { kind: 'retiring' };
   await shielded(run, async () => {
     await giveBackSettings(run);
-    await finalize(run);
+    await retireSource(run);
   });
   for (const id of [streamId('back'), streamId('forward'), fenceId('forward'), migrationId]) settle(run, id);
   enter(run, 'accepted');
 }
 
 /** If the source cannot prove that it accepted no write behind the fence, a comparison of both clusters has to pass instead. */
-async function finalize(run: MigrationRun): Promise<void> {
+async function retireSource(run: MigrationRun): Promise<void> {
   const { state, target } = partsOf(run);
   const summary = "Check the fenced source for client writes and remove rollgate's objects";
   try {
     run.state.followUps = await actLong('acceptMigration', summary, target);
-    // Otherwise an operator has waived the comparison.
+    // If the audit did not pass, finalization succeeded only because an operator waived the comparison.
     if (
       state.fenceAudit?.side === 'source' &&
       state.fenceAudit.kind === 'intact' &&

@@ -17,11 +17,17 @@ import { isHalfMoved } from './move-writes.js';
 import { undoInMigration } from './undo.js';
 import { whileCommitsPass } from './watch-sides.js';
 
-/**
- * Whether an observation waits for a source that has not become current since the fence, where both copies
- * were equal: after a failover of the destination it never will.
+/*
+ * The rollback, skip and abort rules of a major upgrade, and the workflows behind `rollgate major validate`
+ * and `discard`. In the stored state, `destination` is the target cluster, `authority` is the cluster that
+ * accepts writes, and `cut-back` is the rollback of a cutover.
  */
-function isObservedInVain(run: MigrationRun): boolean {
+
+/**
+ * Returns whether the monitoring step has passed its validation but still waits for the source to catch up.
+ * After a failover of the target, the source never will.
+ */
+function isAwaitingSource(run: MigrationRun): boolean {
   const { state } = partsOf(run);
   return (
     run.state.direction === 'forward' &&
@@ -31,8 +37,11 @@ function isObservedInVain(run: MigrationRun): boolean {
   );
 }
 
-/** Whether a cut-back is held by a gate, with nothing closed yet, because the source is not current: it may never be. */
-const isCutBackHeld = (run: MigrationRun): boolean =>
+/**
+ * Returns whether a gate blocked the rollback before the target was fenced, for example because the source
+ * cannot catch up.
+ */
+const isRollbackBlocked = (run: MigrationRun): boolean =>
   run.state.direction === 'back' &&
   partsOf(run).state.authority === 'destination' &&
   failedWith(run.state)?.code === 'GATE_HELD' &&
@@ -52,11 +61,12 @@ function mayHaveOnlyCopy(run: MigrationRun): boolean {
   );
 }
 
-/** How a storage migration turns back, and where it cannot. */
+/** The engine hooks of a major upgrade. */
 export const migrationProcedure: Procedure<MigrationRunState> = {
-  goBack(run, cause) {
+  rollBack(run, cause) {
     const { state } = partsOf(run);
-    // An operator goes back one rung at a time; a spec that says rollback means all the way.
+    // An operator's first rollback reverts the cutover, and a second discards the upgrade. An automatic
+    // rollback does both.
     state.course = { kind: 'back', discard: cause === 'failure' || state.authority === 'source' };
     startRollback(
       run,
@@ -73,50 +83,50 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     return [{ what, command }];
   },
 
-  // A failure must not end the run where that would take the reverse replication away, or break off an acceptance. Nor
-  // before somebody has seen that everything came back with the writes: B has what may be missing on A.
-  mustWait(run) {
+  // A failure must not end the run if that would remove reverse replication or interrupt finalization. The
+  // same applies until a rollback is validated, because the target may have data that the source lacks.
+  needsOperator(run) {
     const { state } = partsOf(run);
-    const back = run.state.direction === 'back';
+    const isRollback = run.state.direction === 'back';
     return (
       isRetiring(state) ||
       mayHaveOnlyCopy(run) ||
-      (back && (state.authority === 'destination' || isHalfMoved(run, 'forward'))) ||
-      (!back && state.phase === 'cut-back')
+      (isRollback && (state.authority === 'destination' || isHalfMoved(run, 'forward'))) ||
+      (!isRollback && state.phase === 'cut-back')
     );
   },
 
-  // The comparison after a cut-back belongs to it.
+  // The validation after a rollback counts as part of the rollback.
   isHalfDone: (run) => isHalfMoved(run, 'forward') || run.state.migration.phase === 'cut-back',
 
-  meanwhile: whileCommitsPass,
+  duringWait: whileCommitsPass,
 
   undo: undoInMigration,
 
   clusterOf({ state: { spec } }, node) {
     return spec.destination.nodes.some((n) => n.id === node) ? spec.destination : undefined;
   },
-  writable: ({ state: { migration, spec } }) =>
+  writableCluster: ({ state: { migration, spec } }) =>
     migration.authority === 'destination' ? spec.destination : undefined,
-  // Scratch objects were copied like everything else.
-  scratchOn: ({ state: { migration, spec } }) => [
+  // The test tables were copied to the target with the other data.
+  scratchClusters: ({ state: { migration, spec } }) => [
     ...(lostSide(migration) === 'source' ? [] : [{ what: 'the temporary test data' }]),
     ...(migration.phase === 'accepted'
       ? [{ what: 'the temporary test data on the target cluster', cluster: spec.destination }]
       : []),
   ],
-  probed: ({ state }) => ({ also: state.spec.destination }),
+  probeTarget: ({ state }) => ({ also: state.spec.destination }),
 
-  leave: {
-    objection(run) {
-      return silentSide(partsOf(run).state) === undefined && !isObservedInVain(run) && !isCutBackHeld(run)
+  skip: {
+    whyRejected(run) {
+      return silentSide(partsOf(run).state) === undefined && !isAwaitingSource(run) && !isRollbackBlocked(run)
         ? 'during a major upgrade, skip is only available when reverse replication cannot catch up, or when a rollback cannot reach one of the clusters'
         : undefined;
     },
-    take(run) {
+    apply(run) {
       const { state, pair } = partsOf(run);
       const { course } = state;
-      if (isObservedInVain(run)) {
+      if (isAwaitingSource(run)) {
         state.observedUntil = now();
         addEvent(
           run,
@@ -124,7 +134,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
           `Continuing although ${pair.source.name} has not caught up; a rollback is not possible until it catches up`,
         );
       }
-      if (isCutBackHeld(run)) {
+      if (isRollbackBlocked(run)) {
         run.state.direction = 'forward';
         state.course = { kind: 'forward' };
         addEvent(
@@ -139,7 +149,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     },
   },
 
-  objectionTo(run, request) {
+  whyRejected(run, request) {
     const { migration: state } = run.state;
     if (isRetiring(state)) return 'the upgrade is being finalized and can no longer be rolled back';
     if (request === 'rollback') return undefined;
@@ -151,8 +161,8 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
 };
 
 /**
- * One comparison at a cut of its own, beside the run of the migration or without one: what it finds is its result,
- * also where copies differ. Nothing of it stays afterwards.
+ * Compares both clusters once, independently of any upgrade run, and releases the snapshots afterward.
+ * Mismatches are returned as a result instead of an error.
  */
 export async function validateMigration(input: ValidationInput): Promise<Validation> {
   const run = createMigrationRun(input, migrationProcedure);
@@ -163,16 +173,16 @@ export async function validateMigration(input: ValidationInput): Promise<Validat
     failure = error;
   }
   await compensate(run);
-  const found = validationOf(partsOf(run).state, input.name);
-  if (found) return found;
+  const validation = validationOf(partsOf(run).state, input.name);
+  if (validation) return validation;
   const { code, message, remedy } = failureOf(failure);
   throw ApplicationFailure.nonRetryable(message, code, { remedy });
 }
 
 /**
- * Remove what a migration has left that nobody goes on with. Refused by the system where the writes have moved, unless they
- * have for good.
- * @returns which side lets clients in afterwards
+ * Removes the objects of an abandoned major upgrade. The system rejects this between cutover and
+ * finalization.
+ * @returns Whether each cluster accepts clients afterward.
  */
 export async function discardMigration(
   input: MigrationInput,
@@ -180,7 +190,7 @@ export async function discardMigration(
   const target = pairTarget(input, workflowInfo().runId);
   await actLong('discardMigration', `Discard the major upgrade to ${input.destination.name}`, {
     ...target,
-    // An operator waits for the answer.
+    // An operator is waiting, so fail immediately if a cluster is unreachable.
     patienceMs: 0,
   });
   return act('observeSides', 'Check which cluster is accepting writes', target);

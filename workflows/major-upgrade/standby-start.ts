@@ -18,20 +18,27 @@ import { beginAnew, startForward } from './copy.js';
 import { enter, type MigrationRun, partsOf, streamOf } from './migration-run.js';
 import { requireReplicas } from './move-writes.js';
 
+/*
+ * Seeds the target cluster of a major upgrade from a physical standby instead of copying rows. The steps
+ * clone the source, promote the clone and run `pg_upgrade` on it, start logical replication, check the
+ * indexes, validate the data, and create the replicas. A spare standby (`untouched`) allows a restart without
+ * a new base backup.
+ */
+
 export type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
 
-/** What comes next until B is whole, where it is made of a standby of A; `undefined`: what comes in every migration. */
+/** Returns the next seeding step, or `undefined` if the ordinary step for the current phase applies. */
 export function stepFromStandby(run: MigrationRun): Step | undefined {
   const { spec, state } = partsOf(run);
   if (spec.copy.from !== 'standby') return undefined;
-  if (state.phase === 'exporting') return ['export', 'Clone the source to the target hosts', follow];
+  if (state.phase === 'exporting') return ['export', 'Clone the source to the target hosts', cloneSource];
   if (state.phase === 'bootstrapping')
     return ['bootstrap', 'Upgrade a clone to become the target primary', upgrade];
   if (state.phase !== 'dual-writing') return undefined;
   switch (standbyOf(run).reached) {
     case 'following':
     case 'upgraded':
-      return ['dual-write', 'Start forward replication', dualWrite];
+      return ['dual-write', 'Start forward replication', startReplication];
     case 'flowing':
       return ['indexes', 'Check indexes for collation changes', checkIndexes];
     case 'checked':
@@ -45,43 +52,46 @@ const standbyOf = (run: MigrationRun): FromStandby =>
   run.state.migration.standby ??
   failInternal('the run state does not identify the physical standby to upgrade');
 
-async function follow(run: MigrationRun): Promise<void> {
+async function cloneSource(run: MigrationRun): Promise<void> {
   // pg_upgrade gives each new copy its own system identifier.
   unpinIdentities(run, run.state.spec.destination, 'server');
   const { spec, state, pair, target } = partsOf(run);
   borrow(run, streamOf('forward'));
-  const [node, untouched] = await whileCopying(run, () =>
+  const [node, spare] = await whileCopying(run, () =>
     actLong('followSource', `Create physical standbys of ${pair.source.name}`, {
       ...target,
       maxRate: spec.copy.maxRate,
     }),
   );
   if (node === undefined) return failInternal('no target node is streaming from the source');
-  state.standby = { node, untouched, reached: 'following', indexes: { checked: 0, rebuilt: 0 } };
+  state.standby = { node, untouched: spare, reached: 'following', indexes: { checked: 0, rebuilt: 0 } };
   addEvent(
     run,
     'migration',
-    `${node} is streaming from ${pair.source.name} (${untouched === undefined ? 'no spare standby' : `spare standby: ${untouched}`})`,
+    `${node} is streaming from ${pair.source.name} (${spare === undefined ? 'no spare standby' : `spare standby: ${spare}`})`,
   );
   enter(run, 'bootstrapping');
 }
 
-/** A keeps its changes from the promotion until they flow, so nothing is done in between that can be done later. */
+/**
+ * Promotes, upgrades and starts the standby. The source retains WAL from the promotion until replication
+ * starts, so all other work is left to later steps.
+ */
 async function upgrade(run: MigrationRun): Promise<void> {
   const { target } = partsOf(run);
   const standby = standbyOf(run);
-  const on = { ...target, node: standby.node };
+  const input = { ...target, node: standby.node };
   try {
     await interruptible(run, async () => {
       const position = await actLong(
         'promoteStandby',
-        `Promote ${on.node} at the replication slot's start LSN`,
-        on,
+        `Promote ${input.node} at the replication slot's start LSN`,
+        input,
       );
-      addEvent(run, 'migration', `Promoted standby ${on.node} at LSN ${position.text}`);
-      await upgradeFiles(run);
-      await actLong('startDestination', `Start ${on.node} with client access disabled`, on);
-      count(
+      addEvent(run, 'migration', `Promoted standby ${input.node} at LSN ${position.text}`);
+      await runPgUpgrade(run);
+      await actLong('startDestination', `Start ${input.node} with client access disabled`, input);
+      recordIndexCheck(
         run,
         await actLong('checkIndexes', 'Check the indexes that replication uses', { ...target, of: 'keys' }),
       );
@@ -93,8 +103,11 @@ async function upgrade(run: MigrationRun): Promise<void> {
   enter(run, 'dual-writing');
 }
 
-/** What is mended on the machine helps this copy; what is mended on A only one that follows it still. */
-async function upgradeFiles(run: MigrationRun): Promise<void> {
+/**
+ * Runs `pg_upgrade`. The first rejection can be retried after a fix on this host. The second restarts the
+ * copy, because a fix on the source reaches only a standby that is still streaming.
+ */
+async function runPgUpgrade(run: MigrationRun): Promise<void> {
   const { spec, target } = partsOf(run);
   const standby = standbyOf(run);
   const { node } = standby;
@@ -110,27 +123,30 @@ async function upgradeFiles(run: MigrationRun): Promise<void> {
     failStep(
       code,
       message,
-      `Fix the cause on ${node} or on the source, then retry. If pg_upgrade fails again on this node, the run starts over ${nextAttempt(run)}.`,
+      `Fix the cause on ${node} or on the source, then retry. If pg_upgrade fails again on this node, the run starts over ${describeRestart(run)}.`,
     );
   }
 }
 
-function nextAttempt(run: MigrationRun): string {
-  const { untouched } = standbyOf(run);
-  return untouched === undefined
+function describeRestart(run: MigrationRun): string {
+  const { untouched: spare } = standbyOf(run);
+  return spare === undefined
     ? `with a new base backup of ${partsOf(run).pair.source.name}`
-    : `from the spare standby on ${untouched}`;
+    : `from the spare standby on ${spare}`;
 }
 
-/** Each later step begins with this: B may have been stopped, and A may have failed over, while a person was waited for. */
-async function requireFlowing(run: MigrationRun): Promise<void> {
+/**
+ * Ensures that the target is running and replicating. It may have been stopped, or the source may have failed
+ * over, while the run waited for an operator.
+ */
+async function ensureReplicating(run: MigrationRun): Promise<void> {
   const { node } = standbyOf(run);
   await actLong('startDestination', `Make sure that ${node} is running`, { ...partsOf(run).target, node });
   await startForward(run);
 }
 
-async function dualWrite(run: MigrationRun): Promise<void> {
-  await requireFlowing(run);
+async function startReplication(run: MigrationRun): Promise<void> {
+  await ensureReplicating(run);
   await interruptible(run, () =>
     actLong('gatherStatistics', 'Collect planner statistics', partsOf(run).target),
   );
@@ -139,24 +155,28 @@ async function dualWrite(run: MigrationRun): Promise<void> {
 
 async function checkIndexes(run: MigrationRun): Promise<void> {
   const { target } = partsOf(run);
-  await requireFlowing(run);
-  const others = () => actLong('checkIndexes', 'Check the remaining indexes', { ...target, of: 'others' });
-  count(run, await interruptible(run, others));
+  await ensureReplicating(run);
+  const checkOthers = () =>
+    actLong('checkIndexes', 'Check the remaining indexes', { ...target, of: 'others' });
+  recordIndexCheck(run, await interruptible(run, checkOthers));
   standbyOf(run).reached = 'checked';
 }
 
-function count(run: MigrationRun, { checked, rebuilt, some }: IndexCheck): void {
+function recordIndexCheck(run: MigrationRun, { checked, rebuilt, some: examples }: IndexCheck): void {
   const { indexes } = standbyOf(run);
   indexes.checked += checked;
   indexes.rebuilt += rebuilt;
   if (rebuilt > 0)
-    addEvent(run, 'migration', `Rebuilt ${counted(rebuilt, 'index', 'indexes')}: ${listed(some)}`);
+    addEvent(run, 'migration', `Rebuilt ${counted(rebuilt, 'index', 'indexes')}: ${listed(examples)}`);
 }
 
-/** Unless the replicas take so long that it has gone old, it is the comparison that allows the cutover as well. */
+/**
+ * Validates the target. The result also permits the cutover, unless it expires while the replicas are
+ * created.
+ */
 async function compare(run: MigrationRun): Promise<void> {
   const { state } = partsOf(run);
-  await requireFlowing(run);
+  await ensureReplicating(run);
   await awaitStream(run, 'forward');
   await awaitWindow(run);
   try {
@@ -164,14 +184,14 @@ async function compare(run: MigrationRun): Promise<void> {
   } catch (error) {
     const { code, message } = failureOf(error);
     if (code !== 'COPIES_DIFFER') throw error;
-    // A new copy would discard the writes of a client.
+    // Check for client writes on the target first, because a new copy would discard them.
     await requireFenceIntact(run);
     const { node } = standbyOf(run);
     enter(run, 'exporting');
     failStep(
       code,
       message,
-      `List the mismatched rows with rollgate report. Save any rows that a client wrote to ${node}, because a retry deletes the data on that node and starts over ${nextAttempt(run)}.`,
+      `List the mismatched rows with rollgate report. Save any rows that a client wrote to ${node}, because a retry deletes the data on that node and starts over ${describeRestart(run)}.`,
     );
   }
   standbyOf(run).reached = 'compared';
@@ -179,7 +199,7 @@ async function compare(run: MigrationRun): Promise<void> {
 
 async function addReplicas(run: MigrationRun): Promise<void> {
   const { spec, pair, target } = partsOf(run);
-  await requireFlowing(run);
+  await ensureReplicating(run);
   const notes = await whileCopying(run, () =>
     actLong('addReplicas', `Create the replicas of ${pair.destination.name}`, {
       ...target,
@@ -192,7 +212,7 @@ async function addReplicas(run: MigrationRun): Promise<void> {
   enter(run, 'validating-cutover');
 }
 
-/** A rollback need not wait for a copy. */
+/** Runs a copy that a rollback can interrupt, and publishes its progress. */
 const whileCopying = <T>(run: MigrationRun, copy: () => Promise<T>): Promise<T> =>
   beside(
     () => showProgress(run),
@@ -202,13 +222,13 @@ const whileCopying = <T>(run: MigrationRun, copy: () => Promise<T>): Promise<T> 
 /** Publishes the progress of the base backups until it is canceled. */
 async function showProgress(run: MigrationRun): Promise<void> {
   const { state, target } = partsOf(run);
-  const began = Date.parse(now());
+  const startedAt = Date.parse(now());
   for (;;) {
     try {
-      await backOff(began, 10_000);
+      await backOff(startedAt, 10_000);
       state.backups = await glance('observeBackups', 'Check base backup progress', target);
     } catch (error) {
-      // A side that does not answer is the copy's to report; here nothing old is shown for it.
+      // Only clear the stale progress. The copy activity reports an unreachable cluster itself.
       state.backups = undefined;
       if (isCancellation(error)) return;
     }

@@ -6,20 +6,24 @@ import { unlockClusters } from './locks.js';
 import { enter, type MigrationRun, partsOf, stopStream } from './migration-run.js';
 import { tellOfClients } from './move-writes.js';
 
-const kinds: readonly Compensation['kind'][] = [
+/*
+ * The undo actions that are specific to a major upgrade. The engine calls them from `engine/saga.ts` when a
+ * step fails or the run ends.
+ */
+
+const migrationUndoKinds: readonly Compensation['kind'][] = [
   'discard-migration',
   'stop-stream',
   'unfence-side',
   'release-cut',
 ];
 
-/** Undo one entry of the stack that only a migration has. */
 export async function undoInMigration(run: MigrationRun, compensation: MigrationCompensation): Promise<void> {
   const { state, target } = partsOf(run);
   switch (compensation.kind) {
     case 'discard-migration':
       await discard(run);
-      // In preflight only a preparation that failed was undone: it may be tried again.
+      // In the preflight phase, only a failed preparation was undone, and it can still be retried.
       if (state.phase !== 'preflight') enter(run, 'discarded');
       return;
     case 'unlock-clusters':
@@ -29,8 +33,8 @@ export async function undoInMigration(run: MigrationRun, compensation: Migration
       return;
     case 'unfence-side': {
       const { direction } = compensation;
-      const what = `Unfence the ${direction === 'forward' ? 'source' : 'target'} cluster`;
-      tellOfClients(run, await actPatiently('unfenceSide', what, { ...target, direction }));
+      const summary = `Unfence the ${direction === 'forward' ? 'source' : 'target'} cluster`;
+      tellOfClients(run, await actPatiently('unfenceSide', summary, { ...target, direction }));
       return;
     }
     case 'release-cut': {
@@ -41,30 +45,30 @@ export async function undoInMigration(run: MigrationRun, compensation: Migration
   }
 }
 
-/** The step of a rollback that does nothing but discard. */
+/** The ID of the rollback step that discards the upgrade. */
 export const discardStep = 'discard';
 
-/** Remove everything of the migration from both sides, from the ledger and from the stack. */
+/** Removes the copied data from the target and rollgate's objects from both clusters. */
 export async function discard(run: MigrationRun): Promise<void> {
   const { spec, state, target } = partsOf(run);
   const failure = failedWith(run.state);
-  const known = failure?.step === discardStep && failure.code === 'SYSTEM_UNREACHABLE';
+  const wasUnreachable = failure?.step === discardStep && failure.code === 'SYSTEM_UNREACHABLE';
   await actLong(
     'discardMigration',
     "Remove the copied data from the target and rollgate's objects from both clusters",
     {
       ...target,
-      // An operator who aborts or retries after that failure has had the answer already.
-      patienceMs: known ? 0 : spec.timeouts.gate,
+      // Do not wait again for a cluster that this step has already reported as unreachable.
+      patienceMs: wasUnreachable ? 0 : spec.timeouts.gate,
     },
   );
-  // The cut of the fence is gone with all others.
+  // Discarding also released the snapshots taken at the fence.
   state.fenceCut = undefined;
   forget(run);
 }
 
-/** Forget what of the migration is borrowed or to be undone. */
+/** Removes the upgrade's objects and fences from the ledger of temporary changes and from the undo stack. */
 export function forget({ state }: Run): void {
   state.borrowed = state.borrowed.filter((b) => b.kind !== 'migration' && b.kind !== 'fence');
-  state.compensations = state.compensations.filter((c) => !kinds.includes(c.kind));
+  state.compensations = state.compensations.filter((c) => !migrationUndoKinds.includes(c.kind));
 }

@@ -12,24 +12,29 @@ import { addEvent, recordError, recordVerdicts } from '../engine/record.js';
 import { giveBackSettings } from '../engine/saga.js';
 import { type MigrationRun, partsOf } from './migration-run.js';
 
+/*
+ * Checks and monitors for both clusters of a major upgrade. They detect changes that logical replication does
+ * not cover, and keep synchronous reverse replication from blocking commits on the target after the cutover.
+ */
+
 /**
- * The preflight checks run again, and what is defined is compared: what has come up since the plan,
- * past the guard or without DDL, is neither carried nor compared by rows (R-MIG 4).
- * @throws StepFailure GATE_HELD for an obstacle; COPIES_DIFFER for a definition
+ * Repeats the preflight checks and compares schemas and roles. Changes that bypassed the DDL block or needed
+ * no DDL are neither replicated nor found by comparing rows. See R-MIG 4 in test/RULES.md.
+ * @throws StepFailure GATE_HELD for a blocker, or COPIES_DIFFER for a schema or role difference.
  */
 export async function requireNothingLeftBehind(run: MigrationRun, direction: Direction): Promise<void> {
   const { target, pair, spec } = partsOf(run);
-  const found = await actLong('findObstacles', 'Repeat the preflight checks', {
+  const blockers = await actLong('findObstacles', 'Repeat the preflight checks', {
     ...target,
     direction,
     migration: spec,
   });
-  recordVerdicts(run, [verdictOn(found)]);
-  if (found.length > 0) {
+  recordVerdicts(run, [blockerVerdict(blockers)]);
+  if (blockers.length > 0) {
     failStep(
       'GATE_HELD',
-      `the repeated preflight checks for moving writes from ${pair[senderOf(direction)].name} found ${counted(found.length, 'new blocker')}: ${listOf(found)}`,
-      `${found.map((o) => o.remedy).join(' ')} Then retry to repeat the checks.`,
+      `the repeated preflight checks for moving writes from ${pair[senderOf(direction)].name} found ${counted(blockers.length, 'new blocker')}: ${formatBlockers(blockers)}`,
+      `${blockers.map((o) => o.remedy).join(' ')} Then retry to repeat the checks.`,
     );
   }
   const verdict = await actLong(
@@ -47,26 +52,30 @@ export async function requireNothingLeftBehind(run: MigrationRun, direction: Dir
 }
 
 /**
- * Wait, and show in the status meanwhile what a cut-back could not carry. This does not block a cut-back: the operator
- * decides.
+ * Runs all post-cutover monitors during `wait`. Their findings appear in the status but do not block a
+ * rollback.
  */
 export const whileLooking = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
-  beside(() => Promise.all([lookForObstacles(run), watchServers(run), keepCommitting(run)]), wait);
+  beside(() => Promise.all([watchBlockers(run), watchServers(run), watchCommits(run)]), wait);
 
-/** Wait, and see to it that commits on B do not wait for A for ever. */
+/** Enforces `observe.maxCommitWait` on the target during `wait`. */
 export const whileCommitsPass = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
-  beside(() => keepCommitting(run), wait);
+  beside(() => watchCommits(run), wait);
 
-/** B confirms a write when A has it. */
+/**
+ * Returns whether reverse replication is synchronous, which is the only setting that a major upgrade
+ * overrides.
+ */
 const waitsForSource = (run: MigrationRun): boolean => run.state.borrowed.some((b) => b.kind === 'setting');
 
 /**
- * Let B commit alone once A keeps it waiting: one change that A cannot take would stop every write on B.
- * Failures are told and tried again until this is cancelled, because nobody else ends that wait.
+ * Switches to asynchronous replication when commits wait too long. Otherwise, one change that the source
+ * cannot apply would block all writes on the target. Errors are recorded and retried, because nothing else
+ * would unblock the commits.
  */
-async function keepCommitting(run: MigrationRun): Promise<void> {
+async function watchCommits(run: MigrationRun): Promise<void> {
   const { spec, pair, target } = partsOf(run);
-  const began = Date.parse(now());
+  const startedAt = Date.parse(now());
   let reason: string | undefined;
   try {
     while (waitsForSource(run)) {
@@ -76,12 +85,12 @@ async function keepCommitting(run: MigrationRun): Promise<void> {
           direction: 'back',
           forMs: spec.observe.maxCommitWait,
         });
-        await confirmAlone(run, reason);
+        await switchToAsynchronous(run, reason);
       } catch (error) {
         if (isCancellation(error)) throw error;
         const { name } = pair.destination;
         recordError(run, `Could not enforce observe.maxCommitWait, so commits on ${name} may block`, error);
-        await backOff(began, leastWatchPauseMs);
+        await backOff(startedAt, minPollMs);
       }
     }
   } catch (error) {
@@ -89,8 +98,8 @@ async function keepCommitting(run: MigrationRun): Promise<void> {
   }
 }
 
-/** A commit on B has waited too long: B confirms without A. */
-async function confirmAlone(run: MigrationRun, reason: string): Promise<void> {
+/** Lets the target acknowledge commits without waiting for the source. */
+async function switchToAsynchronous(run: MigrationRun, reason: string): Promise<void> {
   const { spec, state, pair } = partsOf(run);
   await CancellationScope.nonCancellable(() => giveBackSettings(run));
   state.asynchronousSince = now();
@@ -101,61 +110,61 @@ async function confirmAlone(run: MigrationRun, reason: string): Promise<void> {
   );
 }
 
-const leastPauseMs = 5 * 60_000;
+const blockerPollMs = 5 * 60_000;
 
-function lookForObstacles(run: MigrationRun): Promise<void> {
+function watchBlockers(run: MigrationRun): Promise<void> {
   const { target, spec } = partsOf(run);
-  return againAndAgain(run, leastPauseMs, ['no-obstacles', 'definitions-equal'], async () => {
-    const found = await glance('findObstacles', 'Check for changes that a rollback would not replicate', {
+  return pollVerdicts(run, blockerPollMs, ['no-obstacles', 'definitions-equal'], async () => {
+    const blockers = await glance('findObstacles', 'Check for changes that a rollback would not replicate', {
       ...target,
       direction: 'back',
       migration: spec,
     });
     return [
-      verdictOn(found),
+      blockerVerdict(blockers),
       await glance('compareDefinitions', 'Compare the schemas and roles of both clusters', target),
     ];
   });
 }
 
-const listOf = (found: readonly Obstacle[]): string =>
-  found.map(({ code, message }) => `${code}: ${message}`).join('; ');
+const formatBlockers = (blockers: readonly Obstacle[]): string =>
+  blockers.map(({ code, message }) => `${code}: ${message}`).join('; ');
 
-const verdictOn = (found: readonly Obstacle[]): GateVerdict => ({
+const blockerVerdict = (blockers: readonly Obstacle[]): GateVerdict => ({
   name: 'no-obstacles',
-  verdict: found.length === 0 ? 'pass' : 'hold',
-  observed: found.length === 0 ? 'no blockers found' : listOf(found),
+  verdict: blockers.length === 0 ? 'pass' : 'hold',
+  observed: blockers.length === 0 ? 'no blockers found' : formatBlockers(blockers),
   at: now(),
   required: 'no failed preflight checks',
 });
 
 /**
- * Look again and again until it is cancelled, and show what was seen. The gates of a look that fails are
- * `unknown`: what was seen before does not stand for them.
+ * Records the verdicts of `check` repeatedly until canceled. If a check fails, its gates become `unknown`
+ * instead of keeping stale verdicts.
  */
-async function againAndAgain(
+async function pollVerdicts(
   run: MigrationRun,
-  leastPauseMs: number,
+  minDelayMs: number,
   gates: readonly GateName[],
-  look: () => Promise<readonly GateVerdict[]>,
+  check: () => Promise<readonly GateVerdict[]>,
 ): Promise<void> {
-  const began = Date.parse(now());
+  const startedAt = Date.parse(now());
   try {
     for (;;) {
-      recordVerdicts(run, await seen(gates, look));
-      await backOff(began, leastPauseMs);
+      recordVerdicts(run, await checkOrUnknown(gates, check));
+      await backOff(startedAt, minDelayMs);
     }
   } catch (error) {
     ignoreCancellation(error);
   }
 }
 
-async function seen(
+async function checkOrUnknown(
   gates: readonly GateName[],
-  look: () => Promise<readonly GateVerdict[]>,
+  check: () => Promise<readonly GateVerdict[]>,
 ): Promise<readonly GateVerdict[]> {
   try {
-    return await look();
+    return await check();
   } catch (error) {
     if (isCancellation(error)) throw error;
     const { message } = failureOf(error);
@@ -169,17 +178,14 @@ async function seen(
   }
 }
 
-const leastWatchPauseMs = 10_000;
+const minPollMs = 10_000;
 
-/**
- * While B is observed, show in the status whether its replicas follow, and whether A is kept current. It ends
- * nothing, and goes on until it is cancelled.
- */
+/** Shows the state of the target's replicas and of reverse replication in the status, until canceled. */
 function watchServers(run: MigrationRun): Promise<void> {
   const { spec, pair } = partsOf(run);
   const gates = [...replicaGates(spec), ...streamGates('back', spec)];
   const names = gates.map((g) => g.gate);
-  return againAndAgain(run, leastWatchPauseMs, names, async () => {
+  return pollVerdicts(run, minPollMs, names, async () => {
     const input = waitFor(run, { gates, timeoutMs: 0, on: { cluster: pair.destination, pair } });
     return (await glance('awaitGates', 'Check the target replicas and reverse replication lag', input))
       .verdicts;

@@ -24,53 +24,57 @@ import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
 type DrainRun = Run<DrainRunState>;
 
 /**
- * One node is taken out of service by the steps of an upgrade. It is its caller's until the caller says that it is
- * back. A drain that fails is taken back; what fails afterwards leaves the run waiting, with the reason.
+ * Takes one node out of service for external maintenance, after a switchover if it is the primary. The run
+ * stays open until a `rejoin` request returns the node to service. A failed drain is undone. After a failed
+ * rejoin, the run reports the reason and keeps waiting.
  */
 export async function nodeDrain(input: DrainInput): Promise<RunState> {
   const { cluster, drain } = input;
   const state = input.state ?? newState<DrainRunState>({ cluster, drain });
-  const run = runOf(state, drainProcedure, (later) => ({ cluster, drain, state: later }));
+  const run = runOf(state, drainProcedure, (next) => ({ cluster, drain, state: next }));
   installControls(run);
-  const ended = await planned(run, () => plan(run, input.expectPlan));
-  if (ended !== undefined) await finish(run, ended);
-  else await whileWritersAreWatched(run, async () => finish(run, await loop(run, 'draining', turnOnce)));
+  const ending = await planned(run, () => planRun(run, input.expectPlan));
+  if (ending !== undefined) await finish(run, ending);
+  else await whileWritersAreWatched(run, async () => finish(run, await loop(run, 'draining', iterate)));
   return outcome(run.state);
 }
 
-async function plan(run: DrainRun, expected: string | undefined): Promise<void> {
+async function planRun(run: DrainRun, expectedHash: string | undefined): Promise<void> {
   const { cluster, drain } = run.state.spec;
-  const make = (): Promise<Plan> =>
+  const makePlan = (): Promise<Plan> =>
     actToPlan('makeDrainPlan', `Plan draining ${drain.node} in ${cluster.name}`, { ...run.target, drain });
-  let made = await make();
-  if (made.cutOff) {
-    await goOn(run, made, made.cutOff);
-    made = await make();
+  let result = await makePlan();
+  if (result.cutOff) {
+    await goOn(run, result, result.cutOff);
+    result = await makePlan();
   }
-  run.state.nodes = made.nodes.map((n) => ({ ...initialProgress(n, n.id !== drain.node), version: n.from }));
-  acceptPlan(run, made, expected, 'drain');
+  run.state.nodes = result.nodes.map((n) => ({
+    ...initialProgress(n, n.id !== drain.node),
+    version: n.from,
+  }));
+  acceptPlan(run, result, expectedHash, 'drain');
 }
 
-async function turnOnce(run: DrainRun): Promise<Answer | 'complete'> {
+async function iterate(run: DrainRun): Promise<Answer | 'complete'> {
   const { state } = run;
   const { node } = state.spec.drain;
   const progress = progressOf(run, node);
-  // The effects of a drain that failed are undone by now.
+  // The undo actions have already reverted the drain, so a rollback has nothing left to do.
   if (state.direction === 'back') return 'complete';
   if (needsPrepare(run)) return prepareOnce(run);
   const step = inPlace(run, node);
   if (progress.withCaller !== undefined) {
-    const answer = await attempt(run, `rejoin/${node}`, `Return ${node} to service`, node, () =>
+    const result = await attempt(run, `rejoin/${node}`, `Return ${node} to service`, node, () =>
       takeBack(run, step),
     );
-    return answer === 'done' && progress.status === 'complete' ? 'complete' : answer;
+    return result === 'done' && progress.status === 'complete' ? 'complete' : result;
   }
   const view = await attempt(run, 'observe', 'Observe', undefined, async () => {
     await settleGroups(run);
     await confirmSwitchover(run);
-    const seen = await act('observeCluster', 'Check the cluster status', run.target);
-    remember(run, seen);
-    return seen;
+    const observed = await act('observeCluster', 'Check the cluster status', run.target);
+    remember(run, observed);
+    return observed;
   });
   if (typeof view === 'string') return view;
   if (view.groups.some((g) => g.primaries.includes(node))) return movePrimary(run, step, view);
@@ -80,10 +84,10 @@ async function turnOnce(run: DrainRun): Promise<Answer | 'complete'> {
   });
 }
 
-/** The primary moves by the same switchover as in an upgrade. */
+/** Switches over from the node to drain, in the same way as a rolling upgrade. */
 function movePrimary(run: DrainRun, { node, group }: Replace, view: ClusterView): Promise<Answer> {
-  const seen = stillAside(view, asidesIn(run)).groups.find((g) => g.id === group);
-  const { version, candidates } = seen ? successorsOf(seen, node) : { version: '', candidates: [] };
+  const groupView = stillAside(view, asidesIn(run)).groups.find((g) => g.id === group);
+  const { version, candidates } = groupView ? successorsOf(groupView, node) : { version: '', candidates: [] };
   const step = { kind: 'switchover', group, from: node, candidates } as const;
   const gates = switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings);
   return attempt(run, `switchover/${group}`, `Switch over from ${node}`, node, () =>
@@ -92,13 +96,13 @@ function movePrimary(run: DrainRun, { node, group }: Replace, view: ClusterView)
 }
 
 const drainProcedure: Procedure<DrainRunState> = {
-  goBack: (run) =>
+  rollBack: (run) =>
     startRollback(run, `Canceled the drain of ${run.state.spec.drain.node}, which remains in service`),
-  objectionTo: ({ state }, request) =>
+  whyRejected: ({ state }, request) =>
     request === 'rollback' && state.nodes.some((n) => n.withCaller !== undefined)
       ? `${state.spec.drain.node} is already out of service; use "rejoin" to return it to service, or "abort" to end the run and leave it drained`
       : undefined,
-  bringBack: (run) => settleGroups(run, leaveToCallers(run)),
-  remedyOfGate: 'Fix the problem, then run the same command again.',
+  restoreNodes: (run) => settleGroups(run, leaveToCallers(run)),
+  gateRemedy: 'Fix the problem, then run the same command again.',
   isByCaller: () => true,
 };

@@ -14,27 +14,32 @@ import { borrow, isInLedger, routingId, withdraw } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { attach, gatesOf, rejoin, type Replace, takeOut } from './replace.js';
 
-/** How soon a node that could not be taken out again is tried once more, ms. */
-const againMs = 10_000;
+/*
+ * Hands a drained node to the caller (an operator or external tool) for maintenance, and returns it to
+ * service after `rollgate rejoin`. Node drains use this module, as do upgrades in which the caller installs
+ * the software. The node's `withCaller` field is set in between.
+ */
+
+/** The delay before a failed attempt to drain the node again is retried. */
+const retryMs = 10_000;
 
 /**
- * From here on the node is its caller's, who may keep it down for as long as it likes. So whatever becomes of
- * the run, it does not give back by itself what was borrowed for that.
+ * Hands a node to the caller. The node may stay down indefinitely, so its routing and overridden settings are
+ * no longer restored automatically when the run ends.
  */
 export function handOver(run: Run, node: NodeId): void {
   progressOf(run, node).withCaller = now();
-  for (const { id } of lentFor(run, node)) withdraw(run, id);
+  for (const { id } of drainChanges(run, node)) withdraw(run, id);
 }
 
-/** Settings and routing that were borrowed so that the node may be down. */
-const lentFor = ({ state }: Run, node: NodeId): BorrowedSetting[] =>
+/** Returns the temporary setting and routing changes that allow the node to be down. */
+const drainChanges = ({ state }: Run, node: NodeId): BorrowedSetting[] =>
   state.borrowed.filter((b) => b.kind === 'setting' || b.id === routingId(node));
 
 /**
- * Wait until the caller says that the node is back, then bring it back. If that fails, the node is still its
- * caller's, and out of client routing.
- *
- * @param check what else must be true before the node has clients again
+ * Waits for the `rejoin` request and returns the node to service. After a failure, the node remains with the
+ * caller.
+ * @param check An additional check to run before client traffic is restored.
  */
 export async function takeBack(
   run: Run,
@@ -43,13 +48,13 @@ export async function takeBack(
 ): Promise<void> {
   const { node } = step;
   const { status } = progressOf(run, node);
-  const lent = lentFor(run, node);
-  // A failed return may have given the node clients: they go before its caller may take it down again.
+  const changes = drainChanges(run, node);
+  // A failed rejoin may have restored client traffic. Drain the node before the caller can stop it again.
   try {
-    if (failedWith(run.state)) for (const borrowed of lent) await takeAgain(run, node, borrowed);
+    if (failedWith(run.state)) for (const change of changes) await reapplyChange(run, node, change);
   } catch (error) {
-    // The loop tries again at once, so the pause is here.
-    await condition(() => run.interrupt !== undefined, againMs);
+    // Delay here, because the control loop retries immediately.
+    await condition(() => run.interrupt !== undefined, retryMs);
     throw error;
   }
   // The caller may replace the host. The data must still belong to this cluster.
@@ -63,30 +68,31 @@ export async function takeBack(
     await pinIdentities(run, returning);
   } catch (error) {
     setStatus(run, node, status);
-    const hasClients = lent.some((b) => b.id === routingId(node)) && !isInLedger(run, routingId(node));
-    // An operator's request leaves the node as it is: one that has its clients again is its caller's no more.
+    const hasClients = changes.some((b) => b.id === routingId(node)) && !isInLedger(run, routingId(node));
+    // An interrupt leaves the node as it is. If it already serves clients, its maintenance is over.
     if (error instanceof Interrupted && hasClients) progressOf(run, node).withCaller = undefined;
-    else for (const borrowed of lent) borrow(run, borrowed);
+    else for (const change of changes) borrow(run, change);
     throw error;
   }
   progressOf(run, node).withCaller = undefined;
 }
 
-async function takeAgain(run: Run, node: NodeId, borrowed: BorrowedSetting): Promise<void> {
-  if (borrowed.kind === 'setting') {
-    await act('borrowSetting', `Ensure that ${borrowed.name} is still overridden`, {
+async function reapplyChange(run: Run, node: NodeId, change: BorrowedSetting): Promise<void> {
+  if (change.kind === 'setting') {
+    await act('borrowSetting', `Ensure that ${change.name} is still overridden`, {
       ...run.target,
-      borrowed,
+      borrowed: change,
     });
   } else await act('drainNode', `Ensure that ${node} is still drained`, { ...run.target, node });
 }
 
-/** The replacement of a node whose software its caller installs; the run sees that it has become what was wanted. */
+/** Upgrades a node by letting the caller install the software, then verifies the version. */
 export async function replaceByCaller(run: Run, step: Replace, view: ClusterView): Promise<void> {
   const { node, to } = step;
   if (progressOf(run, node).withCaller === undefined) {
     await takeOut(run, step, view);
-    // Where no router has taken its clients, its caller is the first to disturb them.
+    // If draining did not affect clients, the handover is the first change that does, so recheck the
+    // maintenance window.
     await begin(run, node, () => Promise.resolve());
     handOver(run, node);
     setStatus(run, node, 'upgrading');
@@ -102,16 +108,19 @@ export async function replaceByCaller(run: Run, step: Replace, view: ClusterView
   });
 }
 
-/** A run that ends while a caller has a node says how that is left. Returns the nodes. */
+/**
+ * Records follow-up tasks for nodes that are still under maintenance when the run ends, and returns those
+ * nodes.
+ */
 export function leaveToCallers(run: Run): NodeId[] {
-  const left = run.state.nodes.filter((n) => n.withCaller !== undefined).map((n) => n.id);
-  for (const node of left) {
-    const isOut = isInLedger(run, routingId(node));
-    const leads =
+  const nodes = run.state.nodes.filter((n) => n.withCaller !== undefined).map((n) => n.id);
+  for (const node of nodes) {
+    const isDrained = isInLedger(run, routingId(node));
+    const leadershipHint =
       run.state.plan?.means?.handsOver === true ? ', and make it eligible for leadership again' : '';
     run.state.leftUndone.push({
-      what: `${node} is still out of service for external maintenance${isOut ? ' and receives no client traffic' : ''}`,
-      command: `wait for ${node} to catch up with the primary${isOut ? ', then re-enable client traffic to it' : ''}${leads}`,
+      what: `${node} is still out of service for external maintenance${isDrained ? ' and receives no client traffic' : ''}`,
+      command: `wait for ${node} to catch up with the primary${isDrained ? ', then re-enable client traffic to it' : ''}${leadershipHint}`,
       error: 'the run ended before the node rejoined',
     });
     addEvent(
@@ -121,5 +130,5 @@ export function leaveToCallers(run: Run): NodeId[] {
       node,
     );
   }
-  return left;
+  return nodes;
 }

@@ -14,22 +14,29 @@ import { compareCopies, saveAndCompare } from '../engine/safeguards.js';
 import { push, settle } from '../engine/saga.js';
 import { awaitWindow, begin } from '../engine/windows.js';
 
+/*
+ * Changes the feature level during a rolling upgrade. The feature level is the cluster-wide protocol or data
+ * format version, such as etcd's cluster version. It can rise automatically with the last upgraded node, and
+ * must be lowered before a downgrade.
+ */
+
 type Switch = Extract<NextStep, { kind: 'switch' }>;
 
 /**
- * R-SWITCH: predicates, then the approval, then the burn-in; only then the feature level may change. Where
- * the last node changes it, this clears the replacement of that node, and does nothing more.
+ * Checks the preconditions, waits for approval and the burn-in period, and takes a backup. It then starts or
+ * cancels a downgrade or, for `by-last-node`, only permits the upgrade of the last node (`clearedAt`). See
+ * R-SWITCH in test/RULES.md.
  */
 export async function switchLevel(
   run: Run<UpgradeRunState>,
   step: Switch,
   view: ClusterView,
-  approval: () => Promise<void>,
-  /** What each member is to report before; default: what the run brings every node to. */
+  awaitApproval: () => Promise<void>,
+  /** The version that each member must report first. The default is the run's target versions. */
   targets: Readonly<Record<NodeId, string>> = targetsOf(run.state),
 ): Promise<void> {
   const { group, how, to } = step;
-  const record = recordOf(run, step, view);
+  const record = ensureRecord(run, step, view);
   const { state, settings } = run;
   const gates = switchGates(
     {
@@ -46,11 +53,11 @@ export async function switchLevel(
     settings,
   );
   if (record.predicates.length === 0) await latch(run, to, record, gates.predicates);
-  // Copies that differ are found before anybody is asked to approve.
+  // Detect diverged data before requesting approval.
   await compareCopies(run);
-  await approval();
+  await awaitApproval();
   await burnIn(run, to, gates.burning, run.state.spec.upgrade.switch.burnIn);
-  // Copies are compared again at the last moment: the approval may have taken a day.
+  // Compare again, because the approval may have taken a day.
   await saveAndCompare(run, `${how === 'cancel' ? 'before-cancelling' : 'before-level'}-${to}`);
   if (how === 'lower') {
     await begin(run, undefined, (limit) => {
@@ -73,20 +80,23 @@ export async function switchLevel(
   record.clearedAt = now();
 }
 
-/** A node on the lower level has been replaced: from now on the loop itself goes on or back. */
+/**
+ * Drops the undo action that cancels a downgrade. Once a node has been downgraded, only the control loop can
+ * reverse it.
+ */
 export const settleDowngrade = (run: Run, group: string): void => settle(run, levelId(group));
 
 const levelId = (group: string): string => `feature-level/${group}`;
 
-function recordOf(run: Run, { group, how, to }: Switch, view: ClusterView): SwitchRecord {
-  const open = run.state.switches.find(
+function ensureRecord(run: Run, { group, how, to }: Switch, view: ClusterView): SwitchRecord {
+  const pending = run.state.switches.find(
     (s) => s.group === group && s.to === to && s.how === how && s.clearedAt === undefined,
   );
-  if (open) return open;
+  if (pending) return pending;
   const active = activeLevel(view.groups.find((g) => g.id === group));
   const { levels } = run.state.plan ?? {};
   const other = levels?.to === to ? levels.from : levels?.to;
-  // A feature level that is to be lowered may still be on its way up.
+  // Prefer the planned level when lowering, because the cluster may not have finished raising it.
   const from = (how === 'lower' ? other : undefined) ?? active ?? other ?? '';
   const record: SwitchRecord = { group, from, to, how, predicates: [], nodesAtLevel: [] };
   run.state.switches.push(record);
@@ -97,7 +107,7 @@ function recordOf(run: Run, { group, how, to }: Switch, view: ClusterView): Swit
 export const targetsOf = ({ nodes, direction }: Run['state']): Record<NodeId, string> =>
   Object.fromEntries(nodes.map((n) => [n.id, direction === 'forward' ? n.to : n.from]));
 
-/** Each predicate is kept with what was seen when it became true. */
+/** Waits for the preconditions of a level change, and records the observation that satisfied each one. */
 export async function latch(
   run: Run,
   to: string,
@@ -106,15 +116,18 @@ export async function latch(
 ): Promise<void> {
   await passGates(run, { what: `the cluster is ready for feature level ${to}`, gates });
   record.predicates = gates.flatMap(({ gate }) => {
-    const seen = run.state.gates.find((g) => g.name === gate && g.node === undefined);
-    return seen ? [{ name: gate, observed: seen.observed, at: seen.at }] : [];
+    const verdict = run.state.gates.find((g) => g.name === gate && g.node === undefined);
+    return verdict ? [{ name: gate, observed: verdict.observed, at: verdict.at }] : [];
   });
 }
 
 const groupOf = ({ nodes }: Run['state'], id: NodeId): string | undefined =>
   nodes.find((n) => n.id === id)?.group;
 
-/** Every node has to be healthy for so long; then the window is waited for. A burn-in may be longer than any window. */
+/**
+ * Waits until all nodes have been healthy for `forMs`, and then for a maintenance window. The burn-in can be
+ * longer than any window, so it is not repeated after that wait.
+ */
 export async function burnIn(run: Run, to: string, gates: readonly Gate[], forMs: number): Promise<void> {
   const { state } = run;
   if (gates.length > 0 && state.burntIn !== state.step) {
@@ -138,7 +151,10 @@ export async function burnIn(run: Run, to: string, gates: readonly Gate[], forMs
   }
 }
 
-/** The last node has changed, or gone: the feature level that was cleared must come up on every node, or the step has failed. */
+/**
+ * Waits for all nodes to reach a permitted feature level after the last old node was upgraded or removed. A
+ * timeout fails the step.
+ */
 export async function awaitLevel(
   run: Run,
   group: string,
@@ -156,7 +172,7 @@ export async function awaitLevel(
   levelReached(run, level, members);
 }
 
-/** Record that every member has just been seen on the feature level. */
+/** Records that all members were observed at the feature level. */
 export function levelReached(
   run: Run,
   level: string,

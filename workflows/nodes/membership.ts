@@ -15,20 +15,26 @@ import { begin } from '../engine/windows.js';
 import { borrowRouting } from './replace.js';
 import { switchOver } from './switchover.js';
 
-/** R-FORM 4, R-ROLL 11: the member list is changed one node at a time, and each change is verified. */
+/**
+ * Steps that change the member list of a consensus cluster, one verified change at a time. Cluster formation
+ * and upgrades by membership use them. See R-FORM 4 and R-ROLL 11 in test/RULES.md.
+ */
 
-/** Add a member: a learner until its lag is small, then with a vote. An interruption before takes it out. */
+/**
+ * Adds a node as a nonvoting learner and promotes it when it has caught up. Until the promotion, an undo
+ * action removes the learner.
+ */
 export async function addMember(
   run: Run,
   node: NodeId,
-  seen: MembersView,
+  membership: MembersView,
   { version, learnerLag, level }: { version: string; learnerLag: number; level?: string | undefined },
 ): Promise<void> {
   const { timeouts } = run.settings;
-  const members = membersOf(seen);
+  const members = membersOf(membership);
   const others = members.filter((id) => id !== node);
   const group = progressOf(run, node).group;
-  const upstream = seen.view?.groups[0]?.primaries[0];
+  const upstream = membership.view?.groups[0]?.primaries[0];
   const gates = joinGates(
     { node, group, version, learnerLag, level, joined: members.includes(node), members },
     run.settings,
@@ -79,21 +85,24 @@ const learnerId = (node: NodeId): string => `learner/${node}`;
 
 const isRouted = ({ state }: Run): boolean => routersOf(state.spec.cluster).length > 0;
 
-/** Put a new member into client routing, unless that has been done. */
+/** Enables client traffic to a new member, unless that has already been done. */
 export async function giveClients(run: Run, node: NodeId): Promise<void> {
   if (!hasCompensation(run, routingId(node))) return;
   await act('restoreNode', `Enable client traffic to ${node}`, { ...run.target, node });
   settle(run, routingId(node));
 }
 
-/** The leader moves by the same switchover as in place. Nothing stops: the others' redundancy may be low. */
+/**
+ * Transfers leadership with an ordinary switchover. No node stops, so the gates do not require spare
+ * redundancy.
+ */
 export async function moveLeader(
   run: Run,
   { candidates, from, version }: { candidates: readonly NodeId[]; from: NodeId; version: string },
-  seen: MembersView,
+  membership: MembersView,
 ): Promise<void> {
-  const view = requireView(seen);
-  focus(run, membersOf(seen));
+  const view = requireView(membership);
+  focus(run, membersOf(membership));
   const group = progressOf(run, from).group;
   const step = { group, from, candidates };
   const gates = switchoverGates({ ...step, version }, run.settings);
@@ -109,10 +118,10 @@ export const requireView = ({ view }: MembersView): ClusterView =>
     'Make sure that the members are running and have elected a leader, then retry the step.',
   );
 
-/** Take a member out of the list, and out of service, also if it does not answer any more. */
-export async function takeOutMember(run: Run, node: NodeId, seen: MembersView): Promise<void> {
+/** Drains and removes a member, even if it is unreachable. */
+export async function takeOutMember(run: Run, node: NodeId, membership: MembersView): Promise<void> {
   const { timeouts, poll } = run.settings;
-  const members = membersOf(seen);
+  const members = membersOf(membership);
   focus(run, members);
   await passGates(run, {
     what: `${node} can be removed safely`,
@@ -138,7 +147,7 @@ export async function takeOutMember(run: Run, node: NodeId, seen: MembersView): 
     run,
     members.filter((id) => id !== node),
   );
-  // A learner that a rollback has removed needs no undoing any more.
+  // If a rollback removed a learner, its undo action is no longer needed.
   settle(run, learnerId(node));
   // A removed member is not put back into client routing.
   settle(run, routingId(node));

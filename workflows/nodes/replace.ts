@@ -24,27 +24,36 @@ import {
 import { begin } from '../engine/windows.js';
 import { settleDowngrade } from './levels.js';
 
+/*
+ * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
+ * restore traffic and soak. Gates (health conditions) are checked between the operations. Restarts, drains
+ * and storage changes reuse the individual parts.
+ */
+
 export type Replace = Extract<NextStep, { kind: 'replace' }>;
 
-/** Take one node out, swap its software, bring it back: R-ROLL 2 to 6. Rolling back is the same with another target. */
+/**
+ * Brings a node to `step.to`, which is the previous version in a rollback. Resumes a partial upgrade if
+ * `step.resume` is set. See R-ROLL 2 to 6 in test/RULES.md.
+ */
 export async function replaceNode(run: Run, step: Replace, view: ClusterView): Promise<void> {
   const { node } = step;
   progressOf(run, node).startedAt ??= now();
-  // A node that has its clients back, and must change all the same, is taken out like any other.
-  const isOut =
-    step.resume && (isDrained(run, node) || !isReachable(view, node) || isOn(view, node, step.to));
-  const seen = isOut ? view : await takeOut(run, step, view);
+  // A resumed step must drain again if the node serves clients and still needs a version change.
+  const skipsDrain =
+    step.resume && (isDrained(run, node) || !isReachable(view, node) || runsVersion(view, node, step.to));
+  const latest = skipsDrain ? view : await takeOut(run, step, view);
 
-  const onTarget = isReachable(seen, node) && isOn(seen, node, step.to);
-  if (!onTarget && step.resume) await levelOf(run, step, isReachable(seen, node));
-  await (onTarget ? attach(run, step, run.settings.timeouts.start) : swap(run, step));
+  const onTarget = isReachable(latest, node) && runsVersion(latest, node, step.to);
+  if (!onTarget && step.resume) await requireCompatibleLevel(run, step, isReachable(latest, node));
+  await (onTarget ? attach(run, step, run.settings.timeouts.start) : reinstall(run, step));
   await rejoin(run, step);
 }
 
-/** The nodes that stood aside when the run was planned. */
+/** Returns the replicas that the plan excludes from promotion, such as delayed replicas. */
 export const asidesIn = ({ state }: Run): Asides => asidesOf(state.plan?.nodes);
 
-/** Whether the caller, and not the run, installs software or does whatever else is done to a node. */
+/** Returns whether an operator or external tool performs the maintenance on drained nodes. */
 export const isByCaller = (run: Run): boolean => run.procedure.isByCaller?.(run) === true;
 
 const isDrained = ({ state }: Run, node: NodeId): boolean =>
@@ -53,39 +62,40 @@ const isDrained = ({ state }: Run, node: NodeId): boolean =>
 const isReachable = (view: ClusterView, node: NodeId): boolean =>
   valueOf(findNode(view, node)?.reachable ?? unknown('not observed')) === true;
 
-const isOn = (view: ClusterView, node: NodeId, version: string): boolean =>
+const runsVersion = (view: ClusterView, node: NodeId, version: string): boolean =>
   reportedVersion(findNode(view, node)) === version;
 
 /**
- * Take a node out of client routing, and wait until nothing is in flight and its lag is 0.
- * @param rehearse tries what will be done to it, where that is not to install software
+ * Drains a node once that is safe, and waits until it has no requests in flight and no lag. Returns the
+ * latest observation.
+ * @param preflight Replaces the default preflight check, which verifies the packages to install.
  */
 export async function takeOut(
   run: Run,
   step: Replace,
   view: ClusterView,
-  rehearse?: () => Promise<void>,
+  preflight?: () => Promise<void>,
 ): Promise<ClusterView> {
   const { settings } = run;
   const { node, to } = step;
-  const seen = await passGates(run, {
+  const latest = await passGates(run, {
     what: `${node} can be taken out of service safely`,
     node,
     gates: gatesOf(run, step).before,
   });
-  if (seen?.groups.some((g) => g.primaries.includes(node))) {
+  if (latest?.groups.some((g) => g.primaries.includes(node))) {
     throw new Overtaken(`${node} is now the primary`);
   }
-  if (rehearse) await rehearse();
+  if (preflight) await preflight();
   else if (!isByCaller(run)) await verifyArtifact(run, node, to);
 
-  const window = findNode(seen ?? view, node)?.stop;
-  if (window?.verdict === 'hold' && window.window) await borrowSettings(run, window.window.borrow);
+  const stopCheck = findNode(latest ?? view, node)?.stop;
+  if (stopCheck?.verdict === 'hold' && stopCheck.window) await borrowSettings(run, stopCheck.window.borrow);
 
-  const { unbegun } = run;
+  const { deferrable } = run;
   const result = await begin(run, node, (limit) => drain(run, node, limit));
-  // Then its stop is what clients feel first.
-  if (result === 'unnoticed' && unbegun !== undefined) run.unbegun = 'drained';
+  // The drain did not affect clients, so the stop must check the maintenance window again.
+  if (result === 'unnoticed' && deferrable !== undefined) run.deferrable = 'drained';
   const { draining } = gatesOf(run, step, now());
   const drained = await passGates(run, {
     what: `${node} is drained`,
@@ -99,8 +109,9 @@ export async function takeOut(
 
 async function drain(run: Run, node: NodeId, limit: NotAfter): Promise<Drained> {
   setStatus(run, node, 'draining');
-  const routing = isByCaller(run) ? await routingOf(run, node) : 'routed';
-  // A node that others have taken out of routing stays out; but what it hands over, it may lead again.
+  const routing = isByCaller(run) ? await readRouting(run, node) : 'routed';
+  // A node that was drained externally stays drained afterward, but must become eligible for leadership
+  // again.
   if (routing === 'routed' || run.state.plan?.means?.handsOver === true)
     borrowRouting(run, node, routing === 'drained');
   return act('drainNode', `Drain ${node}`, {
@@ -125,7 +136,7 @@ async function verifyArtifact(run: Run, node: NodeId, version: string): Promise<
   );
 }
 
-async function routingOf(run: Run, node: NodeId): Promise<'routed' | 'drained' | 'not-managed'> {
+async function readRouting(run: Run, node: NodeId): Promise<'routed' | 'drained' | 'not-managed'> {
   const routing = await act('readRouting', `Check the routing state of ${node}`, { ...run.target, node });
   if (routing === 'unknown') {
     const remedy = 'Make sure that the connection pooler or load balancer is reachable, then try again.';
@@ -139,7 +150,11 @@ async function routingOf(run: Run, node: NodeId): Promise<'routed' | 'drained' |
   return routing;
 }
 
-/** @param staysOut it was out of routing before, and only gets back that it may lead */
+/**
+ * Records a drain and its undo action.
+ * @param staysOut The node was already drained, so the undo action restores only its eligibility for
+ * leadership.
+ */
 export function borrowRouting(run: Run, node: NodeId, staysOut = false): void {
   const entry: LedgerEntry = {
     id: routingId(node),
@@ -158,39 +173,52 @@ export const gatesOf = (run: Run, step: Replace, since = '') =>
     {
       ...step,
       versions: allowedVersions(run),
-      level: levelBelow(run, step.node),
+      level: downgradeLevel(run, step.node),
       since,
       understood: run.state.plan?.understands,
     },
     run.settings,
   );
 
-/** The feature level that the targets of this direction bring, where the plan goes between two. */
+/**
+ * Returns the feature level (cluster-wide protocol version) for the run's direction, or `undefined` if the
+ * plan does not change it.
+ */
 export const targetLevel = (state: RunState): string | undefined =>
   state.direction === 'forward' ? state.plan?.levels?.to : state.plan?.levels?.from;
 
-/** The level that a node going down must be on: that of its target. */
-function levelBelow(run: Run, node: NodeId): string | undefined {
+/**
+ * Returns the feature level required before a node is downgraded, or `undefined` if the node is not ahead of
+ * that level.
+ */
+function downgradeLevel(run: Run, node: NodeId): string | undefined {
   const level = targetLevel(run.state);
   return level !== undefined && runsLater(progressOf(run, node).version, level) ? level : undefined;
 }
 
-/** A node that a failure has left out of service is asked for its level before its software changes, if it answers. */
-async function levelOf(run: Run, { node, group, to }: Replace, tells: boolean): Promise<void> {
+/**
+ * Checks that the feature level allows the target version when a step is resumed. The node's own level is
+ * checked only if it is reachable.
+ */
+async function requireCompatibleLevel(
+  run: Run,
+  { node, group, to }: Replace,
+  reachable: boolean,
+): Promise<void> {
   const gates = [
-    ...(tells ? levelGates([node], levelBelow(run, node)) : []),
+    ...(reachable ? levelGates([node], downgradeLevel(run, node)) : []),
     ...fittingGates(group, to, run.state.plan?.understands),
   ];
   if (gates.length === 0) return;
   await passGates(run, { what: `the feature level allows ${node} to run version ${to}`, node, gates });
 }
 
-/** Every version that the plan lets run side by side. */
+/** Returns the versions that may run concurrently according to the plan. */
 export const allowedVersions = (run: Run): string[] => [
   ...new Set(run.state.nodes.flatMap((n) => [n.from, n.to])),
 ];
 
-async function swap(run: Run, step: Replace): Promise<void> {
+async function reinstall(run: Run, step: Replace): Promise<void> {
   const { node, to } = step;
   await stop(run, node, 'upgrading');
   addEvent(run, 'step', `Stopped ${node}; installing version ${to}`, node);
@@ -198,7 +226,7 @@ async function swap(run: Run, step: Replace): Promise<void> {
   await startAgain(run, step);
 }
 
-/** @param status of the node from then on */
+/** Stops a node and sets its progress to `status`. */
 export function stop(run: Run, node: NodeId, status: 'upgrading' | 'restarting'): Promise<void> {
   const { accept, timeouts, poll } = run.settings;
   return begin(run, node, (limit) => {
@@ -214,7 +242,7 @@ export function stop(run: Run, node: NodeId, status: 'upgrading' | 'restarting')
   });
 }
 
-/** As a replica; a node that runs is left alone. Returns when it serves. */
+/** Starts a node as a replica unless it is running, and waits until it serves the expected version. */
 export async function startAgain(run: Run, step: Replace): Promise<void> {
   const { settings } = run;
   const { node, to } = step;
@@ -236,8 +264,8 @@ export async function startAgain(run: Run, step: Replace): Promise<void> {
 }
 
 /**
- * Where replicas do not find their primary by themselves, a node that was started is told of it as soon as it answers: on
- * whichever version, for a caller may have installed any.
+ * Points a started node at the primary, if the system's replicas do not find it automatically. Any version is
+ * accepted, because the software may have been installed externally.
  */
 export async function attach(run: Run, { node, group }: Replace, timeoutMs: number): Promise<void> {
   const { settings, state, target } = run;
@@ -245,7 +273,7 @@ export async function attach(run: Run, { node, group }: Replace, timeoutMs: numb
   const gates = [{ gate: 'version-reported', node } as const];
   await passGates(run, { what: `${node} is reachable`, timeoutMs, node, gates });
   const scheduledAt = now();
-  const { did } = await act(
+  const { did: changes } = await act(
     'settlePrimary',
     `Configure ${node} to replicate from the primary of group ${group}`,
     {
@@ -257,10 +285,13 @@ export async function attach(run: Run, { node, group }: Replace, timeoutMs: numb
       startMs: settings.timeouts.start,
     },
   );
-  recordChanges(run, 'step', did, scheduledAt);
+  recordChanges(run, 'step', changes, scheduledAt);
 }
 
-/** Bring a node back: it catches up, then gets its clients, then has to be healthy for a while. */
+/**
+ * Waits for a node to catch up, restores its client traffic, monitors it for the soak period, and restores
+ * overridden settings.
+ */
 export async function rejoin(run: Run, step: Replace): Promise<void> {
   const { settings } = run;
   const { node } = step;
@@ -290,24 +321,24 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
 }
 
 /**
- * The node catches up with the primary, which may have moved since the node was taken out, and shows a row
- * written there. A node that has become the primary itself has nobody to receive from.
+ * Waits until the node has caught up with the current primary and received a test write (canary). The canary
+ * is skipped for a delayed replica and for a node that has become the primary.
  */
 export async function catchUp(run: Run, step: Replace): Promise<void> {
   const { node, group } = step;
   const { timeouts } = run.settings;
   for (;;) {
-    const seen = await passGates(run, {
+    const latest = await passGates(run, {
       what: `${node} catches up`,
       timeoutMs: timeouts.rejoin,
       node,
       gates: gatesOf(run, step).caughtUp,
     });
-    const primary = seen && primaryOf(seen, group);
+    const primary = latest && primaryOf(latest, group);
     if (primary === undefined || primary === node || asidesIn(run)[node]?.late) return;
     const canary = await sendCanary(run, `rejoin/${node}`, primary, [node]);
     if (canary.verdict !== 'pass') {
-      // A primary that is gone has written nothing: that says nothing about the node.
+      // If the primary changed, the missing canary says nothing about this node, so try again.
       const view = await act('observeCluster', 'Check the cluster status', run.target);
       if (primaryOf(view, group) !== primary) continue;
     }

@@ -22,18 +22,25 @@ import {
 import { outOfService } from './settle.js';
 import { switchOver } from './switchover.js';
 
+/*
+ * The restart test at the end of a run verifies that each node can start from its on-disk state. It restarts
+ * the replicas, switches over to restart the primary, and switches back. See R-PROOF 3 in test/RULES.md.
+ */
+
 /**
- * The next step of the proof that each node comes up from what lies on its disk (R-PROOF 3).
- * @returns `undefined`: every node of the view has been restarted, and the primaries are where they were
+ * Executes the next step of the restart test. Returns `undefined` if all nodes have restarted and no
+ * switchover remains.
  */
 export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | undefined {
-  const out = bringUp(run, view);
-  if (out) return out;
+  const recovery = bringUp(run, view);
+  if (recovery) return recovery;
   for (const { id, nodes, primaries } of view.groups) {
-    const left = nodes.map((n) => n.id).filter((node) => progressOf(run, node).restartedAt === undefined);
-    const replica = left.find((node) => !primaries.includes(node));
+    const remaining = nodes
+      .map((n) => n.id)
+      .filter((node) => progressOf(run, node).restartedAt === undefined);
+    const replica = remaining.find((node) => !primaries.includes(node));
     if (replica !== undefined) return restartReplica(run, replica, view);
-    const [primary] = left;
+    const [primary] = remaining;
     if (primary === undefined) continue;
     return attemptDisturbing(
       run,
@@ -44,9 +51,9 @@ export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | un
         progressOf(run, primary).startedAt ??= now();
         await rehearseRestart(run, primary);
         await movePrimary(run, primary, view);
-        // A fence has stopped it, and it has come back as a replica.
+        // A fencing switchover has already restarted the previous primary as a replica.
         if (run.state.plan?.means?.switchover !== 'fence') return;
-        noteRestart(run, primary);
+        recordRestart(run, primary);
         setStatus(run, primary, 'complete');
       },
     );
@@ -57,7 +64,7 @@ export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | un
 const restartReplica = (run: Run, node: NodeId, view: ClusterView): Promise<Answer> =>
   attemptDisturbing(run, `restart/${node}`, `Restart ${node}`, node, () => restart(run, node, view));
 
-/** The same proof without a switchover, for the nodes that the plan restarts. One that has become the primary is left running. */
+/** Executes the next planned replica restart, if any. A node that has become the primary is left running. */
 export function proveReplicaRestarts(run: Run, view: ClusterView): Promise<Answer> | undefined {
   const primaries = view.groups.flatMap((group) => group.primaries);
   const next = (run.state.plan?.steps ?? [])
@@ -66,7 +73,7 @@ export function proveReplicaRestarts(run: Run, view: ClusterView): Promise<Answe
   return bringUp(run, view) ?? (next === undefined ? undefined : restartReplica(run, next, view));
 }
 
-/** The same at the end of an upgrade whose document asks for it, when every node is on the target. */
+/** Executes the next step of the restart test after a complete upgrade, if `spec.restart` is set. */
 export function restartsOnRequest(run: Run<UpgradeRunState>, view: ClusterView): Promise<Answer> | undefined {
   const { spec, direction, skipped } = run.state;
   return spec.upgrade.restart === true && direction === 'forward' && skipped.length === 0
@@ -74,59 +81,62 @@ export function restartsOnRequest(run: Run<UpgradeRunState>, view: ClusterView):
     : undefined;
 }
 
-/** Go on with a node that a failure has left out of service. @returns `undefined`: there is none */
+/** Recovers a node that a failed step left out of service. Returns `undefined` if there is none. */
 export function bringUp(run: Run, view: ClusterView): Promise<Answer> | undefined {
   const node = outOfService(run.state).find((id) => findNode(view, id));
   if (node === undefined) return undefined;
   return attempt(run, `restart/${node}`, `Return ${node} to service`, node, async () => {
-    const seen = findNode(view, node);
-    // Of one that answers it is not known whether it was down: its turn comes again.
-    if (seen && whyUnreachable(seen)) await stopAndStart(run, node);
+    const nodeView = findNode(view, node);
+    // A reachable node may never have stopped, so it does not count as restarted and is tested later.
+    if (nodeView && whyUnreachable(nodeView)) await stopAndStart(run, node);
     else await attach(run, inPlace(run, node), run.settings.timeouts.start);
     await rejoin(run, inPlace(run, node));
   });
 }
 
 /**
- * Clients may know no other address than that of the primary, such as those of a node that was alone. One that has moved by itself
- * since it was brought back is left where it is.
- * @returns `undefined`: nothing is to be moved
+ * Switches back to the original primary, because clients may know only its address. A failover after that
+ * switchover is not reverted. Returns `undefined` if no switchover is needed.
  */
 export function returnPrimary(run: Run, view: ClusterView): Promise<Answer> | undefined {
   for (const { id, primaries } of view.groups) {
-    const home = homeOf(run, id, view);
+    const original = originalPrimary(run, id, view);
     const [primary] = primaries;
     const last = run.state.switchovers.findLast((s) => s.group === id && s.result === 'done');
-    if (home === undefined || primary === undefined || !last || [primary, last.to].includes(home)) continue;
-    return attemptDisturbing(run, `return/${id}`, `Switch back to ${home}`, primary, () =>
+    if (original === undefined || primary === undefined || !last || [primary, last.to].includes(original))
+      continue;
+    return attemptDisturbing(run, `return/${id}`, `Switch back to ${original}`, primary, () =>
       movePrimary(run, primary, view),
     );
   }
   return undefined;
 }
 
-/** The primary of a group when the run began, if it is a member still and may lead. */
-const homeOf = (run: Run, group: string, view: ClusterView): NodeId | undefined =>
+/** Returns the group's primary at the start of the run, if it is still a member and can be promoted. */
+const originalPrimary = (run: Run, group: string, view: ClusterView): NodeId | undefined =>
   nodesOf(view).find(
     (n) => n.group === group && progressOf(run, n.id).roleBefore === 'primary' && !asidesIn(run)[n.id],
   )?.id;
 
-/** To the node that has led when the run began; from that one, to any replica. */
+/**
+ * Switches over to the original primary or, if that is `from` or no longer eligible, to any eligible replica.
+ */
 export function movePrimary(run: Run, from: NodeId, view: ClusterView): Promise<void> {
   const { group } = progressOf(run, from);
-  const home = homeOf(run, group, view);
-  const seen = stillAside(view, asidesIn(run)).groups.find((g) => g.id === group);
+  const original = originalPrimary(run, group, view);
+  const groupView = stillAside(view, asidesIn(run)).groups.find((g) => g.id === group);
   const { version, candidates } =
-    seen && (home === undefined || home === from)
-      ? successorsOf(seen, from)
-      : { version: progressOf(run, from).to, candidates: home === undefined ? [] : [home] };
+    groupView && (original === undefined || original === from)
+      ? successorsOf(groupView, from)
+      : { version: progressOf(run, from).to, candidates: original === undefined ? [] : [original] };
   const step = { kind: 'switchover', group, from, candidates } as const;
-  // A transfer stops nobody: on the way back to a single node it is needed between two that cannot do without each other.
+  // A leadership transfer stops no node, so omit the gates for stopping one. They could not pass with two
+  // members, as in a rollback to a single node.
   const versions = run.state.plan?.means?.switchover === 'transfer' ? undefined : allowedVersions(run);
   return switchOver(run, step, view, switchoverGates({ ...step, version, versions }, run.settings));
 }
 
-/** The step of a node that goes out of service and comes back on the version that it runs. */
+/** Returns a step that takes a node out of service and back without changing its version. */
 export function inPlace(run: Run, node: NodeId): Replace {
   const { group, to } = progressOf(run, node);
   return { kind: 'replace', node, group, to, resume: false };
@@ -149,10 +159,10 @@ async function restart(run: Run, node: NodeId, view: ClusterView): Promise<void>
 async function stopAndStart(run: Run, node: NodeId): Promise<void> {
   await stop(run, node, 'restarting');
   await startAgain(run, inPlace(run, node));
-  noteRestart(run, node);
+  recordRestart(run, node);
 }
 
-function noteRestart(run: Run, node: NodeId): void {
+function recordRestart(run: Run, node: NodeId): void {
   progressOf(run, node).restartedAt = now();
   addEvent(run, 'step', `${node} passed the restart test`, node);
 }

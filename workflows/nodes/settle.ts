@@ -15,7 +15,16 @@ import { settle } from '../engine/saga.js';
 import { asidesIn } from './replace.js';
 import { confirmSwitchover, settlePrimary } from './switchover.js';
 
-/** Writes come first: whatever has happened, each group has its primary, and what was stopped for it is back. */
+/*
+ * Reconciles replication groups, so that each has one writable primary from which its replicas replicate.
+ * Runs do this before selecting a step, after a failure, and when they end.
+ */
+
+/**
+ * Reconciles every group, if the system leaves that to rollgate.
+ * @param leave The stopped nodes that must not be restarted, because a later step or an operator handles
+ * them.
+ */
 export async function settleGroups(run: Run, leave = outOfService(run.state)): Promise<void> {
   const { nodes, plan } = run.state;
   for (const group of new Set(nodes.map((n) => n.group))) {
@@ -24,16 +33,21 @@ export async function settleGroups(run: Run, leave = outOfService(run.state)): P
   }
 }
 
-/** Each node that answers follows the primary. One that the run has started does so too, though it may call itself a primary. */
+/**
+ * Points every reachable node at the primary. This includes nodes that the run has started, which may report
+ * themselves as primaries.
+ */
 async function attachGroup(run: Run, group: GroupId): Promise<void> {
-  const own = run.state.nodes.filter((n) => n.group === group);
-  // A node that is attached loses what it alone has, and a caller may have given it something.
-  if (own.some((n) => n.withCaller !== undefined)) return;
-  const started = outOfService(run.state).filter((id) => own.some((n) => n.id === id));
+  const members = run.state.nodes.filter((n) => n.group === group);
+  // Attaching a node discards data that only it has, and it may have received writes during external
+  // maintenance.
+  if (members.some((n) => n.withCaller !== undefined)) return;
+  const started = outOfService(run.state).filter((id) => members.some((n) => n.id === id));
   try {
     await shielded(run, () => settlePrimary(run, group, undefined, started));
   } catch (error) {
-    // The next step tries again, or replaces the release that cannot be attached: a rollback has to get that far.
+    // Tolerate the failure so that a rollback can proceed. The next step attaches the node again or replaces
+    // the faulty version.
     if (started.length === 0 || run.ending !== undefined || !(error instanceof ActivityFailure)) throw error;
     addEvent(
       run,
@@ -43,24 +57,30 @@ async function attachGroup(run: Run, group: GroupId): Promise<void> {
   }
 }
 
-/** Nodes that a step has taken down and that the next one brings back, on the right version. */
+/**
+ * Returns the nodes that a step took out of service and that a later step must restore on the correct
+ * version.
+ */
 export const outOfService = ({ nodes }: RunState): NodeId[] =>
   nodes.filter((n) => outOfServiceStatuses.includes(n.status)).map((n) => n.id);
 
-/** Bring back what a run had stopped that was terminated in the middle of a change. */
-export async function goOn(run: Run, seen: Plan, groups: readonly GroupId[]): Promise<void> {
-  run.state.plan = seen;
+/**
+ * Recovers the groups that a terminated run left in the middle of a change (`plan.cutOff`), so that planning
+ * can be repeated.
+ */
+export async function goOn(run: Run, plan: Plan, groups: readonly GroupId[]): Promise<void> {
+  run.state.plan = plan;
   addEvent(
     run,
     'step',
-    `Recovering the cluster before planning: ${seen.refusals.map((r) => r.message).join('; ')}`,
+    `Recovering the cluster before planning: ${plan.refusals.map((r) => r.message).join('; ')}`,
   );
   await holdData(run);
   const { nodes } = run.target.cluster;
   for (const group of groups) {
-    const { did, primary = '' } = await shielded(run, () => settlePrimary(run, group));
-    // Whoever stops a replica takes it out of client routing first.
-    for (const node of new Set(did.map((d) => d.node))) {
+    const { did: changes, primary = '' } = await shielded(run, () => settlePrimary(run, group));
+    // The terminated run drained each replica before stopping it.
+    for (const node of new Set(changes.map((d) => d.node))) {
       await act('restoreNode', `Restore client routing for ${node}`, { ...run.target, node });
     }
     const replicas = nodes.filter((n) => n.group === group && n.id !== primary).map((n) => n.id);
@@ -72,18 +92,18 @@ export async function goOn(run: Run, seen: Plan, groups: readonly GroupId[]): Pr
   }
 }
 
-/** The look with which a turn begins, after what cannot wait has been put right. */
+/** Reconciles the groups, resolves any unfinished switchover, and returns a fresh observation. */
 export async function observeSettled(run: Run): Promise<ClusterView> {
   await settleGroups(run);
   await confirmSwitchover(run);
   const view = await act('observeCluster', 'Check the cluster status', run.target);
   remember(run, view);
-  await releasePromoted(run, view);
+  await undrainPromoted(run, view);
   return view;
 }
 
-/** A node that was out of service, and that somebody has promoted since, gets its clients back. */
-async function releasePromoted(run: Run, view: ClusterView): Promise<void> {
+/** Restores client traffic to nodes that were promoted externally while out of service. */
+async function undrainPromoted(run: Run, view: ClusterView): Promise<void> {
   for (const node of outOfService(run.state)) {
     const isPrimary = view.groups.some((g) => g.primaries.includes(node));
     if (!isPrimary || progressOf(run, node).withCaller !== undefined) continue;
@@ -96,17 +116,22 @@ async function releasePromoted(run: Run, view: ClusterView): Promise<void> {
   }
 }
 
-/** Why a primary or a replica must be put right first, in a system where that is rollgate's to do. */
+/**
+ * Returns the reason that a group needs reconciling, or `undefined` if none does or the system manages its
+ * own roles.
+ */
 export function whyReconcileFirst(run: Run, view: ClusterView | undefined): string | undefined {
   if (!seesToPrimary(run.state.plan?.means)) return undefined;
-  const asides = asidesIn(run);
+  const specialReplicas = asidesIn(run);
   for (const { id, primaries, nodes } of view?.groups ?? []) {
     const [primary] = primaries;
     if (primary === undefined) return `no node in group ${id} is accepting writes`;
     const upstreamOf = (n: NodeView): NodeId | undefined => valueOf(n.upstream);
-    const lost = nodes.find((n) => !asides[n.id] && ![undefined, primary].includes(upstreamOf(n)));
-    if (lost && primaries.length === 1)
-      return `${lost.id} is replicating from ${upstreamOf(lost) ?? ''} instead of ${primary}`;
+    const misdirected = nodes.find(
+      (n) => !specialReplicas[n.id] && ![undefined, primary].includes(upstreamOf(n)),
+    );
+    if (misdirected && primaries.length === 1)
+      return `${misdirected.id} is replicating from ${upstreamOf(misdirected) ?? ''} instead of ${primary}`;
   }
   return undefined;
 }

@@ -11,30 +11,36 @@ import { failureOf, now } from '../engine/failure.js';
 import { addEvent, notBefore } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 
-/** A switchover does not depend on either of them, so neither is tried again. */
-const once = {
+/*
+ * Schedules backup workers for a switchover. Writes are blocked between fencing and promotion, so a backup
+ * worker takes over from a crashed worker sooner than Temporal's heartbeat timeout would allow. `standBy` is
+ * the stored activity name and does not refer to a database standby.
+ */
+
+/** Backup workers are optional, so their activities are not retried. */
+const noRetry = {
   cancellationType: ActivityCancellationType.TRY_CANCEL,
   retry: { maximumAttempts: 1 },
 } as const;
-const { findStandBys } = proxyActivities<Activities>({ ...once, startToCloseTimeout: '3s' });
+const { findStandBys } = proxyActivities<Activities>({ ...noRetry, startToCloseTimeout: '3s' });
 const { standBy } = proxyActivities<StandByActivities>({
-  ...once,
+  ...noRetry,
   startToCloseTimeout: '5m',
   heartbeatTimeout: '5m',
 });
 
 /**
- * Other workers stand by while `move` is under way, and finish it if its worker dies.
- * @returns what `move` says of the group, and what all have done
+ * Runs `switchover` while backup workers monitor it. Returns its result, merged with the changes (`did`) of
+ * any worker that took over.
  */
 export async function withStandBy(
   run: Run,
   input: Settling,
-  move: () => Promise<SettledPrimary>,
+  switchover: () => Promise<SettledPrimary>,
 ): Promise<SettledPrimary> {
-  // Switchovers of a release before it have nobody beside them in their history.
-  if (!patched('workers-stand-by')) return move();
-  const without = (error: unknown): [] => {
+  // Histories from earlier releases do not contain backup workers.
+  if (!patched('workers-stand-by')) return switchover();
+  const reportUnavailable = (error: unknown): [] => {
     if (!isCancellation(error))
       addEvent(
         run,
@@ -45,35 +51,35 @@ export async function withStandBy(
   };
   const queues = await findStandBys
     .executeWithOptions({ summary: 'Find backup workers for the switchover' }, [{ runId: input.runId }])
-    .catch(without);
+    .catch(reportUnavailable);
   const scheduledAt = now();
-  const inPlace: StoodIn[] = [];
-  const one = async (taskQueue: string): Promise<void> => {
+  const takeovers: StoodIn[] = [];
+  const runBackup = async (taskQueue: string): Promise<void> => {
     const summary = 'Take over the switchover if the active worker fails';
-    const done = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
-    if (!done) return;
-    inPlace.push(done);
+    const result = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
+    if (!result) return;
+    takeovers.push(result);
     addEvent(
       run,
       'switchover',
-      told(done),
+      describeTakeover(result),
       undefined,
-      notBefore(scheduledAt, done.did[0]?.at ?? done.promotedAt),
+      notBefore(scheduledAt, result.did[0]?.at ?? result.promotedAt),
     );
   };
-  // Scheduled first: a stand-by finds it by its lower activity id.
-  const moving = move();
+  // Schedule the switchover first, because backup workers identify it by its lower activity ID.
+  const pending = switchover();
   const last = await beside(
-    () => Promise.all(queues.map((queue) => one(queue).catch(without))),
-    () => moving,
+    () => Promise.all(queues.map((queue) => runBackup(queue).catch(reportUnavailable))),
+    () => pending,
   );
-  const all = [...inPlace, last];
-  const { fenced } = all.find((s) => s.fenced) ?? last;
-  const { promotedAt } = all.findLast((s) => s.promotedAt !== undefined) ?? last;
-  const [first] = inPlace;
+  const results = [...takeovers, last];
+  const { fenced } = results.find((s) => s.fenced) ?? last;
+  const { promotedAt } = results.findLast((s) => s.promotedAt !== undefined) ?? last;
+  const [first] = takeovers;
   const takeover = first && { silent: first.silent, by: first.by };
-  return { ...last, fenced, promotedAt, takeover, did: all.flatMap((s) => s.did) };
+  return { ...last, fenced, promotedAt, takeover, did: results.flatMap((s) => s.did) };
 }
 
-const told = ({ silent, by, waiting }: StoodIn): string =>
+const describeTakeover = ({ silent, by, waiting }: StoodIn): string =>
   `Backup worker ${by} took over the switchover from unresponsive worker ${silent}${waiting === undefined ? '' : ` but could not finish it: ${waiting}`}`;

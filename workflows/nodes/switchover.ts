@@ -20,9 +20,18 @@ import { begin } from '../engine/windows.js';
 import { allowedVersions, asidesIn } from './replace.js';
 import { withStandBy } from './stand-by.js';
 
+/*
+ * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
+ * `settlePrimary` activity, and verifies the new primary. That activity fences, promotes and rejoins, or
+ * transfers leadership in a consensus system. An epoch is a PostgreSQL timeline or a Raft term.
+ */
+
 type Switchover = Extract<NextStep, { kind: 'switchover' }>;
 
-/** fence → promote → rejoin → verify, or a transfer that is all of it: R-ROLL 7. */
+/**
+ * Switches over from `step.from` to one of the candidates and records the result. See R-ROLL 7 in
+ * test/RULES.md.
+ */
 export async function switchOver(
   run: Run,
   step: Switchover,
@@ -31,14 +40,14 @@ export async function switchOver(
 ): Promise<void> {
   const { state, settings } = run;
   const { group: id, from, candidates } = step;
-  const seen =
+  const latest =
     (await passGates(run, {
       what: `the cluster is ready for a switchover from ${from}`,
       timeoutMs: settings.timeouts.gate,
       node: from,
       gates,
     })) ?? view;
-  const group = seen.groups.find((g) => g.id === id);
+  const group = latest.groups.find((g) => g.id === id);
   if (group && group.primaries[0] !== from) {
     throw new Overtaken(
       `${from} is no longer the primary (current primary: ${group.primaries.join(', ') || 'none'})`,
@@ -63,17 +72,18 @@ export async function switchOver(
   addEvent(run, 'switchover', `Preparing the switchover from ${from} to ${candidates.join(' or ')}`);
   let result: SwitchoverRecord['result'] = 'restored';
   try {
-    await makeReady(run, step, seen);
-    // No operator's request interrupts from here on: the switchover ends within its own time, done or taken back.
+    await prepareSwitchover(run, step, latest);
+    // Operator requests are deferred from here on. The switchover completes or reverts within its own
+    // timeout.
     await begin(run, from, (limit) =>
       shielded(run, async () => {
         result = 'failed';
         addEvent(run, 'switchover', `Switching over from ${from}`);
-        const settled = await settlePrimary(run, id, { from, candidates, epoch }, [], limit);
-        take(record, settled);
-        if (settled.refused) {
+        const outcome = await settlePrimary(run, id, { from, candidates, epoch }, [], limit);
+        recordResult(record, outcome);
+        if (outcome.refused) {
           result = 'restored';
-          const { code, message, remedy } = settled.refused;
+          const { code, message, remedy } = outcome.refused;
           failStep(code, message, remedy, from);
         }
         await verify(
@@ -86,13 +96,13 @@ export async function switchOver(
   } catch (error) {
     if (error instanceof Deferred) state.switchovers.pop();
     record.endedAt = now();
-    // The next turn looks first what has become of a switchover that was asked for and failed.
+    // `failed` means that the outcome is unknown. `confirmSwitchover` resolves it in the next loop iteration.
     record.result = result;
     throw error;
   }
 }
 
-function take(
+function recordResult(
   record: SwitchoverRecord,
   { primary, epoch, fenced, promotedAt, clientsWaitedMs, takeover }: SettledPrimary,
 ): void {
@@ -103,25 +113,29 @@ function take(
     record.fencePosition = fenced.position;
   }
   if (primary === record.from || primary === undefined) return;
-  // Only a candidate that has applied exactly the position of the fence is promoted.
+  // A candidate is promoted only after it has applied exactly the fenced primary's last position.
   record.candidatePosition = fenced?.position;
   record.to = primary;
   record.epochAfter = epoch;
   if (promotedAt !== undefined) record.promotedAt = promotedAt;
 }
 
-/** The gates of a switchover from a primary that is replaced in place. */
+/** Returns the gates for a switchover during an in-place upgrade. */
 export function gatesBefore(run: Run<UpgradeRunState>, step: Switchover): Gate[] {
   const first = run.state.nodes.find((n) => n.id === step.candidates[0]);
   const version = (run.state.direction === 'forward' ? first?.to : first?.from) ?? run.state.spec.upgrade.to;
   return switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings);
 }
 
-/** Preparations that can be done while the old primary still serves. */
-async function makeReady(run: Run, { from, candidates }: Switchover, view: ClusterView): Promise<void> {
+/** Does all the work that is possible while the current primary still accepts writes. */
+async function prepareSwitchover(
+  run: Run,
+  { from, candidates }: Switchover,
+  view: ClusterView,
+): Promise<void> {
   const { settings, target } = run;
-  const stop = findNode(view, from)?.stop;
-  if (stop?.verdict === 'hold' && stop.window) await borrowSettings(run, stop.window.borrow);
+  const stopCheck = findNode(view, from)?.stop;
+  if (stopCheck?.verdict === 'hold' && stopCheck.window) await borrowSettings(run, stopCheck.window.borrow);
   // Without the probe the switchover would not be measured.
   if (settings.probe.enabled) await runProbe(run, 'Ensure that the write probe is running');
   if (seesToPrimary(run.state.plan?.means)) {
@@ -139,14 +153,13 @@ async function makeReady(run: Run, { from, candidates }: Switchover, view: Clust
     await borrowSettings(run, prepared?.overrides ?? [], true);
     run.state.borrowed.unshift(...run.state.borrowed.splice(earlier));
   }
-  await prove(run, `switchover/${from}`, from, candidates);
+  await verifyReplication(run, `switchover/${from}`, from, candidates);
 }
 
 /**
- * Bring a group to one primary that everything follows; with `move`, to another one. As long as no node takes writes it
- * is not given up, unless an operator aborts the run.
- *
- * @param leave nodes that the step after this one brings back
+ * Ensures that a group has one primary from which all replicas replicate, and performs a switchover if `move`
+ * is given. While the group has no primary, keeps trying until the run is aborted or ends.
+ * @param leave The stopped nodes that a later step restarts.
  */
 export async function settlePrimary(
   run: Run,
@@ -184,7 +197,7 @@ export async function settlePrimary(
       continue;
     }
     recordChanges(run, 'switchover', result.did, scheduledAt);
-    if (result.primary !== undefined) takeRoles(run, group, result.primary);
+    if (result.primary !== undefined) recordRoles(run, group, result.primary);
     if (result.waiting === undefined) {
       if (isBlocked) changeStatus(state, { ...openOf(state), failure: previousFailure });
       if (move && !request.move) throw new Interrupted(run.interrupt ?? '');
@@ -194,7 +207,7 @@ export async function settlePrimary(
   }
 }
 
-/** The activity arguments that {@link settlePrimary} carries from one call to the next. */
+/** The activity arguments that {@link reconcilePrimary} carries from one call to the next. */
 type ReconcileRequest = Pick<Settling, 'group' | 'leave' | 'waitMs' | 'move' | 'reported' | 'refused'>;
 
 function scheduleReconcile(
@@ -243,8 +256,8 @@ function failWithoutPrimary(group: GroupId, message = ''): never {
 }
 
 /**
- * Settle a switchover whose end was not seen, by who is the primary now; one that has happened is verified
- * like any other. Returns true if the view from before is old.
+ * Resolves a switchover with an unknown outcome by observing the current primary, and verifies it if it took
+ * place. Returns true if the caller's observation is now stale.
  */
 export async function confirmSwitchover(run: Run): Promise<boolean> {
   const record = run.state.switchovers.at(-1);
@@ -256,33 +269,33 @@ export async function confirmSwitchover(run: Run): Promise<boolean> {
     node: from,
     gates: [{ gate: 'one-primary', group }],
   });
-  const seen = view?.groups.find((g) => g.id === group);
-  const [primary, epoch] = [seen?.primaries[0], seen && valueOf(seen.epoch)];
-  if (!seen || primary === undefined || epoch === undefined) return false;
+  const groupView = view?.groups.find((g) => g.id === group);
+  const [primary, epoch] = [groupView?.primaries[0], groupView && valueOf(groupView.epoch)];
+  if (!groupView || primary === undefined || epoch === undefined) return false;
   if (primary === from) {
     record.result = 'restored';
     addEvent(run, 'switchover', `${from} is still the primary`, from);
     return true;
   }
-  take(record, { primary, epoch, did: [], ...(record.promotedAt !== undefined && record) });
+  recordResult(record, { primary, epoch, did: [], ...(record.promotedAt !== undefined && record) });
   await shielded(run, () =>
     verify(
       run,
       record,
-      seen.nodes.map((n) => n.id),
+      groupView.nodes.map((n) => n.id),
     ),
   );
   return true;
 }
 
-/** Roles are shown at once: the next observation may be far off, when something keeps the switchover from its end. */
-function takeRoles({ state }: Run, group: GroupId, primary: NodeId): void {
+/** Updates the displayed roles immediately, because a blocked switchover can delay the next observation. */
+function recordRoles({ state }: Run, group: GroupId, primary: NodeId): void {
   for (const node of state.nodes.filter((n) => n.group === group)) {
     node.roleAfter = node.id === primary ? 'primary' : 'replica';
   }
 }
 
-/** The new primary alone takes writes, on a later epoch; the others follow it and receive what it writes. */
+/** Verifies that the new primary is the only one, has a later epoch, and replicates to the other members. */
 async function verify(run: Run, record: SwitchoverRecord, members: readonly NodeId[]): Promise<void> {
   const { group, to: primary = '', epochBefore: above = 0, epochAfter } = record;
   const replicas = members.filter((n) => n !== primary);
@@ -293,8 +306,8 @@ async function verify(run: Run, record: SwitchoverRecord, members: readonly Node
     urgent: true,
     gates: promotedGates({ group, primary, replicas, above }).verified,
   });
-  await prove(run, `promoted/${primary}`, primary, replicas);
-  // The old primary is back: what commits had to do without while it was down is there again.
+  await verifyReplication(run, `promoted/${primary}`, primary, replicas);
+  // The previous primary has rejoined, so the settings that were relaxed for its downtime can be restored.
   await giveBackSettings(run);
   record.result = 'done';
   record.endedAt = now();
@@ -306,18 +319,26 @@ async function verify(run: Run, record: SwitchoverRecord, members: readonly Node
   );
 }
 
-/** Replication is proven, not believed: a canary written on one node is read on the others. */
-async function prove(run: Run, token: string, from: NodeId, nodes: readonly NodeId[]): Promise<void> {
+/**
+ * Writes a test value (canary) on `from` and requires it to appear on all given nodes except delayed
+ * replicas.
+ */
+async function verifyReplication(
+  run: Run,
+  token: string,
+  from: NodeId,
+  nodes: readonly NodeId[],
+): Promise<void> {
   const { timeouts, poll } = run.settings;
-  const on = prompt(nodes, asidesIn(run));
+  const replicas = prompt(nodes, asidesIn(run));
   const canary = await actUrgently(
     'proveReplication',
-    `Verify replication from ${from} to ${on.join(', ')}`,
+    `Verify replication from ${from} to ${replicas.join(', ')}`,
     {
       ...run.target,
       token: `${token}/${now()}`,
       from,
-      on,
+      on: replicas,
       timeoutMs: timeouts.switchover,
       pollMs: Math.min(poll, 20),
     },
@@ -326,6 +347,6 @@ async function prove(run: Run, token: string, from: NodeId, nodes: readonly Node
     run,
     { ...canary, node: from },
     'CANARY_MISSING',
-    `Find out why writes on ${from} are not replicated to ${on.join(', ')}, then retry the step.`,
+    `Find out why writes on ${from} are not replicated to ${replicas.join(', ')}, then retry the step.`,
   );
 }

@@ -25,9 +25,15 @@ import { viewOfTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
 import { markdownOf } from '../engine/publish.js';
 
-/** How long the reply to a request waits for the decision that follows it, ms. */
-const replyMs = 5000;
+/*
+ * Connects a release train's workflow to operators: the status query, the display in the Temporal UI, and the
+ * request handlers. The rules for each request are in `core/train/controls.ts`.
+ */
 
+/** How long the reply to a request waits for the resulting decision. */
+const replyTimeoutMs = 5000;
+
+/** Returns the state without the bulky compressed Cluster documents. */
 export function shown(state: TrainState): Train {
   const train: Train & { packs?: unknown } = { ...state };
   delete train.packs;
@@ -35,96 +41,102 @@ export function shown(state: TrainState): Train {
 }
 
 /**
- * All is in the current details: the static ones are lost at continue-as-new, where the SDK cannot set them.
- * @param trouble stands above it
+ * Displays the train in the Temporal UI, below an optional warning. Only the current details are used,
+ * because the SDK cannot carry static details across continue-as-new.
  */
-export function showTrain(state: TrainState, trouble?: string): void {
-  const above = trouble === undefined ? [] : [`**${trouble}**`];
-  const below = `To find this train's runs, filter workflows by the search attribute ${trainAttribute}. To see the status in a terminal, run \`rollgate train status ${state.spec.name}\`.`;
+export function showTrain(state: TrainState, warning?: string): void {
+  const header = warning === undefined ? [] : [`**${warning}**`];
+  const footer = `To find this train's runs, filter workflows by the search attribute ${trainAttribute}. To see the status in a terminal, run \`rollgate train status ${state.spec.name}\`.`;
   try {
-    setCurrentDetails([...above, ...viewOfTrain(state).map(markdownOf), below].join('\n\n'));
+    setCurrentDetails([...header, ...viewOfTrain(state).map(markdownOf), footer].join('\n\n'));
   } catch (error) {
-    // A later release may have written the progress, and no picture is worth a train that stands still.
+    // A later release may have written the state. A rendering error must not block the train.
     setCurrentDetails(
-      [...above, `This worker could not render the train status: ${String(error)}`].join('\n\n'),
+      [...header, `This worker could not render the train status: ${String(error)}`].join('\n\n'),
     );
   }
 }
 
-/** What the loop and the controls tell each other. */
+/** The state that the workflow loop shares with the request handlers. */
 export interface Loop {
-  /** Whoever has news cancels it. */
+  /** The scope of the pending `watchTrain` activity. Canceling it triggers a new decision. */
   watching?: CancellationScope;
-  /** The history ends: no reply waits for a decision any more. */
-  isLeaving: boolean;
+  /** Set before continue-as-new, so that replies stop waiting for a decision. */
+  isContinuingAsNew: boolean;
 }
 
-/** As those of a run: each control is an update, which can be refused, and a signal for the Temporal UI. */
+/** Registers each control as an update, which can be rejected, and as a signal for the Temporal UI. */
 export function installTrainControls(state: TrainState, loop: Loop): void {
-  const take = (action: TrainControl, input: TrainControlInput): string => {
+  const accept = (action: TrainControl, input: TrainControlInput): string => {
     const effect = takeControl(state, action, input, now());
     recordRequest(state, action, input, now(), true, effect);
     loop.watching?.cancel();
     return effect;
   };
-  const bySignal = (action: TrainControl, given: unknown): void => {
-    const input = textsIn(given);
-    // It is sent in the Temporal UI, beside the hash that waits: it can only mean that one.
-    const whole = action === 'approve' ? { planHash: state.progress.approval?.hash, ...input } : input;
-    const objection = ambiguityIn(action, given) ?? objectionToTrain(state, action, whole);
-    if (objection === undefined) take(action, whole);
-    else recordRequest(state, action, whole, now(), false, objection);
-    // Signals that are refused fill the history too.
+  const handleSignal = (action: TrainControl, payload: unknown): void => {
+    const input = stringFields(payload);
+    // A signal without a hash approves the current plan, which the Temporal UI displays to the sender.
+    const request = action === 'approve' ? { planHash: state.progress.approval?.hash, ...input } : input;
+    const rejection = ambiguityRejection(action, payload) ?? objectionToTrain(state, action, request);
+    if (rejection === undefined) accept(action, request);
+    else recordRequest(state, action, request, now(), false, rejection);
+    // Ignored signals also grow the history, so wake the loop if continue-as-new is due.
     if (workflowInfo().continueAsNewSuggested) loop.watching?.cancel();
     showTrain(state);
   };
   CancellationScope.current().cancelRequested.catch(() =>
-    bySignal('abort', { by: 'Temporal workflow cancellation' }),
+    handleSignal('abort', { by: 'Temporal workflow cancellation' }),
   );
   setHandler(defineQuery<Train>(statusQuery), () => shown(state));
   for (const action of trainControls) {
-    const checked = (given?: TrainControlInput): TrainControlInput => ({
-      ...textsIn(given),
-      documents: given?.documents,
+    const parse = (payload?: TrainControlInput): TrainControlInput => ({
+      ...stringFields(payload),
+      documents: payload?.documents,
     });
     setHandler(
       defineUpdate<ControlReply, [TrainControlInput?]>(action),
-      async (given?: TrainControlInput) => {
-        const ambiguity = ambiguityIn(action, given);
+      async (payload?: TrainControlInput) => {
+        const ambiguity = ambiguityRejection(action, payload);
         if (ambiguity !== undefined) {
           // A validator cannot record anything, so this rejection is made here.
-          recordRequest(state, action, checked(given), now(), false, ambiguity);
+          recordRequest(state, action, parse(payload), now(), false, ambiguity);
           showTrain(state);
           throw ApplicationFailure.nonRetryable(ambiguity, 'CONTROL_REFUSED');
         }
-        const effect = take(action, checked(given));
+        const effect = accept(action, parse(payload));
         const { revision } = state.wanted;
-        // Whoever asks for the status next sees what came of it; and after a pause no start is on its way any more.
-        const isTaken = (): boolean =>
+        // Delay the reply until the status reflects the request and, for a pause, no start is still in
+        // flight.
+        const isApplied = (): boolean =>
           state.progress.revision >= revision &&
           (action !== 'pause' || state.underway.every((a) => a.kind !== 'start'));
-        await CancellationScope.nonCancellable(() => condition(() => isTaken() || loop.isLeaving, replyMs));
+        await CancellationScope.nonCancellable(() =>
+          condition(() => isApplied() || loop.isContinuingAsNew, replyTimeoutMs),
+        );
         return { accepted: true, effect };
       },
       {
-        validator(given?: TrainControlInput) {
-          if (ambiguityOfRequest(action, given) !== undefined) return;
-          const input = checked(given);
-          const objection =
-            action === 'update' && input.documents && !areWhole(input.documents)
+        validator(payload?: TrainControlInput) {
+          if (ambiguityOfRequest(action, payload) !== undefined) return;
+          const input = parse(payload);
+          const rejection =
+            action === 'update' && input.documents && !areWellFormed(input.documents)
               ? 'the documents are not in the expected format; submit them with rollgate train update -f …'
               : objectionToTrain(state, action, input);
-          if (objection !== undefined) throw ApplicationFailure.nonRetryable(objection, 'CONTROL_REFUSED');
+          if (rejection !== undefined) throw ApplicationFailure.nonRetryable(rejection, 'CONTROL_REFUSED');
         },
       },
     );
-    setHandler(defineSignal<[unknown?]>(action), (given?: unknown) => bySignal(action, given));
+    setHandler(defineSignal<[unknown?]>(action), (payload?: unknown) => handleSignal(action, payload));
   }
 }
 
-/** What somebody has typed into the Temporal UI may be anything, and an error here would hold the workflow for ever. */
-function textsIn(given: unknown): TrainControlInput {
-  const entries = typeof given === 'object' && given !== null ? Object.entries(given) : [];
+/**
+ * Extracts the known string fields. A payload can be arbitrary JSON, and an exception in a handler would
+ * block the workflow indefinitely.
+ */
+function stringFields(payload: unknown): TrainControlInput {
+  const entries = typeof payload === 'object' && payload !== null ? Object.entries(payload) : [];
   return Object.fromEntries(
     entries.filter(([key, value]) => textKeys.includes(key) && typeof value === 'string'),
   );
@@ -132,21 +144,21 @@ function textsIn(given: unknown): TrainControlInput {
 
 const textKeys = ['by', 'reason', 'cluster', 'wave', 'planHash'];
 
-/** Only an approval has defaults that widen it. {@link textsIn} drops a value that is not text, so its key counts as unknown. */
-const ambiguityOfRequest = (action: TrainControl, given: unknown): string | undefined =>
+/** Only an approval has defaults that widen it. {@link stringFields} drops a value that is not text, so its key counts as unknown. */
+const ambiguityOfRequest = (action: TrainControl, payload: unknown): string | undefined =>
   ambiguityOf(
-    given,
+    payload,
     (key, value) => textKeys.includes(key) && typeof (value ?? '') === 'string',
     action === 'approve' ? ['wave', 'planHash'] : [],
   );
 
-function ambiguityIn(action: TrainControl, given: unknown): string | undefined {
-  const ambiguity = ambiguityOfRequest(action, given);
+function ambiguityRejection(action: TrainControl, payload: unknown): string | undefined {
+  const ambiguity = ambiguityOfRequest(action, payload);
   return ambiguity !== undefined && patched('ambiguous-controls-are-rejected') ? ambiguity : undefined;
 }
 
-/** As far as the workflow itself reads them. */
-function areWhole({ spec, fleet, packs }: Partial<TrainDocuments>): boolean {
+/** Checks only the parts of the documents that the workflow itself reads. */
+function areWellFormed({ spec, fleet, packs }: Partial<TrainDocuments>): boolean {
   if (![spec?.waves, fleet?.clusters, packs].every(Array.isArray)) return false;
   return packs?.length === Math.ceil((fleet?.clusters.length ?? 0) / perPack);
 }

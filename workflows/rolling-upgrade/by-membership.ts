@@ -24,71 +24,74 @@ import { confirmSwitchover } from '../nodes/switchover.js';
 type Step = Exclude<NextReplacement, { kind: 'stuck' | 'complete' }>;
 
 /**
- * R-ROLL 11: new members on the target join, old ones are removed, one at a time, the former leader last. Rolling
- * back is the same with old and new exchanged; an old member joins again on an empty directory.
+ * Upgrades a consensus cluster by adding members on the target version and removing the old ones, one at a
+ * time and the leader last. A rollback swaps old and new, and each old member rejoins with an empty data
+ * directory. See R-ROLL 11 in test/RULES.md.
  */
-export const rollByMembership = (run: Run<UpgradeRunState>): Promise<Ending> =>
-  loop(run, 'rolling', turnOnce);
+export const rollByMembership = (run: Run<UpgradeRunState>): Promise<Ending> => loop(run, 'rolling', iterate);
 
-async function turnOnce(run: Run<UpgradeRunState>): Promise<Answer | 'complete'> {
+async function iterate(run: Run<UpgradeRunState>): Promise<Answer | 'complete'> {
   const { state } = run;
-  const pairs = pairsOf(run);
-  const decided = await attempt(run, 'observe', 'Observe', undefined, async () => {
-    const look = async (): Promise<MembersView> => {
+  const pairs = replacementPairs(run);
+  const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
+    const observe = async (): Promise<MembersView> => {
       focus(run, undefined);
       const joining = pairs.map((p) => p.fresh);
       const input = { ...run.target, joining, patienceMs };
-      const seen = await interruptible(run, () => act('observeMembers', 'Check the member list', input));
-      focus(run, membersOf(seen));
-      return seen;
+      const membership = await interruptible(run, () =>
+        act('observeMembers', 'Check the member list', input),
+      );
+      focus(run, membersOf(membership));
+      return membership;
     };
-    let seen = await look();
-    if (await confirmSwitchover(run)) seen = await look();
-    if (seen.view) remember(run, seen.view);
+    let membership = await observe();
+    if (await confirmSwitchover(run)) membership = await observe();
+    if (membership.view) remember(run, membership.view);
     const level = targetLevel(state);
-    const next = nextReplacement({ seen, pairs, level, cleared: clearedGroups(state, level) });
+    const next = nextReplacement({ seen: membership, pairs, level, cleared: clearedGroups(state, level) });
     if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
-    return { next, seen };
+    return { next, seen: membership };
   });
-  if (typeof decided === 'string') return decided;
-  const { next, seen } = decided;
+  if (typeof decision === 'string') return decision;
+  const { next, seen: membership } = decision;
   if (needsPrepare(run)) return prepareOnce(run);
-  if (next.kind === 'complete') return (seen.view && restartsOnRequest(run, seen.view)) ?? verify(run, seen);
-  return take(run, next, seen);
+  if (next.kind === 'complete')
+    return (membership.view && restartsOnRequest(run, membership.view)) ?? verify(run, membership);
+  return executeStep(run, next, membership);
 }
 
-/** The member that goes and the one that comes in its place, in the direction of the run. */
-function pairsOf(run: Run<UpgradeRunState>): Pair[] {
+/** Pairs each member to remove (`old`) with its replacement (`fresh`), according to the run's direction. */
+function replacementPairs(run: Run<UpgradeRunState>): Pair[] {
   const { replacements } = run.state.spec.upgrade;
   return Object.entries(replacements).map(([old, fresh]) =>
     run.state.direction === 'forward' ? { old, fresh } : { old: fresh, fresh: old },
   );
 }
 
-/** What a node that joins is to run: forward the target, back what this node ran before. */
+/** Returns the version for a joining node: the target version, or its previous version in a rollback. */
 function versionFor(run: Run<UpgradeRunState>, node: NodeId): string {
   return run.state.direction === 'forward' ? run.state.spec.upgrade.to : progressOf(run, node).from;
 }
 
-function take(run: Run<UpgradeRunState>, next: Step, seen: MembersView): Promise<Answer> {
+function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersView): Promise<Answer> {
   const learnerLag = run.state.spec.upgrade.learnerLag;
   switch (next.kind) {
     case 'add':
       return attemptDisturbing(run, `add/${next.node}`, `Add ${next.node}`, next.node, () =>
-        addMember(run, next.node, seen, {
+        addMember(run, next.node, membership, {
           version: versionFor(run, next.node),
           learnerLag,
-          level: levelBelow(run),
+          level: downgradeLevel(run),
         }),
       );
     case 'remove':
       return attemptDisturbing(run, `remove/${next.node}`, `Remove ${next.node}`, next.node, async () => {
-        await giveNewOnesClients(run);
-        await takeOutMember(run, next.node, seen);
-        const left = membersOf(seen).filter((id) => id !== next.node);
-        // As long as an old member is there, the feature level may wait for it.
-        if (pairsOf(run).some((p) => left.includes(p.old))) return;
-        await awaitLevel(run, progressOf(run, next.node).group, targetLevel(run.state), left);
+        await routeToNewMembers(run);
+        await takeOutMember(run, next.node, membership);
+        const remaining = membersOf(membership).filter((id) => id !== next.node);
+        // The feature level (cluster-wide protocol version) may not change until the last old member is gone.
+        if (replacementPairs(run).some((p) => remaining.includes(p.old))) return;
+        await awaitLevel(run, progressOf(run, next.node).group, targetLevel(run.state), remaining);
       });
     case 'switchover': {
       const [first] = next.candidates;
@@ -99,39 +102,47 @@ function take(run: Run<UpgradeRunState>, next: Step, seen: MembersView): Promise
         `Switch over from ${next.from}`,
         next.from,
         async () => {
-          await giveNewOnesClients(run);
-          await moveLeader(run, { candidates: next.candidates, from: next.from, version }, seen);
+          await routeToNewMembers(run);
+          await moveLeader(run, { candidates: next.candidates, from: next.from, version }, membership);
         },
       );
     }
     case 'switch': {
       const id = switchStepId(next.how, next.group);
       const title = `Switch to feature level ${next.to}`;
-      const { view } = seen;
+      const { view } = membership;
       if (!view) return Promise.resolve('done');
       return attempt(run, id, title, undefined, () =>
-        switchLevel(run, next, view, () => approvalFor(run, id, title), targetsOf(run, view)),
+        switchLevel(run, next, view, () => approvalFor(run, id, title), expectedVersions(run, view)),
       );
     }
   }
 }
 
-/** New members get clients before old ones go, if that failed when they joined: else clients would lose the cluster. */
-async function giveNewOnesClients(run: Run<UpgradeRunState>): Promise<void> {
-  for (const { fresh } of pairsOf(run)) await giveClients(run, fresh);
+/**
+ * Enables traffic to any new member for which that failed earlier. Otherwise, removing the old members would
+ * leave clients without a node.
+ */
+async function routeToNewMembers(run: Run<UpgradeRunState>): Promise<void> {
+  for (const { fresh } of replacementPairs(run)) await giveClients(run, fresh);
 }
 
-/** In a downgrade, the level that members must be on before one joins that knows no later level. */
-function levelBelow(run: Run): string | undefined {
+/**
+ * Returns the feature level required before a member with an older version can join, or `undefined` if this
+ * is not a downgrade.
+ */
+function downgradeLevel(run: Run): string | undefined {
   const { levels } = run.state.plan ?? {};
   const level = targetLevel(run.state);
   if (!levels || level === undefined) return undefined;
   return [levels.from, levels.to].some((other) => compareVersions(level, other) < 0) ? level : undefined;
 }
 
-/** What each member is to report before the feature level changes: those that stay and those that have come. */
-function targetsOf(run: Run<UpgradeRunState>, view: ClusterView): Record<NodeId, string> {
-  const joining = pairsOf(run).map((pair) => pair.fresh);
+/**
+ * Returns the version that each member must report. Members that are not joining keep their observed version.
+ */
+function expectedVersions(run: Run<UpgradeRunState>, view: ClusterView): Record<NodeId, string> {
+  const joining = replacementPairs(run).map((pair) => pair.fresh);
   return Object.fromEntries(
     nodesOf(view).map(({ id, version }) => [
       id,
@@ -140,14 +151,14 @@ function targetsOf(run: Run<UpgradeRunState>, view: ClusterView): Record<NodeId,
   );
 }
 
-const verify = (run: Run<UpgradeRunState>, seen: MembersView): Promise<Answer | 'complete'> =>
+const verify = (run: Run<UpgradeRunState>, membership: MembersView): Promise<Answer | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
     await approvalFor(run, 'finish', 'Finish');
-    const members = membersOf(seen);
+    const members = membersOf(membership);
     focus(run, members);
-    const view = requireView(seen);
+    const view = requireView(membership);
     const level = targetLevel(run.state);
-    await verifyEnd(run, targetsOf(run, view), level, members);
+    await verifyEnd(run, expectedVersions(run, view), level, members);
     if (level !== undefined) levelReached(run, level, members);
     return 'complete';
   });

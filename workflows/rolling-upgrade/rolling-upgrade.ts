@@ -34,56 +34,57 @@ import { rollByMembership } from './by-membership.js';
 type UpgradeRun = Run<UpgradeRunState>;
 
 /**
- * A rolling upgrade: plan, then observe → decide → act → verify until every node is on its target. Rolling back
- * is the same loop with the former versions as targets. Returns the final state of the run.
+ * Upgrades a cluster one node at a time. After planning and preparation, each iteration observes the cluster
+ * and upgrades a replica, switches over, or changes the feature level (the cluster-wide protocol version). A
+ * rollback runs the same loop with the previous versions as targets. Returns the final state of the run.
  */
 export async function rollingUpgrade(input: RunInput): Promise<RunState> {
   const { cluster, upgrade } = input;
   const state = input.state ?? newState<UpgradeRunState>({ cluster, upgrade });
-  const run = runOf(state, upgradeProcedure, (later) => ({ cluster, upgrade, state: later }));
+  const run = runOf(state, upgradeProcedure, (next) => ({ cluster, upgrade, state: next }));
   await runUpgrade(run, input.expectPlan);
   return outcome(run.state);
 }
 
-/** The whole of one upgrade, alone or as a stage of a pipeline. */
-async function runUpgrade(run: UpgradeRun, expected?: string): Promise<void> {
+/** Executes an upgrade, either as its own workflow or as a pipeline stage. */
+async function runUpgrade(run: UpgradeRun, expectedHash?: string): Promise<void> {
   installControls(run);
-  const ended = await planned(run, () => plan(run, expected));
-  if (ended !== undefined) return finish(run, ended);
-  await whileWritersAreWatched(run, async () => finish(run, await loopOf(run)));
+  const ending = await planned(run, () => planRun(run, expectedHash));
+  if (ending !== undefined) return finish(run, ending);
+  await whileWritersAreWatched(run, async () => finish(run, await runStrategy(run)));
 }
 
-/** Undo an upgrade that had completed: the same loop, with the former versions as targets. */
+/** Rolls back a completed upgrade after a later pipeline stage has failed. */
 async function undoUpgrade(run: UpgradeRun): Promise<void> {
   installControls(run);
-  const answer = await prepareOnce(run);
-  if (answer !== 'done') return finish(run, answer === 'abort' ? 'aborted' : 'failed');
-  goBack(run);
-  await whileWritersAreWatched(run, async () => finish(run, await loopOf(run)));
+  const result = await prepareOnce(run);
+  if (result !== 'done') return finish(run, result === 'abort' ? 'aborted' : 'failed');
+  rollBack(run);
+  await whileWritersAreWatched(run, async () => finish(run, await runStrategy(run)));
 }
 
-const loopOf = (run: UpgradeRun): Promise<Ending> =>
-  run.state.spec.upgrade.strategy === 'by-membership' ? rollByMembership(run) : roll(run);
+const runStrategy = (run: UpgradeRun): Promise<Ending> =>
+  run.state.spec.upgrade.strategy === 'by-membership' ? rollByMembership(run) : rollInPlace(run);
 
-async function plan(run: UpgradeRun, expected: string | undefined): Promise<void> {
+async function planRun(run: UpgradeRun, expectedHash: string | undefined): Promise<void> {
   const { cluster, upgrade } = run.state.spec;
-  const make = (): Promise<Plan> =>
+  const makePlan = (): Promise<Plan> =>
     actToPlan('makePlan', `Plan the upgrade of ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade });
-  let made = await make();
-  if (made.cutOff) {
-    await goOn(run, made, made.cutOff);
-    made = await make();
+  let result = await makePlan();
+  if (result.cutOff) {
+    await goOn(run, result, result.cutOff);
+    result = await makePlan();
   }
-  run.state.nodes = made.nodes.map((n) => ({ ...initialProgress(n, n.from === n.to), version: n.from }));
-  acceptPlan(run, made, expected, 'plan');
+  run.state.nodes = result.nodes.map((n) => ({ ...initialProgress(n, n.from === n.to), version: n.from }));
+  acceptPlan(run, result, expectedHash, 'plan');
 }
 
-async function roll(run: UpgradeRun): Promise<Ending> {
-  const ending = await loop(run, 'rolling', turnOnce);
-  return ending === 'completed' && run.state.skipped.length > 0 ? skippedEnding(run) : ending;
+async function rollInPlace(run: UpgradeRun): Promise<Ending> {
+  const ending = await loop(run, 'rolling', iterate);
+  return ending === 'completed' && run.state.skipped.length > 0 ? failAsIncomplete(run) : ending;
 }
 
-function skippedEnding(run: Run): Ending {
+function failAsIncomplete(run: Run): Ending {
   const failure = {
     code: 'STUCK',
     message: `the upgrade is incomplete because an operator skipped ${run.state.skipped.join(', ')}`,
@@ -95,22 +96,22 @@ function skippedEnding(run: Run): Ending {
   return 'failed';
 }
 
-/** One turn of the loop: observe, decide, act, verify. */
-async function turnOnce(run: UpgradeRun): Promise<Answer | 'complete'> {
+/** Observes the cluster, then selects and executes one step. */
+async function iterate(run: UpgradeRun): Promise<Answer | 'complete'> {
   const { state } = run;
   if (needsPrepare(run)) return prepareOnce(run);
-  const decided = await attempt(run, 'observe', 'Observe', undefined, async () => {
+  const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
     const view = await observeSettled(run);
-    return { view, next: decide(run, view) };
+    return { view, next: selectStep(run, view) };
   });
-  if (typeof decided === 'string') return decided;
-  const { next, view } = decided;
+  if (typeof decision === 'string') return decision;
+  const { next, view } = decision;
   if (next.kind === 'complete') return restartsOnRequest(run, view) ?? verify(run);
   state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
-  return take(run, next, view);
+  return executeStep(run, next, view);
 }
 
-function decide(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' }> {
+function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' }> {
   const { state } = run;
   const next = nextStep({
     view: stillAside(view, asidesIn(run)),
@@ -125,25 +126,28 @@ function decide(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' 
   return next;
 }
 
-/** Nothing is left to change: the last approval, and the look at the whole cluster. */
+/** Runs the final approval and health checks. */
 const verify = (run: Run): Promise<Answer | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
     await approvalFor(run, 'finish', 'Finish');
     const { state } = run;
     const level = levelAtEnd(state);
-    await verifyEnd(run, { ...targetsOf(state), ...versionsOf(run, state.skipped) }, level);
+    await verifyEnd(run, { ...targetsOf(state), ...originalVersions(run, state.skipped) }, level);
     if (level !== undefined) levelReached(run, level);
     return 'complete';
   });
 
-/** A node that was skipped keeps the feature level where it was; so does one that ran a later series before the run. */
+/**
+ * Returns the feature level expected at the end. Returns `undefined` if there is none, a node was skipped, or
+ * a node stays on another release series.
+ */
 function levelAtEnd(state: RunState): string | undefined {
   const level = targetLevel(state);
   if (level === undefined || state.skipped.length > 0) return undefined;
   return Object.values(targetsOf(state)).every((to) => isOfSeries(to, level)) ? level : undefined;
 }
 
-async function take(
+async function executeStep(
   run: UpgradeRun,
   next: Extract<NextStep, { kind: 'replace' | 'switchover' | 'switch' }>,
   view: ClusterView,
@@ -154,8 +158,8 @@ async function take(
     const title = state.direction === 'forward' ? `Upgrade ${next.node}` : `Roll back ${next.node}`;
     return attemptDisturbing(run, id, title, next.node, async () => {
       await (isByCaller(run) ? replaceByCaller : replaceNode)(run, next, view);
-      const left = state.nodes.some((n) => n.group === next.group && n.status !== 'complete');
-      if (!left) await awaitLevel(run, next.group, levelAtEnd(state));
+      const hasRemaining = state.nodes.some((n) => n.group === next.group && n.status !== 'complete');
+      if (!hasRemaining) await awaitLevel(run, next.group, levelAtEnd(state));
     });
   }
   if (next.kind === 'switch') {
@@ -178,12 +182,12 @@ const switchTitles = {
   cancel: (to: string) => `Cancel the downgrade and return to feature level ${to}`,
 } as const;
 
-function versionsOf(run: Run, nodes: readonly NodeId[]): Record<NodeId, string> {
+function originalVersions(run: Run, nodes: readonly NodeId[]): Record<NodeId, string> {
   return Object.fromEntries(nodes.map((n) => [n, progressOf(run, n).from]));
 }
 
-/** From here on the same loop runs towards the former versions. */
-function goBack(run: Run): void {
+/** Resets the progress of upgraded nodes, so that the loop returns them to their previous versions. */
+function rollBack(run: Run): void {
   const { state } = run;
   state.skipped = [];
   for (const node of state.nodes) {
@@ -194,23 +198,23 @@ function goBack(run: Run): void {
 }
 
 const upgradeProcedure: Procedure<UpgradeRunState> = {
-  goBack,
+  rollBack,
   remainingWork,
-  mustWait: ({ state }) => isPastNoReturn(state),
-  objectionTo: ({ state }, request) =>
+  needsOperator: ({ state }) => isPastNoReturn(state),
+  whyRejected: ({ state }, request) =>
     request === 'rollback' && isPastNoReturn(state)
       ? 'the previous version cannot run on the upgraded data; retry or abort instead'
       : undefined,
-  settle: (run) => settleGroups(run),
-  bringBack: (run) => settleGroups(run, leaveToCallers(run)),
-  needed: ({ state }) =>
+  reconcile: (run) => settleGroups(run),
+  restoreNodes: (run) => settleGroups(run, leaveToCallers(run)),
+  requiredVersions: ({ state }) =>
     isInstalledByCaller(state.spec.upgrade)
       ? {}
       : Object.fromEntries(state.nodes.flatMap((n) => (n.from === n.to ? [] : [[n.id, [n.from, n.to]]]))),
-  // An upgrade by membership removes the old members: the probe must find the new ones, as clients do.
-  probed: ({ state }) => ({ cluster: state.spec.cluster }),
+  // An upgrade by membership removes the old members, so the write probe must also know the new ones.
+  probeTarget: ({ state }) => ({ cluster: state.spec.cluster }),
   whyReconcileFirst,
-  overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
+  obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
   isByCaller: ({ state }) => isInstalledByCaller(state.spec.upgrade),
 };
 
@@ -225,7 +229,7 @@ function remainingWork({ state }: Run): FollowUp[] {
 
 export const upgradeStage: Stage<UpgradeRunState> = {
   procedure: upgradeProcedure,
-  begin: newState<UpgradeRunState>,
+  initialState: newState<UpgradeRunState>,
   run: runUpgrade,
   undo: undoUpgrade,
 };

@@ -16,6 +16,12 @@ import { borrowRouting, catchUp, rejoin, startAgain, stop, takeOut } from '../no
 import { inPlace, rehearseRestart } from '../nodes/restarts.js';
 import { outOfService } from '../nodes/settle.js';
 
+/*
+ * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
+ * finalization. To "feed" the unused copy is to keep applying writes to it, and the "wire" settings are the
+ * identity and replication protocol that the node presents to its peers.
+ */
+
 export type StorageRun = Run<StorageRunState>;
 
 export const about = (run: StorageRun, node: NodeId) => ({
@@ -23,20 +29,24 @@ export const about = (run: StorageRun, node: NodeId) => ({
   of: changingNode(run.state.spec, node),
 });
 
-/** export → make → compare → feed both → compare → cut over (R-MIG 6). What fails before the cutover leaves the node as it was. */
+/**
+ * Drains the node, builds the new storage from an export, compares both copies before and after feeding them
+ * writes, and cuts over. A failure before the cutover leaves the node unchanged. See R-MIG 6 in
+ * test/RULES.md.
+ */
 export async function changeNode(
   run: StorageRun,
   { node: { id: node }, storage, cutsOver }: OpenNode,
   view: ClusterView,
 ): Promise<void> {
   const step = inPlace(run, node);
-  // It is out of service only once both comparisons have passed.
+  // A node that is already out of service passed both comparisons in an earlier attempt.
   if (cutsOver && !outOfService(run.state).includes(node)) {
     await takeOut(run, step, view, async () => {
       await rehearseRestart(run, node);
       await act('rehearseStorage', 'Repeat the preflight checks', about(run, node));
     });
-    await makeAndCompare(run, node);
+    await buildAndCompare(run, node);
   }
   if (cutsOver) await cutOver(run, node, 'new');
   noteBoth(run, node);
@@ -47,27 +57,30 @@ export async function changeNode(
   run.state.changed.push(node);
 }
 
-/** The storages are not compared: that the new one has gone wrong may be the reason to leave it. */
-export async function changeBack(run: StorageRun, open: OpenNode, view: ClusterView): Promise<void> {
-  const node = open.node.id;
+/**
+ * Returns a node to its old storage. The copies are not compared, because faulty new storage may be the
+ * reason for the rollback.
+ */
+export async function changeBack(run: StorageRun, pending: OpenNode, view: ClusterView): Promise<void> {
+  const node = pending.node.id;
   const step = inPlace(run, node);
-  if (open.cutsOver) {
-    const isUp = whyUnreachable(open.node) === undefined;
+  if (pending.cutsOver) {
+    const isUp = whyUnreachable(pending.node) === undefined;
     if (isUp) await feed(run, node, 'old');
-    // No restart is rehearsed: that would try the storage which is being left.
+    // Skip the restart preflight check, which would test the storage that is being abandoned.
     if (isUp && !outOfService(run.state).includes(node))
       await takeOut(run, step, view, () => Promise.resolve());
     else borrowRouting(run, node);
     await cutOver(run, node, 'old');
   }
   await startAgain(run, step);
-  // The new storage goes only when the old one has shown that it serves.
+  // Remove the new storage only after the node has caught up on the old storage.
   if (outOfService(run.state).includes(node)) await catchUp(run, step);
   await drop(run, node, 'new');
   await rejoin(run, step);
 }
 
-async function makeAndCompare(run: StorageRun, node: NodeId): Promise<void> {
+async function buildAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   const { storageChange } = run.state.spec;
   const { feedFor, timeouts } = storageChange;
   const step = inPlace(run, node);
@@ -75,33 +88,36 @@ async function makeAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   setStatus(run, node, 'copying');
   run.state.wires[node] = await readWire(run, node);
   push(run, { id: `new-storage/${node}`, kind: 'drop-storage', node });
-  const at = await interruptible(run, () => actLong('exportStorage', `Export the data on ${node}`, input));
-  addEvent(run, 'step', `Exported the data on ${node} at position ${at.text}`, node);
+  const position = await interruptible(run, () =>
+    actLong('exportStorage', `Export the data on ${node}`, input),
+  );
+  addEvent(run, 'step', `Exported the data on ${node} at position ${position.text}`, node);
   addEvent(run, 'step', `Building the new storage on ${node}`, node);
   await interruptible(run, () =>
-    actLong('makeStorage', `Build the new storage on ${node}`, { ...input, at }),
+    actLong('makeStorage', `Build the new storage on ${node}`, { ...input, at: position }),
   );
-  await compare(run, node, at, 'at');
+  await compare(run, node, position, 'at');
   addEvent(run, 'step', `Applying writes to both the old and new storage on ${node}`, node);
   await feed(run, node, 'new');
-  const { fed, again } = storageGates(node, step.group, storageChange);
+  const { fed: feedGates, again: cutoverGates } = storageGates(node, step.group, storageChange);
   await passGates(run, {
     what: `${node} has written to both the old and new storage for the period set in spec.feedFor`,
     timeoutMs: timeouts.gate + feedFor,
     node,
-    gates: fed,
+    gates: feedGates,
   });
-  // Where no router has taken its clients, they have felt nothing so far, and the copy may have taken longer than a window.
+  // Without a proxy, the drain has not affected clients, and the maintenance window may have closed during
+  // the copy.
   await stayForWindow(run);
-  // By its canary something has been fed, also where no client writes.
+  // The test write in `catchUp` advances the position even if no client is writing.
   await catchUp(run, step);
-  await compare(run, node, at, 'after');
+  await compare(run, node, position, 'after');
   await stayForWindow(run);
-  // The gates before the drain may be hours old.
-  await passGates(run, { what: `${node} is ready for the storage cutover`, node, gates: again });
+  // Check the gates again, because they may have passed hours ago.
+  await passGates(run, { what: `${node} is ready for the storage cutover`, node, gates: cutoverGates });
 }
 
-/** A comparison at another position than the one that was asked for has not shown what it should. */
+/** Compares both copies at or after the export position. A match at any other position counts as unknown. */
 async function compare(
   run: StorageRun,
   node: NodeId,
@@ -110,16 +126,17 @@ async function compare(
 ): Promise<void> {
   const input = { ...about(run, node), ...(when === 'at' && { at: exported }) };
   addEvent(run, 'step', `Comparing the old and new storage on ${node}`, node);
-  const { position, ...seen } = await interruptible(run, () =>
+  const { position, ...comparison } = await interruptible(run, () =>
     actLong(
       'compareStorage',
       `Compare the old and new storage on ${node} ${when} position ${exported.text}`,
       input,
     ),
   );
-  const isThere = when === 'at' ? position.offset === exported.offset : position.offset > exported.offset;
-  const verdict = isThere || seen.verdict === 'hold' ? seen.verdict : 'unknown';
-  const observed = `at position ${position.text}: ${seen.observed}`;
+  const isExpectedPosition =
+    when === 'at' ? position.offset === exported.offset : position.offset > exported.offset;
+  const verdict = isExpectedPosition || comparison.verdict === 'hold' ? comparison.verdict : 'unknown';
+  const observed = `at position ${position.text}: ${comparison.observed}`;
   const required = `the old and new storage on ${node} contain the same data ${when} position ${exported.text}`;
   requirePass(
     run,
@@ -136,13 +153,13 @@ const feed = (run: StorageRun, node: NodeId, which: WhichStorage): Promise<void>
   );
 
 async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promise<void> {
-  const stops = run.state.plan?.storage?.stopsNode === true;
-  if (stops) await stop(run, node, 'restarting');
+  const needsStop = run.state.plan?.storage?.stopsNode === true;
+  if (needsStop) await stop(run, node, 'restarting');
   const { compensations } = run.state;
   try {
     await begin(run, node, (limit) => {
-      if (!stops) setStatus(run, node, 'rejoining');
-      // From here on either of them may be the one with the last writes.
+      if (!needsStop) setStatus(run, node, 'rejoining');
+      // Either copy may have the latest writes from here on, so neither can be removed automatically.
       settle(run, `new-storage/${node}`);
       noteBoth(run, node);
       return actLong('cutOverStorage', `Switch ${node} to the ${use} storage`, {
@@ -158,7 +175,9 @@ async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promis
   addEvent(run, 'step', `Switched ${node} to the ${use} storage`, node);
 }
 
-/** Nothing gives it back by itself: a run that ends before says that it is there. */
+/**
+ * Records that a node has two copies. The entry has no undo action, so a run that ends early only reports it.
+ */
 export const noteBoth = (run: StorageRun, node: NodeId, value: OtherStorage = 'kept'): void =>
   borrow(run, {
     id: `second-storage/${node}`,

@@ -25,47 +25,51 @@ import { whyReconcileFirst, goOn, observeSettled, outOfService, settleGroups } f
 import { about, changeBack, changeNode, drop, noteBoth, type StorageRun } from './change-node.js';
 
 /**
- * One node after the other changes its storage, the primary last; then every node is restarted. Until that is accepted each old storage
- * is kept current, and a rollback goes back to it.
+ * Moves each node to new storage, the primary last after a switchover, and then restarts every node as a
+ * test. The old storage is kept up to date for a rollback until the finalize step (`accept`) removes it.
  */
 export async function storageChange(input: StorageInput): Promise<RunState> {
   const spec = { cluster: input.cluster, storageChange: input.storageChange };
   const state = input.state ?? { ...newState<StorageRunState>(spec), wires: {}, changed: [] };
-  const run = runOf(state, storageProcedure, (later) => ({ ...spec, state: later }));
+  const run = runOf(state, storageProcedure, (next) => ({ ...spec, state: next }));
   installControls(run);
-  const ended = await planned(run, () => plan(run, input.expectPlan));
-  if (ended !== undefined) await finish(run, ended);
-  else await whileWritersAreWatched(run, async () => finish(run, await change(run)));
+  const ending = await planned(run, () => planRun(run, input.expectPlan));
+  if (ending !== undefined) await finish(run, ending);
+  else await whileWritersAreWatched(run, async () => finish(run, await changeAllNodes(run)));
   return outcome(run.state);
 }
 
-async function plan(run: StorageRun, expected: string | undefined): Promise<void> {
+async function planRun(run: StorageRun, expectedHash: string | undefined): Promise<void> {
   const { state } = run;
-  const make = (): Promise<Plan> =>
+  const makePlan = (): Promise<Plan> =>
     actToPlan('makeStoragePlan', `Plan the storage change for ${state.run.cluster}`, {
       ...run.target,
       ...state.spec,
     });
-  let made = await make();
-  if (made.cutOff) {
-    for (const node of made.storage?.halfway ?? []) {
+  let result = await makePlan();
+  if (result.cutOff) {
+    for (const node of result.storage?.halfway ?? []) {
       await holdData(run);
-      // Which way that run was going is not known; the old storage is right for both.
+      // A run was terminated during this node's cutover. Its direction is unknown, but the old storage is
+      // valid in either case.
       await actLong('cutOverStorage', `Switch ${node} back to the old storage`, {
         ...about(run, node),
         use: 'old',
       });
       await act('startNode', `Start ${node}`, { ...run.target, node, replica: true });
     }
-    await goOn(run, made, made.cutOff);
-    made = await make();
+    await goOn(run, result, result.cutOff);
+    result = await makePlan();
   }
-  state.nodes = made.nodes.map((n) => ({ ...initialProgress(n, made.kind === 'done'), storage: n.storage }));
-  acceptPlan(run, made, expected, 'plan');
+  state.nodes = result.nodes.map((n) => ({
+    ...initialProgress(n, result.kind === 'done'),
+    storage: n.storage,
+  }));
+  acceptPlan(run, result, expectedHash, 'plan');
 }
 
-async function change(run: StorageRun): Promise<Ending> {
-  const ending = await loop(run, 'changing-storage', turnOnce);
+async function changeAllNodes(run: StorageRun): Promise<Ending> {
+  const ending = await loop(run, 'changing-storage', iterate);
   const { skipped } = run.state;
   if (ending !== 'completed' || skipped.length === 0) return ending;
   setFailure(run.state, {
@@ -78,49 +82,53 @@ async function change(run: StorageRun): Promise<Ending> {
   return 'failed';
 }
 
-async function turnOnce(run: StorageRun): Promise<Answer | 'complete'> {
+async function iterate(run: StorageRun): Promise<Answer | 'complete'> {
   const { state } = run;
   if (needsPrepare(run)) return prepareOnce(run);
-  const seen = await attempt(run, 'observe', 'Observe', undefined, async () => ({
+  const observed = await attempt(run, 'observe', 'Observe', undefined, async () => ({
     view: await observeSettled(run),
     storages: await observeStorage(run),
   }));
-  if (typeof seen === 'string') return seen;
-  const { view, storages } = seen;
-  const open = openNodes(view, storages, state.direction, state.changed).filter(
+  if (typeof observed === 'string') return observed;
+  const { view, storages } = observed;
+  const pending = openNodes(view, storages, state.direction, state.changed).filter(
     (o) => !state.skipped.includes(o.node.id),
   );
-  const [out] = outOfService(state);
-  // A node that is out of service comes first. With nothing to cut over to, it is only brought back.
-  const next = open.find(
+  const [downNode] = outOfService(state);
+  // A node that is out of service has priority. If it has no storage to switch to, the steps below only
+  // restart it.
+  const next = pending.find(
     ({ node, storage }) =>
-      out === undefined || (node.id === out && (storage.hasOther || storage.serves === 'neither')),
+      downNode === undefined || (node.id === downNode && (storage.hasOther || storage.serves === 'neither')),
   );
-  if (next) return take(run, next, view);
+  if (next) return executeStep(run, next, view);
   const step =
     state.direction === 'forward'
-      ? (proveRestarts(run, view) ?? accept(run, storages))
+      ? (proveRestarts(run, view) ?? finalize(run, storages))
       : (bringUp(run, view) ?? returnPrimary(run, view));
   return step ?? verify(run);
 }
 
-/** Of a node that the run has taken down it may not be known: that one is brought up first. */
+/**
+ * Reads and records which storage each node uses. An unknown result is tolerated only for a node that the run
+ * took out of service.
+ */
 async function observeStorage(run: StorageRun): Promise<StorageViews> {
   const nodes = changingNodes(run.state.spec);
   const storages = await act('observeStorage', 'Check which storage each node uses', {
     ...run.target,
     nodes,
   });
-  for (const [node, seen] of Object.entries(storages)) {
-    if (seen.kind === 'known') {
-      const { name, serves, hasOther, isOldPartial } = seen.value;
+  for (const [node, observed] of Object.entries(storages)) {
+    if (observed.kind === 'known') {
+      const { name, serves, hasOther, isOldPartial } = observed.value;
       progressOf(run, node).storage = name;
       if (serves === 'new' && hasOther) noteBoth(run, node, isOldPartial ? 'half removed' : 'kept');
       if (serves !== 'neither' && !hasOther) settle(run, `second-storage/${node}`);
     } else if (!outOfService(run.state).includes(node)) {
       failStep(
         'HOST_UNKNOWN',
-        `could not determine which storage ${node} uses: ${seen.reason}`,
+        `could not determine which storage ${node} uses: ${observed.reason}`,
         'Make sure that the node and its host are reachable, then retry the step.',
         node,
       );
@@ -129,11 +137,11 @@ async function observeStorage(run: StorageRun): Promise<StorageViews> {
   return storages;
 }
 
-function take(run: StorageRun, next: OpenNode, view: ClusterView): Promise<Answer> {
+function executeStep(run: StorageRun, next: OpenNode, view: ClusterView): Promise<Answer> {
   const { id, group, role } = next.node;
   const { serves, hasOther } = next.storage;
   const isForward = run.state.direction === 'forward';
-  // A copy that was left half made proves nothing, and may hold the node at a position.
+  // Discard a leftover partial copy. It is unverified and may keep the node paused at the export position.
   if (isForward && serves === 'old' && hasOther && !outOfService(run.state).includes(id))
     return attempt(run, `discard/${id}`, `Discard the incomplete new storage on ${id}`, id, async () => {
       await drop(run, id, 'new');
@@ -157,11 +165,11 @@ function take(run: StorageRun, next: OpenNode, view: ClusterView): Promise<Answe
       );
 }
 
-/** @returns `undefined`: no old storage is left */
-function accept(run: StorageRun, storages: StorageViews): Promise<Answer> | undefined {
+/** Executes the finalize step, which removes the old storage. Returns `undefined` if none remains. */
+function finalize(run: StorageRun, storages: StorageViews): Promise<Answer> | undefined {
   const { state } = run;
   const nodes = state.changed.filter((id) => storages[id] && valueOf(storages[id])?.hasOther);
-  // What a removal that has failed has left may not show.
+  // Repeat a failed removal, because the observation may not show its leftovers.
   const hasFailed =
     state.acceptedAt !== undefined && state.steps.findLast((s) => s.id === 'accept')?.result !== 'done';
   if (nodes.length === 0 && !hasFailed) return undefined;
@@ -181,17 +189,17 @@ const verify = (run: StorageRun): Promise<Answer | 'complete'> =>
   });
 
 const storageProcedure: Procedure<StorageRunState> = {
-  goBack(run) {
+  rollBack(run) {
     run.state.skipped = [];
     startRollback(run, 'Rolling back to the old storage');
   },
-  mustWait: ({ state }) => state.acceptedAt !== undefined,
-  objectionTo: ({ state }, request) =>
+  needsOperator: ({ state }) => state.acceptedAt !== undefined,
+  whyRejected: ({ state }, request) =>
     request === 'rollback' && state.acceptedAt !== undefined
       ? 'the storage change cannot be rolled back because the finalize step has already started removing the old storage'
       : undefined,
-  leave: {
-    objection({ state }) {
+  skip: {
+    whyRejected({ state }) {
       const node = state.nodes.find((n) => failedWith(state)?.step === `change/${n.id}`);
       const isUntouched =
         node?.status === 'pending' && !state.borrowed.some((b) => b.kind === 'storage' && b.node === node.id);
@@ -203,8 +211,8 @@ const storageProcedure: Procedure<StorageRunState> = {
   undo: async (run, compensation) => {
     if (compensation.kind === 'drop-storage') await drop(run, compensation.node, 'new');
   },
-  settle: (run) => settleGroups(run),
-  bringBack: (run) => settleGroups(run, []),
+  reconcile: (run) => settleGroups(run),
+  restoreNodes: (run) => settleGroups(run, []),
   whyReconcileFirst,
-  overtakenBy: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
+  obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };

@@ -14,47 +14,55 @@ import { push, settle } from '../engine/saga.js';
 import { begin } from '../engine/windows.js';
 import { burnIn, latch, levelReached } from '../nodes/levels.js';
 
+/*
+ * The main step of a version switch, which changes a cluster's feature level (its cluster-wide protocol or
+ * data format version) with an explicit command.
+ */
+
 export type SwitchRun = Run<SwitchRunState>;
 type LevelChange = Pick<SwitchRecord, 'from' | 'to'>;
 
-/** Whether the entry of this level is committed; not whether every node has followed it. */
+/** Returns whether every group has committed the level. Individual nodes may not have applied it yet. */
 export const isOn = ({ groups }: ClusterView, level: string): boolean =>
   groups.every((g) => activeLevel(g) === level);
 
-/** A group that others have brought to none of these feature levels. */
+/**
+ * Describes a group that is at none of the expected levels, or returns `undefined` if there is no such group.
+ */
 export const whyLevelUnexpected = (
   { groups }: ClusterView,
   levels: readonly string[],
 ): string | undefined => {
-  const stray = groups.find((g) => !levels.includes(activeLevel(g) ?? levels[0] ?? ''));
-  return stray && `group ${stray.id} is at feature level ${activeLevel(stray) ?? ''}`;
+  const group = groups.find((g) => !levels.includes(activeLevel(g) ?? levels[0] ?? ''));
+  return group && `group ${group.id} is at feature level ${activeLevel(group) ?? ''}`;
 };
 
 /**
- * R-SWITCH 1 and 2: predicates, approval, burn-in, the predicates once more; then one command for the whole cluster, and every
- * node on the feature level that it has brought.
+ * Checks the preconditions, waits for approval and the burn-in period, takes a backup, and checks again. It
+ * then issues one command for the whole cluster and waits for every node to reach the level. See R-SWITCH 1
+ * and 2 in test/RULES.md.
  */
 export async function commandLevel(
   run: SwitchRun,
   { from, to }: LevelChange,
   view: ClusterView,
-  approval: () => Promise<void>,
+  awaitApproval: () => Promise<void>,
 ): Promise<void> {
   const { state, settings } = run;
   const { plan, spec } = state;
   const forward = state.direction === 'forward';
-  const holdMs = forward ? spec.versionSwitch.burnIn : 0;
+  const burnInMs = forward ? spec.versionSwitch.burnIn : 0;
   const steps = view.groups
     .filter((g) => activeLevel(g) !== to)
     .map(({ id: group, nodes }) => ({
-      record: recordOf(state, { group, from, to }),
+      record: ensureRecord(state, { group, from, to }),
       gates: commandGates(
         {
           group,
           from: forward ? from : undefined,
           to,
           members: nodes.map((n) => n.id),
-          burnIn: holdMs,
+          burnIn: burnInMs,
           means: plan?.means,
         },
         settings,
@@ -65,63 +73,65 @@ export async function commandLevel(
   for (const { record, gates } of steps) {
     if (record.predicates.length === 0) await latch(run, to, record, gates.predicates);
   }
-  // Copies that differ are found before anybody is asked to approve.
+  // Detect diverged data before requesting approval.
   await compareCopies(run);
-  await approval();
-  await burnIn(run, to, allGates('burning'), holdMs);
+  await awaitApproval();
+  await burnIn(run, to, allGates('burning'), burnInMs);
   await saveAndCompare(run, `before-level-${to}`);
-  // Without the probe nobody would measure what clients see of the change.
+  // The write probe measures how the change affects clients.
   if (forward && settings.probe.enabled) await runProbe(run, 'Ensure that the write probe is running');
-  await lookOnceMore(run, { from, to }, allGates('predicates'));
+  await recheck(run, { from, to }, allGates('predicates'));
 
-  // From here on a request to roll back has to know that the feature level may have changed.
+  // Apply a pending request now. Once `clearedAt` is set, a rollback must assume that the level has changed.
   checkInterrupt(run);
   await begin(run, undefined, (limit) => {
     if (forward && plan?.pointOfNoReturn === undefined)
       push(run, { id: levelId, kind: 'restore-level', level: from });
     for (const { record } of steps) record.clearedAt = now();
-    return command(run, { from, to }, limit);
+    return issueCommand(run, { from, to }, limit);
   });
-  // A committed entry has no half that could be left: from now on the loop itself goes on or back.
+  // The change is committed atomically, so drop the undo action. A rollback now goes through the control
+  // loop.
   settle(run, levelId);
   addEvent(run, 'switch', `Committed the switch to feature level ${to}`);
-  const seen = await passGates(run, {
+  const latest = await passGates(run, {
     what: `all nodes reach feature level ${to}`,
     gates: allGates('reached'),
   });
-  if (seen) reached(run, to, seen);
+  if (latest) reached(run, to, latest);
 }
 
 const levelId = 'feature-level';
 
-function recordOf(state: SwitchRunState, levels: Pick<SwitchRecord, 'group' | 'from' | 'to'>): SwitchRecord {
-  const open = state.switches.find(
+function ensureRecord(
+  state: SwitchRunState,
+  levels: Pick<SwitchRecord, 'group' | 'from' | 'to'>,
+): SwitchRecord {
+  const pending = state.switches.find(
     (s) => s.group === levels.group && s.to === levels.to && s.clearedAt === undefined && s.at === undefined,
   );
-  if (open) return open;
+  if (pending) return pending;
   const record: SwitchRecord = { ...levels, how: 'by-command', predicates: [], nodesAtLevel: [] };
   state.switches.push(record);
   return record;
 }
 
-/** An approval may come a day after it was asked for: others may have changed the level by then. */
-async function lookOnceMore(
-  run: SwitchRun,
-  { from, to }: LevelChange,
-  gates: readonly Gate[],
-): Promise<void> {
+/** Repeats the checks, because the level may have been changed externally during the wait for approval. */
+async function recheck(run: SwitchRun, { from, to }: LevelChange, gates: readonly Gate[]): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status before the version switch', run.target);
   remember(run, view);
-  const stray = isOn(view, to)
+  const reason = isOn(view, to)
     ? `the cluster is already at feature level ${to}`
     : whyLevelUnexpected(view, [from, to]);
-  if (stray !== undefined) throw new Overtaken(`${stray} because of a change made outside this run`);
+  if (reason !== undefined) throw new Overtaken(`${reason} because of a change made outside this run`);
   const what = `the cluster passes the final checks before switching to feature level ${to}`;
   await passGates(run, { what, gates });
 }
 
-/** A command that has failed may have taken effect all the same: the cluster says so, and not the reply. */
-async function command(run: SwitchRun, { from, to }: LevelChange, limit: NotAfter): Promise<void> {
+/**
+ * Issues the command. After an error, observes the cluster, because the command may still have taken effect.
+ */
+async function issueCommand(run: SwitchRun, { from, to }: LevelChange, limit: NotAfter): Promise<void> {
   try {
     await actPatiently('changeLevel', `Switch the feature level from ${from} to ${to}`, {
       ...run.target,
@@ -133,7 +143,7 @@ async function command(run: SwitchRun, { from, to }: LevelChange, limit: NotAfte
     remember(run, view);
     if (isOn(view, to)) return;
     if (isOn(view, from)) settle(run, levelId);
-    // Of several groups some may have changed.
+    // Some groups may have changed, so reset only the records of those that did not.
     const unchanged = view.groups.filter((g) => activeLevel(g) === from).map((g) => g.id);
     for (const record of run.state.switches)
       if (record.to === to && record.at === undefined && unchanged.includes(record.group))
@@ -142,7 +152,7 @@ async function command(run: SwitchRun, { from, to }: LevelChange, limit: NotAfte
   }
 }
 
-/** Record that every node has just been seen on the feature level. */
+/** Records that all nodes were observed at the feature level. */
 export function reached(run: SwitchRun, level: string, view: ClusterView): void {
   levelReached(run, level);
   for (const record of run.state.switches.filter((s) => s.to === level)) {

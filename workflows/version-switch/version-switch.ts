@@ -22,36 +22,37 @@ import { setWork } from '../engine/status.js';
 import { commandLevel, isOn, reached, type SwitchRun, whyLevelUnexpected } from './command-level.js';
 
 /**
- * A version switch by command: plan, then observe → decide → act → verify until every node is on the feature level (R-SWITCH).
- * Rolling back is the same with the former level. Returns the final state of the run.
+ * Changes a cluster's feature level (its cluster-wide protocol or data format version) without installing
+ * software. The run plans, prepares, issues the command, and verifies that every node reached the level. A
+ * rollback runs the same loop with the previous level. See R-SWITCH in test/RULES.md.
  */
 export async function versionSwitch(input: SwitchInput): Promise<RunState> {
   const { cluster, versionSwitch: spec } = input;
   const state = input.state ?? newState<SwitchRunState>({ cluster, versionSwitch: spec });
-  const run = runOf(state, switchProcedure, (later) => ({ cluster, versionSwitch: spec, state: later }));
+  const run = runOf(state, switchProcedure, (next) => ({ cluster, versionSwitch: spec, state: next }));
   await runSwitch(run, input.expectPlan);
   return outcome(run.state);
 }
 
-/** The whole of one version switch, alone or as a stage of a pipeline. */
-async function runSwitch(run: SwitchRun, expected?: string): Promise<void> {
+/** Executes a version switch, either as its own workflow or as a pipeline stage. */
+async function runSwitch(run: SwitchRun, expectedHash?: string): Promise<void> {
   installControls(run);
-  const ended = await planned(run, () => plan(run, expected));
-  await finish(run, ended ?? (await loop(run, 'switching', turnOnce)));
+  const ending = await planned(run, () => planRun(run, expectedHash));
+  await finish(run, ending ?? (await loop(run, 'switching', iterate)));
 }
 
-/** Undo a version switch that had completed: the same loop, towards the former feature level. */
+/** Rolls back a completed version switch after a later pipeline stage has failed. */
 async function undoSwitch(run: SwitchRun): Promise<void> {
   installControls(run);
-  const answer = await prepareOnce(run);
-  if (answer !== 'done') return finish(run, answer === 'abort' ? 'aborted' : 'failed');
-  goBack(run);
-  await finish(run, await loop(run, 'switching', turnOnce));
+  const result = await prepareOnce(run);
+  if (result !== 'done') return finish(run, result === 'abort' ? 'aborted' : 'failed');
+  rollBack(run);
+  await finish(run, await loop(run, 'switching', iterate));
 }
 
-async function plan(run: SwitchRun, expected: string | undefined): Promise<void> {
+async function planRun(run: SwitchRun, expectedHash: string | undefined): Promise<void> {
   const { cluster, versionSwitch: spec } = run.state.spec;
-  const made = await actToPlan(
+  const result = await actToPlan(
     'makeSwitchPlan',
     `Plan the switch of ${cluster.name} to feature level ${spec.to}`,
     {
@@ -59,31 +60,31 @@ async function plan(run: SwitchRun, expected: string | undefined): Promise<void>
       versionSwitch: spec,
     },
   );
-  run.state.nodes = made.nodes.map(({ role, level, ...node }) => ({
+  run.state.nodes = result.nodes.map(({ role, level, ...node }) => ({
     ...node,
     level,
     roleBefore: role,
     version: node.from,
     status: level === spec.to ? 'complete' : 'pending',
   }));
-  acceptPlan(run, made, expected, 'plan');
+  acceptPlan(run, result, expectedHash, 'plan');
 }
 
-async function turnOnce(run: SwitchRun): Promise<Answer | 'complete'> {
+async function iterate(run: SwitchRun): Promise<Answer | 'complete'> {
   if (needsPrepare(run)) return prepareOnce(run);
-  const levels = levelsOf(run.state);
+  const levels = levelChange(run.state);
   const view = await attempt(run, 'observe', 'Observe', undefined, async () => {
-    const seen = await act('observeCluster', 'Check the cluster status', run.target);
-    remember(run, seen);
-    const stray = levels && whyLevelUnexpected(seen, [levels.from, levels.to]);
-    if (stray !== undefined) {
+    const observed = await act('observeCluster', 'Check the cluster status', run.target);
+    remember(run, observed);
+    const mismatch = levels && whyLevelUnexpected(observed, [levels.from, levels.to]);
+    if (mismatch !== undefined) {
       failStep(
         'STUCK',
-        `${stray} because of a change made outside this run (expected ${levels?.from ?? ''} or ${levels?.to ?? ''})`,
+        `${mismatch} because of a change made outside this run (expected ${levels?.from ?? ''} or ${levels?.to ?? ''})`,
         "Restore the expected feature level with the service's own administration tools and retry the step, or abort the run to keep the current level.",
       );
     }
-    return seen;
+    return observed;
   });
   if (typeof view === 'string') return view;
   if (!levels || isOn(view, levels.to)) return verify(run, levels?.to);
@@ -93,8 +94,8 @@ async function turnOnce(run: SwitchRun): Promise<Answer | 'complete'> {
   );
 }
 
-/** The feature levels of this direction; `undefined`: the run has changed none, and takes none back. */
-function levelsOf(state: SwitchRunState): Plan['levels'] {
+/** Returns the level change for the run's direction, or `undefined` if a rollback has nothing to revert. */
+function levelChange(state: SwitchRunState): Plan['levels'] {
   const { levels } = state.plan ?? {};
   if (state.direction === 'forward') return levels;
   return levels && hasSwitched(state) ? { from: levels.to, to: levels.from } : undefined;
@@ -112,11 +113,11 @@ const verify = (run: SwitchRun, level: string | undefined): Promise<Answer | 'co
     return 'complete';
   });
 
-function goBack(run: SwitchRun): void {
+function rollBack(run: SwitchRun): void {
   const { state } = run;
   state.direction = 'back';
   setWork(state, 'rolling-back');
-  const level = levelsOf(state)?.to;
+  const level = levelChange(state)?.to;
   if (level !== undefined) for (const node of state.nodes) node.status = 'pending';
   addEvent(
     run,
@@ -128,21 +129,21 @@ function goBack(run: SwitchRun): void {
 }
 
 const switchProcedure: Procedure<SwitchRunState> = {
-  goBack,
+  rollBack,
   remainingWork({ state }) {
     const { from = '(unknown)' } = state.plan?.levels ?? {};
     const what = `could not confirm that all nodes returned to feature level ${from}`;
     const command = `resolve the error, then run rollgate start with a VersionSwitch to feature level ${from}`;
     return [{ what, command }];
   },
-  // Where there is no way back, a failure waits for an operator, whatever the spec says of failures.
-  mustWait: ({ state }) => whyIrreversible(state) !== undefined,
-  objectionTo: ({ state }, request) => (request === 'rollback' ? whyIrreversible(state) : undefined),
+  // After an irreversible switch, a failure waits for an operator regardless of `onFailure`.
+  needsOperator: ({ state }) => whyIrreversible(state) !== undefined,
+  whyRejected: ({ state }, request) => (request === 'rollback' ? whyIrreversible(state) : undefined),
 };
 
 export const switchStage: Stage<SwitchRunState> = {
   procedure: switchProcedure,
-  begin: newState<SwitchRunState>,
+  initialState: newState<SwitchRunState>,
   run: runSwitch,
   undo: undoSwitch,
 };
