@@ -17,10 +17,10 @@ const { signal } = new AbortController();
 let [directory, prometheus] = ['', ''];
 let server: ChildProcess | undefined;
 
-const ask = (query: string, more: Partial<MetricCheck> = {}) =>
+const checkMetric = (query: string, more: Partial<MetricCheck> = {}) =>
   createMetric(createSecretResolver())({ name: 'm', prometheus, query, above: 2, for: 0, ...more }, signal);
 
-/** What Prometheus scrapes; the last sample is ten minutes old. */
+/** Prometheus scrapes this exporter. The `stale` sample is ten minutes old. */
 const exporter = createServer((_request, response) =>
   response.end(`burn{of="shop"} 0.5\nburn{of="search"} 3.14159\nstale 0 ${Date.now() - 600_000}\n`),
 );
@@ -39,7 +39,7 @@ beforeAll(async () => {
   await writeFile(join(directory, 'prometheus.yml'), JSON.stringify({ scrape_configs: [job] }));
   prometheus = `http://127.0.0.1:${own}/`;
   server = spawn(program, [`--web.listen-address=127.0.0.1:${own}`], { cwd: directory, stdio: 'ignore' });
-  await vi.waitUntil(async () => (await ask('min(burn)')).verdict === 'fine', {
+  await vi.waitUntil(async () => (await checkMetric('min(burn)')).verdict === 'fine', {
     timeout: 120_000,
     interval: 500,
   });
@@ -51,7 +51,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-describe('R-TRAIN-3, failure 9: what a real Prometheus says', () => {
+describe('R-TRAIN-3, failure 9: metric checks against a real Prometheus', () => {
   it.each<[string, Partial<MetricCheck>, string, string]>([
     ['min(burn)', {}, 'fine', '0.5'],
     ['max(burn)', {}, 'bad', '3.142, above the limit of 2'],
@@ -67,22 +67,22 @@ describe('R-TRAIN-3, failure 9: what a real Prometheus says', () => {
     ['burn[5m]', {}, 'unknown', 'matrix'],
     ['max(', {}, 'unknown', 'parse error'],
   ])('%s with %j is %s', async (query, more, verdict, observed) => {
-    expect(await ask(query, more)).toEqual({
+    expect(await checkMetric(query, more)).toEqual({
       verdict,
       observed: expect.stringContaining(observed) as string,
     });
   });
 
-  it('is not known from another path, from nobody, or without its token', async () => {
-    expect(await ask('1', { prometheus: `${prometheus}elsewhere` })).toMatchObject({
+  it('reports unknown for a wrong path, an unreachable server or a missing token', async () => {
+    expect(await checkMetric('1', { prometheus: `${prometheus}elsewhere` })).toMatchObject({
       verdict: 'unknown',
       observed: expect.stringContaining('status 404') as string,
     });
-    expect(await ask('1', { prometheus: `http://127.0.0.1:${await freePort()}` })).toMatchObject({
+    expect(await checkMetric('1', { prometheus: `http://127.0.0.1:${await freePort()}` })).toMatchObject({
       verdict: 'unknown',
       observed: expect.stringContaining('ECONNREFUSED') as string,
     });
-    expect(await ask('1', { token: 'env:ROLLGATE_NO_SUCH_TOKEN' })).toMatchObject({
+    expect(await checkMetric('1', { token: 'env:ROLLGATE_NO_SUCH_TOKEN' })).toMatchObject({
       verdict: 'unknown',
       observed: expect.stringContaining('ROLLGATE_NO_SUCH_TOKEN') as string,
     });
@@ -95,18 +95,18 @@ describe('R-TRAIN-3, failure 9: what a real Prometheus says', () => {
       'older than 5m',
     ],
     [
-      'of a part of the data',
+      'partial',
       { warnings: ['a store is down'], data: { resultType: 'vector', result: [] } },
       'a store is down',
     ],
-  ])('is not known where a proxy before it gives an answer that is %s', async (_, answer, observed) => {
+  ])('reports unknown if a proxy returns a result that is %s', async (_, answer, observed) => {
     const port = await freePort();
     const proxy = createServer((_request, response) =>
       response.end(JSON.stringify({ status: 'success', ...answer })),
     );
     await once(proxy.listen(port, '127.0.0.1'), 'listening');
     try {
-      expect(await ask('1', { prometheus: `http://127.0.0.1:${port}` })).toEqual({
+      expect(await checkMetric('1', { prometheus: `http://127.0.0.1:${port}` })).toEqual({
         verdict: 'unknown',
         observed: expect.stringContaining(observed) as string,
       });

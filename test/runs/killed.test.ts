@@ -3,8 +3,8 @@ import { runScenario } from '../../lab/scenario/run.js';
 
 const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
 
-describe('R-SAGA-1: the worker is killed while nobody takes writes', () => {
-  it('a second one that has stood by promotes, and the run has its proof', async () => {
+describe('R-SAGA-1: the worker is killed between fence and promotion', () => {
+  it('a backup worker promotes the candidate, and the run records the evidence', async () => {
     const { state, fired } = await runScenario({ faults: [kill], workers: 2, upgrade: { soak: '0ms' } });
     expect(fired).toHaveLength(1);
     expect(state.timeline.map((e) => e.text)).toEqual(

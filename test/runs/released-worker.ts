@@ -8,9 +8,12 @@ import { runScenario, type Scenario } from '../../lab/scenario/run.js';
 import { ofRelease, type Release } from '../releases/release.js';
 import { createUserProject } from '../releases/user-project.js';
 
-/** Afterwards a program of each release is told to do the same, and finds it done. */
+/**
+ * The points at which the released worker is killed. After the run, the example client of the release named
+ * in `program` requests the same upgrade and must find it complete.
+ */
 const moments: Readonly<Record<string, Scenario & { readonly program: Release }>> = {
-  'when the first replica is replaced': {
+  'after the first replica is upgraded': {
     program: '7a41f3c',
     during: async ({ until, worker, client }) => {
       await until('one replica is replaced', (s) => s.nodes.some((n) => n.status === 'complete'));
@@ -38,6 +41,7 @@ const moments: Readonly<Record<string, Scenario & { readonly program: Release }>
   },
 };
 
+/** Registers tests in which the current worker finishes a run that a worker of `release` started. */
 export function testTakeoverFrom(release: Release): void {
   it.each(Object.entries(moments))('%s', async (_, moment) => {
     const { state, fired } = await runScenario({
@@ -61,7 +65,9 @@ export function testTakeoverFrom(release: Release): void {
   });
 }
 
-/** What the program in the README of a release prints, with the files of that release. */
+/**
+ * Runs the example client from a release's README with that release's upgrade file, and returns its output.
+ */
 async function runProgram(release: Release, sample: string, cluster: string): Promise<unknown> {
   const project = createUserProject();
   try {

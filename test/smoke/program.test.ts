@@ -3,8 +3,8 @@ import { outcomeOf } from '../../core/index.js';
 import { runShelfScenario } from '../../lab/scenario/shelf.js';
 import { toldOf } from '../machines/upgrade.js';
 
-describe('a service that rollgate does not know, through its adapter program', () => {
-  it('R-OWN-1: goes from 1.0.0 to 2.0.0 node by node, with its primary moved and no write lost', async () => {
+describe('a third-party service with a custom adapter', () => {
+  it('R-OWN-1: is upgraded from 1.0.0 to 2.0.0 with one switchover and no lost writes', async () => {
     const { state } = await runShelfScenario({
       after: async ({ sample, cluster }, { state: ended }) => {
         expect(outcomeOf(ended), toldOf(ended)).toBe('completed');

@@ -22,7 +22,7 @@ const tryOn = (cluster: ClusterSpec, breakNodes = true): Promise<readonly Tried[
 const named = (tried: readonly Tried[], ...kinds: Tried['kind'][]): string[] =>
   tried.filter((t) => kinds.includes(t.kind)).map((t) => t.name);
 
-test('R-OWN-2: an adapter that holds writes while the primary moves passes, on a real Valkey', async () => {
+test('R-OWN-2: passes a Valkey adapter that pauses writes during a switchover', async () => {
   const tried = await tryOn(valkey.cluster);
   const told = JSON.stringify(tried, undefined, 1);
   expect(named(tried, 'fails', 'blocked', 'not-put-back'), told).toEqual([]);
@@ -32,7 +32,7 @@ test('R-OWN-2: an adapter that holds writes while the primary moves passes, on a
   expect(tried.find((t) => t.name === 'switchover')?.seen).toContain('epoch 1 → 2 → 3 → 4 → 5 → 6 → 7');
 });
 
-test('R-OWN-2: one that promotes without holding writes fails, and is told what to do', async () => {
+test('R-OWN-2: fails an adapter that promotes without pausing writes, and gives a remedy', async () => {
   const careless = await replicationWith(
     valkey,
     `def careless(question):
@@ -54,7 +54,7 @@ verbs['transfer'] = careless`,
   });
 });
 
-test('R-OWN-2: the last error of the adapter, a call near its limit, and keys that stay are told', async () => {
+test('R-OWN-2: reports the last adapter error, a call near its timeout, and leftover keys', async () => {
   const flawed = await replicationWith(
     valkey,
     `def slowly(question):
@@ -76,7 +76,7 @@ verbs['describe'] = lambda q: describe(q) | {'verbs': ['observe', 'write', 'read
   });
 });
 
-test('R-OWN-2: one whose nodes start as a second primary fails, and the node follows again', async () => {
+test('R-OWN-2: fails an adapter whose node restarts as a second primary, and reattaches the node', async () => {
   const forgetful = await replicationWith(
     valkey,
     `verbs['attach'] = lambda q: follow(connect(q['node']['address']), q['at']) or {}

@@ -15,12 +15,12 @@ beforeAll(async () => {
 });
 afterAll(() => sample.destroy());
 
-/** Lies about storage have a file of their own: here that check would only take time. */
+/** Disables the slow storage check, which storage.long.test.ts covers. */
 const withoutStorage = `if [ "$verb" = describe ]; then honest "$@" | sed '/"storage":/d'; exit; fi`;
 const adapterThat = (lines: string): Promise<ClusterSpec> =>
   adapterWith(sample, `${withoutStorage}\n${lines}`);
 
-/** The checks that do not hold. */
+/** Runs the conformance checks and returns the observations of the failed or blocked ones, by name. */
 async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
   const { signal } = new AbortController();
   const tried = await testAdapter({
@@ -35,12 +35,12 @@ async function failing(cluster: ClusterSpec): Promise<Record<string, string>> {
   );
 }
 
-test('R-OWN-2: the command ends with 0 where everything holds, with 1 where something does not', async () => {
+test('R-OWN-2: the command exits with 0 if all checks pass and with 1 otherwise', async () => {
   const file = join(sample.directory, 'cluster.yaml');
   const honest = await rollgate(['adapter', 'test', '-f', file]);
   expect(honest, honest.stdout).toMatchObject({ code: 0, stderr: '8 ok, 8 skipped\n' });
 
-  // Its pid is that of another process.
+  // This adapter reports the PID of another process.
   const { settings } = await adapterThat(
     `if [ "$verb" = observe ]; then honest "$@" | sed 's/"pid": [0-9]*/"pid": 1/'; exit; fi`,
   );
@@ -63,21 +63,21 @@ const remembering = (when: string): string => `
     echo "$now"; exit $code
   fi`;
 
-test('R-OWN-2: one that says of a dead node what it said last is found out', async () => {
+test('R-OWN-2: detects an adapter that reports cached status for a dead node', async () => {
   const found = await failing(await adapterThat(remembering('[ $code != 124 ]')));
   expect(found).toEqual({
     'dead-node': expect.stringMatching(/dead.*reachable, role/) as string,
   });
 });
 
-test('R-OWN-2: one that says of a frozen node what it said last is found out', async () => {
+test('R-OWN-2: detects an adapter that reports cached status for a frozen node', async () => {
   const found = await failing(await adapterThat(remembering('[ $code = 124 ]')));
   expect(found).toEqual({
     'frozen-node': expect.stringMatching(/frozen.*reachable, role/) as string,
   });
 });
 
-test('R-OWN-2: one that reads from another node than it is asked about is found out', async () => {
+test('R-OWN-2: detects an adapter that reads from the wrong node', async () => {
   const cluster = await adapterThat(`[ "$verb" != read ] || export ROLLGATE_STALE=false
     [ "$verb" != read ] || for address in ${sample.cluster.nodes.map((n) => n.address).join(' ')}; do
       answer=$(ROLLGATE_ADDRESS=$address timeout 0.5 "${inCheckout('lab/shelf/adapter.sh')}" "$@") && echo "$answer" && exit
@@ -87,12 +87,12 @@ test('R-OWN-2: one that reads from another node than it is asked about is found 
   });
 });
 
-test('R-OWN-2: one that does not move the primary, and says so, is found out', async () => {
+test('R-OWN-2: detects an adapter that falsely reports a switchover', async () => {
   const found = await failing(await adapterThat(`if [ "$verb" = transfer ]; then echo '{}'; exit; fi`));
   expect(found).toEqual({ switchover: expect.stringContaining('still the primary') as string });
 });
 
-test('R-OWN-2: one that asks the primary for the digest of every copy is found out', async () => {
+test("R-OWN-2: detects an adapter that takes every node's digest from one node", async () => {
   const cluster = await adapterThat(`if [ "$verb" = compare ]; then
     for address in ${sample.cluster.nodes.map((n) => n.address).join(' ')}; do
       answer=$(ROLLGATE_ADDRESS=$address timeout 0.5 "${inCheckout('lab/shelf/adapter.sh')}" "$@") && echo "$answer" && exit
@@ -102,7 +102,7 @@ test('R-OWN-2: one that asks the primary for the digest of every copy is found o
   });
 });
 
-test('R-OWN-2: one whose digests and backups do not hold what was written is found out', async () => {
+test('R-OWN-2: detects an adapter whose digests and backups ignore new writes', async () => {
   const found = await failing(
     await adapterThat(`case $verb in
       compare) honest "$@" | sed 's/"digest":"[^"]*"/"digest":"same"/'; exit ;;
@@ -115,7 +115,7 @@ test('R-OWN-2: one whose digests and backups do not hold what was written is fou
   });
 });
 
-test('R-OWN-2: one that does not remove a member, and says so, is found out', async () => {
+test("R-OWN-2: detects an adapter that falsely reports a member's removal", async () => {
   const found = await failing(await adapterThat(`if [ "$verb" = remove ]; then echo '{}'; exit; fi`));
   expect(found).toEqual({
     members: expect.stringContaining('membership change "remove"') as string,

@@ -10,8 +10,10 @@ interface Sample {
   destroy(): Promise<void>;
 }
 
-/** What came of each check, and all that was told. */
-async function tryOn(make: () => Promise<Sample>): Promise<{ kinds: Record<string, string>; told: string }> {
+/** Runs the conformance checks on a new cluster and returns each check's result and the full log. */
+async function runChecks(
+  make: () => Promise<Sample>,
+): Promise<{ kinds: Record<string, string>; told: string }> {
   const sample = await make();
   const told: string[] = [];
   const onTried = ({ name, ...found }: Tried): void => void told.push(`${name}: ${JSON.stringify(found)}`);
@@ -19,7 +21,7 @@ async function tryOn(make: () => Promise<Sample>): Promise<{ kinds: Record<strin
   const { signal } = new AbortController();
   try {
     const tried = await testAdapter({ cluster: sample.cluster, breakNodes: true, signal, onTried, announce });
-    // Whom the others elect when the primary is killed is by chance.
+    // Any node can win the election after the primary is killed, so roles may not be restored.
     const checks = tried.filter((t) => t.kind !== 'not-put-back');
     return { kinds: Object.fromEntries(checks.map((t) => [t.name, t.kind])), told: told.join('\n') };
   } finally {
@@ -42,8 +44,8 @@ const all = {
   drain: 'not-offered',
 };
 
-test('R-OWN-2: a service with an adapter of its own passes every check', async () => {
-  const { kinds, told } = await tryOn(() => createShelfCluster({ version: '2.0.0' }));
+test('R-OWN-2: a service with a custom adapter passes every check', async () => {
+  const { kinds, told } = await runChecks(() => createShelfCluster({ version: '2.0.0' }));
   expect(kinds, told).toEqual({
     ...all,
     copies: 'holds',
@@ -54,8 +56,8 @@ test('R-OWN-2: a service with an adapter of its own passes every check', async (
   });
 });
 
-test('R-OWN-2: the adapter of PostgreSQL passes what it offers', async () => {
-  const { kinds, told } = await tryOn(() => createSampleCluster());
+test('R-OWN-2: the PostgreSQL adapter passes the checks that it supports', async () => {
+  const { kinds, told } = await runChecks(() => createSampleCluster());
   expect(kinds, told).toEqual({
     ...all,
     level: 'not-offered',
@@ -65,8 +67,8 @@ test('R-OWN-2: the adapter of PostgreSQL passes what it offers', async () => {
   });
 });
 
-test('R-OWN-2: the adapter of etcd passes what it offers', async () => {
-  const { kinds, told } = await tryOn(() => createEtcdSampleCluster());
+test('R-OWN-2: the etcd adapter passes the checks that it supports', async () => {
+  const { kinds, told } = await runChecks(() => createEtcdSampleCluster());
   expect(kinds, told).toEqual({
     ...all,
     copies: 'holds',

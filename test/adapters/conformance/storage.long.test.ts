@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => sample.destroy());
 
-/** This one check. Whatever it finds, each node runs on its own storage afterwards. */
+/** Runs only the storage check, then verifies that every node is back on its original storage engine. */
 async function check(cases: string): Promise<Finding> {
   const cluster = await adapterWith(sample, `set -o pipefail\ncase $verb in\n${cases}\nesac`);
   const { host, system } = createAdapters({ secrets: createSecretResolver() });
@@ -29,7 +29,7 @@ async function check(cases: string): Promise<Finding> {
   return found;
 }
 
-test('R-MIG-6, R-OWN-2: an adapter that cuts over a running node passes', async () => {
+test('R-MIG-6, R-OWN-2: passes an adapter that cuts over a running node', async () => {
   expect(await check(`describe) honest "$@" | sed 's/"stopped"/"running"/'; exit ;;`)).toMatchObject({
     kind: 'holds',
   });
@@ -47,17 +47,13 @@ test.each([
     'a write made after the export',
   ],
   [
-    'whose feed feeds nothing',
+    'whose feed has no effect',
     `feed) touch "$0.fed"; echo '{}'; exit ;;
      storages) if [ -e "$0.fed" ]; then honest "$@" | sed s/made/fed/; exit; fi ;;`,
     '"feed" started dual writes: inconclusive',
   ],
-  [
-    'whose node says something else to its peers',
-    `wire) echo "{\\"wire\\":\\"$$\\"}"; exit ;;`,
-    '"wire" response',
-  ],
+  ['whose wire format changes', `wire) echo "{\\"wire\\":\\"$$\\"}"; exit ;;`, '"wire" response'],
   ['that lacks a step', `describe) honest "$@" | sed 's/"feed", //'; exit ;;`, 'implement "feed"'],
-])('R-MIG-6, R-OWN-2: an adapter %s is found out', async (_, cases, words) => {
+])('R-MIG-6, R-OWN-2: fails an adapter %s', async (_, cases, words) => {
   expect(await check(cases)).toMatchObject({ kind: 'fails', seen: expect.stringContaining(words) as string });
 });

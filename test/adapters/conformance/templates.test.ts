@@ -1,8 +1,8 @@
 import { test } from 'vitest';
 import { tryTemplate } from '../../support/adapter-template.js';
 
-// The one in Python, which not every machine has: test/full.
+// test/full covers the Python template, because Python is not installed on every host.
 test.each(['bash', 'typescript', 'go'])(
-  'R-OWN-1: the adapter that is written in %s answers as it is, for a service that is made up',
+  'R-OWN-1: the unmodified %s adapter template responds for a simulated service',
   tryTemplate,
 );

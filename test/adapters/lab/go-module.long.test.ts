@@ -15,7 +15,7 @@ beforeEach(async () => {
   await mkdir(join(directory, 'sources'));
   await writeFile(join(directory, 'sources', 'go.mod'), 'module rollgate/says\n\ngo 1.24.0\n');
   await writeMain('println("one")');
-  // What is kept is kept here.
+  // Cache the built artifacts in the temporary directory.
   vi.stubEnv('ROLLGATE_PROGRAMS', directory);
 });
 afterEach(async () => {
@@ -26,7 +26,7 @@ afterEach(async () => {
 const writeMain = (statement: string) =>
   writeFile(join(directory, 'sources', 'main.go'), `package main\n\nfunc main() { ${statement} }\n`);
 
-/** As another process would: nothing is remembered but what is on the disk. */
+/** Prepares the module as a new process would, with only the on-disk cache. */
 async function prepare(said: string[] = []): Promise<KeptArtifact> {
   vi.resetModules();
   const { prepareGoModule } = await import('../../../lab/go-module.js');
@@ -43,7 +43,7 @@ async function kept(): Promise<string[]> {
 const output = async ({ directory: artifact }: KeptArtifact) =>
   (await promisify(execFile)(join(artifact, 'says'))).stderr;
 
-test('a module is built once, with a word about it, and built again when its sources change', async () => {
+test('builds a module once, logs the build, and rebuilds when the sources change', async () => {
   const said: string[] = [];
   const first = await prepare(said);
   expect(said).toHaveLength(2);
@@ -63,7 +63,7 @@ test('a module is built once, with a word about it, and built again when its sou
   expect(await output(first)).toBe('one\n');
 });
 
-test('two at once give one artifact; a damaged one is built again', async () => {
+test('concurrent builds produce one artifact, and a corrupt artifact is rebuilt', async () => {
   const [one, two] = await Promise.all([prepare(), prepare()]);
   expect(one).toEqual(two);
   expect(await kept()).toHaveLength(1);

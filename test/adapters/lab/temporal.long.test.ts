@@ -43,7 +43,7 @@ const isAlive = (pid: number | undefined): boolean => {
   }
 };
 
-test('R-SAGA-1: a Temporal server killed with SIGKILL goes on from its file on the same port', async () => {
+test('R-SAGA-1: Temporal restarts from its database file on the same port after SIGKILL', async () => {
   const dbFile = join(directory, 'temporal.db');
   const port = await freePort();
   const first = await start({ dbFile, port });
@@ -63,12 +63,12 @@ test('R-SAGA-1: a Temporal server killed with SIGKILL goes on from its file on t
   expect(isAlive(second.pid)).toBe(false);
 });
 
-test('with a UI the server has an address for it that answers', async () => {
+test('serves the UI if requested', async () => {
   const server = await start({ ui: true });
   await until('the UI answers', async () => (await fetch(server.uiUrl ?? '')).ok);
 });
 
-test('TEMPORAL_ADDRESS: the server that is there is used, nothing is started, and stop leaves it alone', async () => {
+test('uses the server at TEMPORAL_ADDRESS without starting or stopping it', async () => {
   const own = await start({});
   vi.stubEnv('TEMPORAL_ADDRESS', own.address);
   const given = await startTemporal();
@@ -78,7 +78,7 @@ test('TEMPORAL_ADDRESS: the server that is there is used, nothing is started, an
   expect(isAlive(own.pid)).toBe(true);
 });
 
-test('a server that cannot start is an error with what it said, and leaves no process', async () => {
+test('reports a server that exits during startup', async () => {
   const error = await startTemporal({ dbFile: join(directory, 'no', 'such', 'folder', 'x.db') }).then(
     () => undefined,
     (reason: unknown) => reason,

@@ -20,12 +20,9 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
-/**
- * Three writers that pause longer than the reader needs for all registers: whatever a register holds after a write
- * is read before the next one.
- */
+/** The writers pause longer than a pass of the reader takes, so every written value is read. */
 const slow = { writers: 3, writes: 12, pause: 50 };
-/** Eight at once, several on each register. */
+/** Eight concurrent writers share the three registers. */
 const busy = { writers: 8, writes: 60, pause: 1 };
 
 async function run(
@@ -42,8 +39,8 @@ async function run(
   });
 }
 
-describe('R-PROOF-2: the whole history of writes and reads is checked for linearizability', () => {
-  test('a store that takes each operation at one moment is linearizable, however many clients talk at once', async () => {
+describe('R-PROOF-2: linearizability check of all writes and reads', () => {
+  test('a store with atomic operations is linearizable under concurrent clients', async () => {
     for (let seed = 1; seed <= 10; seed++) {
       const ledger = await run(() => 'none', { seed, ...busy });
       expect(ledger).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable', registers } });
@@ -51,7 +48,7 @@ describe('R-PROOF-2: the whole history of writes and reads is checked for linear
     }
   });
 
-  test('so it is when answers are lost, and writes too that nobody was promised, and when some come late', async () => {
+  test('lost replies and lost or delayed unacknowledged writes are linearizable', async () => {
     const faults: readonly Fault[] = ['none', 'none', 'none', 'late', 'vanish', 'refuse', 'twice', 'delayed'];
     for (let seed = 1; seed <= 20; seed++) {
       const random = seeded(seed);
@@ -59,12 +56,12 @@ describe('R-PROOF-2: the whole history of writes and reads is checked for linear
       const ledger = await run(pick, { seed, ...busy });
       expect(ledger.unknown).toBeGreaterThan(50);
       expect(ledger.linearizability, `seed ${seed}`).toMatchObject({ verdict: 'linearizable' });
-      // The answers that never came are in it, the refusals are not.
+      // The history includes writes with an unknown outcome, but not rejected writes.
       expect(ledger.linearizability?.operations).toBe(ledger.acknowledged + ledger.unknown + ledger.reads);
     }
   });
 
-  test('control: one acknowledged write that is dropped is found by both checks in 10 of 10 runs', async () => {
+  test('control: both checks detect one lost acknowledged write in 10 of 10 runs', async () => {
     let found = 0;
     for (let seed = 1; seed <= 10; seed++) {
       const random = seeded(seed);
@@ -78,7 +75,7 @@ describe('R-PROOF-2: the whole history of writes and reads is checked for linear
     expect(found).toBe(10);
   });
 
-  test('control: a store that loses nothing and answers with older values is found in 10 of 10 runs', async () => {
+  test('control: detects stale reads without data loss in 10 of 10 runs', async () => {
     let found = 0;
     for (let seed = 1; seed <= 10; seed++) {
       const ledger = await run(() => 'none', { seed, ...slow }, { stale: (read) => read > 40 });
@@ -89,7 +86,7 @@ describe('R-PROOF-2: the whole history of writes and reads is checked for linear
     expect(found).toBe(10);
   });
 
-  test('control: a refused write that is seen all the same has no explanation', async () => {
+  test('control: reading a rejected write is a violation', async () => {
     const keep = (key: ProbeKey): Fault => (key.writer === 1 && key.seq === 5 ? 'keep-refused' : 'none');
     const ledger = await run(keep, { seed: 1, ...slow });
     expect(ledger).toMatchObject({ resurrected: 1, linearizability: { verdict: 'violated' } });
@@ -103,7 +100,7 @@ describe('R-PROOF-2: the whole history of writes and reads is checked for linear
   });
 });
 
-describe('R-PROOF-2: what could not be checked is not claimed', () => {
+describe('R-PROOF-2: a check that cannot complete claims nothing', () => {
   const some: Operation[] = [
     { client: 0, register: 0, kind: 'write', value: '0:1', call: 1, return: 2 },
     { client: 1, register: 0, kind: 'read', value: '0:1', call: 3, return: 4 },
@@ -116,7 +113,7 @@ describe('R-PROOF-2: what could not be checked is not claimed', () => {
       },
     },
   });
-  /** Enough to fill the pipe to a program that does not read it. */
+  /** These operations fill the pipe if the checker does not read its input. */
   const many = Array.from({ length: 5000 }, (_, n): Operation => ({
     client: 0,
     register: 0,
@@ -132,7 +129,7 @@ describe('R-PROOF-2: what could not be checked is not claimed', () => {
     return path;
   };
 
-  test('without a program', async () => {
+  test('reports unchecked if no checker is configured', async () => {
     expect(await createHistoryChecker()(historyOf(some), ctx)).toEqual({
       verdict: 'unchecked',
       operations: 2,
@@ -142,42 +139,42 @@ describe('R-PROOF-2: what could not be checked is not claimed', () => {
   });
 
   test.each([
-    ['is not there', () => Promise.resolve('/nowhere/linearizability'), 'could not be started'],
-    ['is on no path', () => Promise.resolve('/etc/passwd/linearizability'), 'could not be started'],
-    ['ends with an error', () => script('echo "out of luck" >&2; exit 3'), 'code 3: out of luck'],
+    ['does not exist', () => Promise.resolve('/nowhere/linearizability'), 'could not be started'],
+    ['has an invalid path', () => Promise.resolve('/etc/passwd/linearizability'), 'could not be started'],
+    ['exits with an error', () => script('echo "out of luck" >&2; exit 3'), 'code 3: out of luck'],
     ['is killed', () => script('kill -9 $$'), 'SIGKILL'],
-    ['says nothing', () => script('cat >/dev/null'), 'could not parse'],
-    ['says something else', () => script('cat >/dev/null; echo "[]"'), 'could not parse'],
+    ['prints nothing', () => script('cat >/dev/null'), 'could not parse'],
+    ['prints invalid output', () => script('cat >/dev/null; echo "[]"'), 'could not parse'],
     [
       'does not read',
       () => script('echo \'{"verdict":"linearizable","operations":5000}\''),
       'before reading all operations',
     ],
     [
-      'checked something else',
+      'skips operations',
       () => script('cat >/dev/null; echo \'{"verdict":"linearizable","operations":1}\''),
       'checked 1 of 5000 operations',
     ],
     [
-      'came to no verdict',
+      'reaches no verdict',
       () => script('cat >/dev/null; echo \'{"verdict":"unknown","operations":5000,"detail":"no time"}\''),
       'no time',
     ],
-  ])('a program that %s', async (_, program, reason) => {
+  ])('reports unchecked if the checker %s', async (_, program, reason) => {
     const check = createHistoryChecker({ program: await program() });
     const answer = await check(historyOf(many), ctx);
     expect(answer).toMatchObject({ verdict: 'unchecked', operations: 5000, registers });
     expect(answer.reason).toContain(reason);
   });
 
-  test('a history that is none is refused by the program, not judged', async () => {
+  test('reports unchecked if the history is malformed', async () => {
     const twice = some.map((operation) => ({ ...operation, kind: 'write' as const }));
     const answer = await checker(historyOf(twice), ctx);
     expect(answer.verdict).toBe('unchecked');
     expect(answer.reason).toContain('duplicate write');
   });
 
-  test('no time', async () => {
+  test('reports unchecked after a timeout', async () => {
     const { program } = await prepareGoTool('linearizability');
     const answer = await createHistoryChecker({ program, timeoutMs: 0.000001 })(historyOf(some), ctx);
     expect(answer).toMatchObject({
@@ -186,7 +183,7 @@ describe('R-PROOF-2: what could not be checked is not claimed', () => {
     });
   });
 
-  test('a journal that cannot be read any more is an error, and no verdict', async () => {
+  test('throws if a journal becomes unreadable', async () => {
     const broken: History = {
       registers,
       operations: {
@@ -200,7 +197,7 @@ describe('R-PROOF-2: what could not be checked is not claimed', () => {
     await expect(checker(broken, ctx)).rejects.toMatchObject({ code: 'PROBE_FAILED' });
   });
 
-  test('when the activity is cancelled the program ends with it', async () => {
+  test('terminates the checker when the activity is canceled', async () => {
     const mark = join(directory, 'pid');
     const program = await script(`echo $$ >${mark}; exec sleep 60`);
     const controller = new AbortController();
@@ -214,7 +211,7 @@ describe('R-PROOF-2: what could not be checked is not claimed', () => {
     expect(() => process.kill(pid, 0)).toThrow('ESRCH');
   });
 
-  test('R-SPEC-3: the program gets nothing of the environment of the worker', async () => {
+  test("R-SPEC-3: the checker does not inherit the worker's environment", async () => {
     process.env['HISTORY_CANARY'] = 'canary-secret';
     const seen = join(directory, 'environment');
     const program = await script(

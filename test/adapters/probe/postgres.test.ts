@@ -49,7 +49,7 @@ async function pid(): Promise<number> {
   return session.pid;
 }
 
-async function ask<T extends object>(sql: string): Promise<T[]> {
+async function query<T extends object>(sql: string): Promise<T[]> {
   const client = new Client(sample.connection('pg-1'));
   await client.connect();
   try {
@@ -59,7 +59,7 @@ async function ask<T extends object>(sql: string): Promise<T[]> {
   }
 }
 
-test('R-PROOF-2: eight writers, the probe killed and started again: 0 lost, no key twice', async () => {
+test('R-PROOF-2: eight writers lose and duplicate no keys when the probe is killed and restarted', async () => {
   await start();
   await sleep(1500);
   const first = await pid();
@@ -73,7 +73,7 @@ test('R-PROOF-2: eight writers, the probe killed and started again: 0 lost, no k
   await probe().stop(runId, ctx);
 
   const result = await ledger();
-  const [row] = await ask<{ n: number }>('SELECT count(*)::int AS n FROM rollgate.ledger');
+  const [row] = await query<{ n: number }>('SELECT count(*)::int AS n FROM rollgate.ledger');
   expect(result).toMatchObject({ lost: 0, resurrected: 0, writers: 8 });
   expect(result.unknown).toBeLessThanOrEqual(8);
   expect(result.acknowledged).toBeGreaterThan(200);
@@ -83,16 +83,16 @@ test('R-PROOF-2: eight writers, the probe killed and started again: 0 lost, no k
   expect(result.reads).toBeGreaterThan(50);
 });
 
-test('R-PROOF-2 control: acknowledged rows that vanish from the cluster are found, each by its key', async () => {
+test('R-PROOF-2 control: reports the key of each acknowledged row that is missing', async () => {
   await start();
   await sleep(500);
   await probe().stop(runId, ctx);
   expect((await ledger()).lost).toBe(0);
-  await ask('DELETE FROM rollgate.ledger WHERE writer = 3 AND seq IN (1, 4)');
+  await query('DELETE FROM rollgate.ledger WHERE writer = 3 AND seq IN (1, 4)');
   expect(await ledger()).toMatchObject({ lost: 2, lostKeys: ['run-pg/3/1', 'run-pg/3/4'] });
 });
 
-test('R-PROOF-2: a primary that is down for two seconds is a write gap of at least that', async () => {
+test('R-PROOF-2: a two-second primary outage shows as a write gap of at least two seconds', async () => {
   await start();
   await sleep(500);
   const node = nodeSpec(sample.cluster, 'pg-1');
@@ -107,7 +107,7 @@ test('R-PROOF-2: a primary that is down for two seconds is a write gap of at lea
   const result = await ledger();
   expect(result).toMatchObject({ lost: 0, resurrected: 0, unobserved: [] });
   expect(result.writeGaps[0]?.ms).toBeGreaterThan(2000);
-  // Replicas went on serving reads.
+  // The replicas kept serving reads.
   expect(result.readGaps[0]?.ms).toBeLessThan(result.writeGaps[0]?.ms ?? 0);
   expect(await readFile(probeLayout(directory, runId).log, 'utf8')).toContain('probe request failed');
 });

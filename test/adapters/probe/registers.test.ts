@@ -69,7 +69,7 @@ async function kill(): Promise<void> {
   while (await processFacts(session.pid)) await sleep(10);
 }
 
-test('R-PROOF-2: the reader goes round the registers and writes down what it saw; the history is linearizable', async () => {
+test('R-PROOF-2: the reader journals each register in turn, and the history is linearizable', async () => {
   await start();
   await sleep(500);
   await stop();
@@ -82,7 +82,7 @@ test('R-PROOF-2: the reader goes round the registers and writes down what it saw
   for (const [, seq, writer] of seen) expect(Number(writer) % 3).toBe(Number(seq) % 3);
 });
 
-test('R-SAGA-1: it is also when the probe was killed and started again, and an outage came between', async () => {
+test('R-SAGA-1: the history stays linearizable across probe restarts and outages', async () => {
   await start();
   for (let round = 0; round < 2; round++) {
     await sleep(200);
@@ -97,14 +97,14 @@ test('R-SAGA-1: it is also when the probe was killed and started again, and an o
   expect(await ledger()).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
 });
 
-test('R-PROOF-1: of a run in progress it is the history so far; what is under way is open-ended', async () => {
+test('R-PROOF-1: checks the history of a run in progress, with pending operations left open', async () => {
   await start();
   for (let round = 0; round < 20; round++) {
     expect((await ledger()).linearizability).toMatchObject({ verdict: 'linearizable' });
   }
 });
 
-test('R-PROOF-2 control: acknowledged writes that are dropped are found by both checks in 10 of 10 runs', async () => {
+test('R-PROOF-2 control: both checks detect lost acknowledged writes in 10 of 10 runs', async () => {
   let found = 0;
   for (let round = 0; round < 10; round++) {
     await start();
@@ -123,7 +123,7 @@ test('R-PROOF-2 control: acknowledged writes that are dropped are found by both 
   expect(found).toBe(10);
 });
 
-test('R-PROOF-2 control: reads of older values are found, though no write is lost', async () => {
+test('R-PROOF-2 control: detects stale reads although no write is lost', async () => {
   await start();
   await sleep(200);
   await create('stale');
@@ -134,7 +134,7 @@ test('R-PROOF-2 control: reads of older values are found, though no write is los
   expect(result.linearizability?.reason).toMatch(/register \d has no valid operation order/);
 });
 
-test('R-PROOF-2: without a program that checks it, the ledger says so and claims nothing', async () => {
+test('R-PROOF-2: the ledger reports unchecked if no checker is configured', async () => {
   await start();
   await stop();
   const result = await runner(createHistoryChecker()).ledger(cluster, runId, ctx);
@@ -142,7 +142,7 @@ test('R-PROOF-2: without a program that checks it, the ledger says so and claims
   expect(result.linearizability?.reason).toContain('no linearizability checker');
 });
 
-test('R-PROOF-2: what a reader without registers wrote down is left out', async () => {
+test('R-PROOF-2: ignores journal entries from a reader without registers', async () => {
   await start();
   await stop();
   const { linearizability } = await ledger();

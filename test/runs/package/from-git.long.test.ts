@@ -7,20 +7,20 @@ import { install, succeed, testInstalledPackage } from './installed.js';
 
 const root = inCheckout();
 
-/** Installed from a git address, where npm builds it: the files of the checkout as they are now. */
-const elsewhere = realpathSync(mkdtempSync(join(tmpdir(), 'rollgate-from-git-')));
+/** The project that installs the current working tree from a Git URL, which makes npm build the package. */
+const project = realpathSync(mkdtempSync(join(tmpdir(), 'rollgate-from-git-')));
 async function installFromGit(): Promise<void> {
-  const repository = join(elsewhere, 'repository');
+  const repository = join(project, 'repository');
   const git = (...argv: string[]) =>
-    succeed('git', ['--git-dir', repository, '--work-tree', root, ...argv], elsewhere);
+    succeed('git', ['--git-dir', repository, '--work-tree', root, ...argv], project);
   await git('init', '--quiet');
   await git('add', root);
   await git('-c', 'user.name=t', '-c', 'user.email=t@localhost', 'commit', '--quiet', '-m', 'today');
-  // Not `npm pack`: that leaves its clone in npm's cache.
-  await install(`git+file://${repository}`, elsewhere);
+  // Avoid `npm pack`, which leaves its clone in npm's cache.
+  await install(`git+file://${repository}`, project);
 }
-afterAll(() => rmSync(elsewhere, { recursive: true, force: true }));
+afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 beforeAll(installFromGit);
 
-describe('installed from a git address', () => testInstalledPackage(elsewhere));
+describe('installed from a Git URL', () => testInstalledPackage(project));

@@ -10,6 +10,8 @@ import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 
+/* Helpers that install the npm package into a temporary project and test it as a user would run it. */
+
 export const run = (file: string, argv: readonly string[], env: NodeJS.ProcessEnv, cwd: string) => {
   const child = spawn(file, argv, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
   const said = { stdout: '', stderr: '' };
@@ -19,7 +21,10 @@ export const run = (file: string, argv: readonly string[], env: NodeJS.ProcessEn
   return { child, said, ended };
 };
 
-/** What a user's shell has; of the checkout nothing. V8 writes down which files each process has executed. */
+/**
+ * Returns a minimal environment without references to the checkout. V8 coverage records which files each
+ * process executes.
+ */
 export const userEnv = (home: string) => ({
   PATH: [dirname(process.execPath), '/usr/bin', '/bin'].join(delimiter),
   HOME: home,
@@ -35,12 +40,12 @@ export const succeed = async (file: string, argv: readonly string[], cwd: string
   if (code !== 0) throw new Error(`${file} ${argv.join(' ')}: ${stderr}`);
 };
 
-export const install = (what: string, folder: string, ...options: string[]): Promise<void> => {
-  const quickly = ['--prefer-offline', '--no-audit', '--no-fund', '--engine-strict'];
-  return succeed('npm', ['install', what, '--prefix', folder, ...quickly, ...options], folder);
+export const install = (packageSpec: string, folder: string, ...options: string[]): Promise<void> => {
+  const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--engine-strict'];
+  return succeed('npm', ['install', packageSpec, '--prefix', folder, ...flags, ...options], folder);
 };
 
-/** Tests of the package that is installed in `folder`, on a real cluster. */
+/** Registers tests that run the package installed in `folder` against a real cluster. */
 export function testInstalledPackage(folder: string): void {
   const installed = join(folder, 'node_modules', 'rollgate');
   const startRollgate = (...argv: string[]) => start(folder, argv);
@@ -68,12 +73,12 @@ export function testInstalledPackage(folder: string): void {
     const spec = { cluster: name, to: '17.10', soak: '500ms', onFailure: 'rollback', probe };
     const document = { apiVersion: 'rollgate/v1', kind: 'RollingUpgrade', metadata: { name: 'u' }, spec };
     writeFileSync(join(folder, 'upgrade.yaml'), JSON.stringify(document));
-    // The release before this one, which it has read when it started.
+    // The worker reads its version at startup, so this makes the first worker appear to be an older release.
     const manifest = join(installed, 'package.json');
-    const own = readFileSync(manifest, 'utf8');
-    writeFileSync(manifest, own.replace(/"version": "[^"]+"/, '"version": "0.0.1"'));
+    const original = readFileSync(manifest, 'utf8');
+    writeFileSync(manifest, original.replace(/"version": "[^"]+"/, '"version": "0.0.1"'));
     await startWorker();
-    writeFileSync(manifest, own);
+    writeFileSync(manifest, original);
   });
   afterAll(async () => {
     if (worker?.child.exitCode === null) worker.child.kill('SIGKILL');
@@ -85,7 +90,7 @@ export function testInstalledPackage(folder: string): void {
   const upgradeWorker = async (): Promise<void> => {
     for (;;) {
       const { stdout } = await rollgate('status', name, ...onQueue);
-      // Before it has begun there is an error instead.
+      // Until the run starts, the command reports an error instead of a state.
       const { nodes } = JSON.parse(stdout || '{}') as Partial<RunState>;
       if (nodes?.some((n) => n.status === 'complete') === true) break;
       await delay(1000);
@@ -94,7 +99,7 @@ export function testInstalledPackage(folder: string): void {
     await startWorker();
   };
 
-  it('R-PLAN-1: plans the upgrade, then runs it without a lost write while rollgate itself is upgraded', async () => {
+  it('R-PLAN-1: plans and runs an upgrade without losing writes while rollgate is upgraded', async () => {
     const planned = await rollgate('plan', ...specs(), ...onQueue);
     expect(planned).toMatchObject({ code: 0, stderr: '' });
     const plan = JSON.parse(planned.stdout) as Plan;
@@ -114,12 +119,12 @@ export function testInstalledPackage(folder: string): void {
     if (!sample) throw new Error('there is no cluster');
     const nodes = await inspectNodes(sample);
     expect(nodes.map((n) => n.version)).toEqual(['17.10', '17.10', '17.10']);
-    const left = readdirSync(join(folder, 'artifacts', run.id));
-    expect(left).toEqual(expect.arrayContaining(['summary.json', 'summary.txt', 'report.html']));
+    const artifacts = readdirSync(join(folder, 'artifacts', run.id));
+    expect(artifacts).toEqual(expect.arrayContaining(['summary.json', 'summary.txt', 'report.html']));
     expect((await rollgate('plan', ...specs(), ...onQueue)).code).toBe(10);
   });
 
-  it('the worker ends when told to; it, the probe and every command ran nothing but the package', async () => {
+  it('the worker exits on SIGTERM, and no process ran code from outside the installation', async () => {
     expect(await stopWorker()).toMatchObject({ code: 0, stdout: '' });
     const coverage = join(folder, 'coverage');
     const executed = readdirSync(coverage).flatMap((file) => {
@@ -128,9 +133,9 @@ export function testInstalledPackage(folder: string): void {
       };
       return result.map(({ url }) => url).filter((url) => url.startsWith('file:'));
     });
-    const ours = pathToFileURL(installed).href;
+    const packageUrl = pathToFileURL(installed).href;
     for (const entry of ['client/cli/main.js', 'worker/index.js', 'probe/main.js']) {
-      expect(executed).toContain(`${ours}/dist/${entry}`);
+      expect(executed).toContain(`${packageUrl}/dist/${entry}`);
     }
     expect(executed.filter((url) => !url.startsWith(pathToFileURL(folder).href))).toEqual([]);
   });

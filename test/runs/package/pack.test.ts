@@ -28,7 +28,7 @@ import { scriptDirectories } from '../../../lab/source-directories.js';
 
 const root = inCheckout();
 
-/** Somebody's project: nothing but what npm has put there. */
+/** A user's project, which starts with only the files that npm installs. */
 const project = realpathSync(mkdtempSync(join(tmpdir(), 'rollgate-package-')));
 const inProject = (...path: string[]) => join(project, ...path);
 const installed = inProject('node_modules', 'rollgate');
@@ -39,11 +39,11 @@ const rollgate = (...argv: string[]) => start(project, argv).ended;
 
 beforeAll(async () => {
   writeFileSync(inProject('package.json'), '{ "private": true, "type": "module" }');
-  // dist has been built by `npm test`; a build in the middle of other tests would take it away from them.
+  // `dist` is already built. Rebuilding it here would delete it while other tests are using it.
   await succeed('npm', ['pack', root, '--ignore-scripts', '--pack-destination', project], project);
   const [file] = readdirSync(project).filter((name) => name.endsWith('.tgz'));
   if (file === undefined) throw new Error('npm pack has left no package file');
-  // It needs no install scripts, of its dependencies neither.
+  // Neither the package nor its dependencies may need install scripts.
   await install(inProject(file), project, '--ignore-scripts');
 });
 afterAll(() => rmSync(project, { recursive: true, force: true }));
@@ -56,8 +56,8 @@ const files = (): string[] =>
     .map((path) => path.split(sep).join('/'));
 const textOf = (path: string): string => readFileSync(join(installed, path), 'utf8');
 
-describe('what is published', () => {
-  it('is everything that runs, and neither tests nor tools', () => {
+describe('the published package', () => {
+  it('contains all runtime files, and no tests or development tools', () => {
     const wanted = [
       'package.json',
       'README.md',
@@ -88,14 +88,14 @@ describe('what is published', () => {
     expect(files().filter((path) => /^dist\/dev\/|\.map$|\.test\.|\.tgz$/.test(path))).toEqual([]);
   });
 
-  it('is built from the sources that are there: nothing that an earlier build has left', () => {
+  it('contains no stale output from earlier builds', () => {
     const built = files().filter((path) => /^dist\/.+\.js$/.test(path) && path !== 'dist/workflow-bundle.js');
     const sourceOf = (path: string) => join(root, path.replace(/^dist\//, '').replace(/js$/, 'ts'));
     expect(built.length).toBeGreaterThan(100);
     expect(built.filter((path) => !existsSync(sourceOf(path)))).toEqual([]);
   });
 
-  it('is built where npm packs it, not by npm ci; where npm lacks the tools for that, the way is said', async () => {
+  it('is not built by npm ci, and explains the workaround if npm lacks the build tools', async () => {
     const prepare = (npm_package_resolved?: string) =>
       run(process.execPath, [join(root, 'lab', 'build', 'prepare.mjs')], {
         ...process.env,
@@ -107,7 +107,7 @@ describe('what is published', () => {
     expect(refused.stderr).toMatch(/npm pack <git address>\n +npm install -g \.\/rollgate/);
   });
 
-  it('imports only what it depends on', () => {
+  it('imports only declared dependencies', () => {
     const { dependencies } = JSON.parse(textOf('package.json')) as { dependencies: Record<string, string> };
     const code = files().filter(
       (path) => /^dist\/.+\.(?:js|d\.ts)$/.test(path) && path !== 'dist/workflow-bundle.js',
@@ -123,7 +123,7 @@ describe('what is published', () => {
     expect([...new Set(packages)].filter((name) => dependencies[name] === undefined)).toEqual([]);
   });
 
-  it('does not name the directory in which it was built, in its source map neither', () => {
+  it("does not contain the build directory's path, even in its source map", () => {
     const here = new RegExp(`(?<![\\w.-])${root.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}`);
     const map =
       /sourceMappingURL=data:[^,]*;base64,(\S+)\s*$/.exec(textOf('dist/workflow-bundle.js'))?.[1] ?? '';
@@ -136,8 +136,8 @@ describe('what is published', () => {
   });
 });
 
-describe('the installed program', () => {
-  it('--help names every command, --version the version', async () => {
+describe('the installed CLI', () => {
+  it('--help lists every command, and --version prints the version', async () => {
     const { code, stdout, stderr } = await rollgate('--help');
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
     const controls = ['pause', 'resume', 'approve', 'reject', 'retry', 'skip', 'rollback', 'abort'];
@@ -159,7 +159,7 @@ describe('the installed program', () => {
     expect(await rollgate('--version')).toEqual({ code: 0, stdout: `${version}\n`, stderr: '' });
   });
 
-  it('R-SPEC-2: schema prints JSON; a key that there is not ends with exit code 2', async () => {
+  it('R-SPEC-2: schema prints JSON, and an unknown key exits with code 2', async () => {
     const { code, stdout } = await rollgate('schema');
     expect(code).toBe(0);
     expect(JSON.stringify(JSON.parse(stdout))).toMatch(/"RollingUpgrade".*"onFailure"/);
@@ -172,20 +172,20 @@ describe('the installed program', () => {
   });
 });
 
-/** What the compiler says of a module of the project, which it leaves beside it as JavaScript. */
+/** Compiles a module of the project in place and returns the compiler's diagnostics. */
 async function compile(file: string): Promise<string[]> {
   const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
   const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node'];
   const argv = [tsc, ...options, '--skipLibCheck', 'false', '--pretty', 'false', file];
   const { stdout, stderr } = await run(process.execPath, argv).ended;
   expect(stderr).toBe('');
-  // The SDK's own declarations need more than a consumer has; ours must not.
-  const ofOthers = /^(?:node_modules\/@temporalio\/| )/;
-  return stdout.split('\n').filter((line) => line !== '' && !ofOthers.test(line));
+  // The Temporal SDK's declarations need types that a consumer lacks, so their errors are ignored.
+  const ignored = /^(?:node_modules\/@temporalio\/| )/;
+  return stdout.split('\n').filter((line) => line !== '' && !ignored.test(line));
 }
 
 describe('the installed library', () => {
-  it('loads by its three entries, and reads the examples that are published with it', async () => {
+  it('loads from all three entry points and parses the bundled examples', async () => {
     writeFileSync(
       inProject('entries.js'),
       `import { createRollgateClient, loadSpecs, checkTarget } from 'rollgate';
@@ -207,7 +207,7 @@ describe('the installed library', () => {
     expect(seen.workflowBundle).toBe(join(installed, 'dist', 'workflow-bundle.js'));
   });
 
-  it('has types that hold what the docs show, and refuse what is wrong', async () => {
+  it('has types that accept the documented examples and reject misuse', async () => {
     const examples = [...textOf('docs/library.md').matchAll(/```ts\n([^]*?)```/g)].map(
       ([, code = '']) => code,
     );
@@ -228,16 +228,16 @@ describe('the installed library', () => {
   });
 });
 
-describe('the programs for other machines', () => {
+describe('the host scripts', () => {
   const module = (path: string) =>
     import(pathToFileURL(join(installed, 'dist', path)).href) as Promise<unknown>;
 
-  it('lie beside the modules that send them, whole and readable for a shell', async () => {
+  it('are published unchanged next to their modules and have valid shell syntax', async () => {
     const { program } = (await module('shell/load-script.js')) as { program: typeof Program };
     const programs = files().filter((path) => path.endsWith('.sh') && path.startsWith('dist/'));
-    const sources = scriptDirectories.flatMap((room) =>
-      readdirSync(join(root, room), { recursive: true, encoding: 'utf8' }).map(
-        (path) => `dist/${room}/${path}`,
+    const sources = scriptDirectories.flatMap((directory) =>
+      readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' }).map(
+        (path) => `dist/${directory}/${path}`,
       ),
     );
     expect(programs.sort()).toEqual(sources.filter((path) => path.endsWith('.sh')).sort());
@@ -251,7 +251,7 @@ describe('the programs for other machines', () => {
   });
 });
 
-describe('the plugin that the docs show', () => {
+describe('the example plugin from the docs', () => {
   const states = new Map([
     ['n-1', 'ready'],
     ['n-2', 'ready'],
@@ -291,9 +291,9 @@ describe('the plugin that the docs show', () => {
   });
   afterAll(() => balancer.close());
 
-  routerContract('it', () => Promise.resolve({ cluster, create }));
+  routerContract('the example router', () => Promise.resolve({ cluster, create }));
 
-  it('has errors that rollgate knows, though they are of another copy of it', async () => {
+  it('throws errors that rollgate recognizes, although they come from another installation', async () => {
     const [node] = cluster.nodes;
     if (!node) throw new Error('no node');
     const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
@@ -307,7 +307,7 @@ describe('the plugin that the docs show', () => {
     });
   });
 
-  it('is known to the installed program', async () => {
+  it('loads in the installed CLI', async () => {
     const { code, stdout } = await rollgate('schema', 'Cluster', '--plugin', file);
     expect(code).toBe(0);
     expect(stdout).toContain('load balancer admin API');

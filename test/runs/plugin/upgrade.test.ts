@@ -14,7 +14,7 @@ import { toldOf } from '../../machines/upgrade.js';
 const plugin = inCheckout('test/support/plugin/shelf.mjs');
 const script = inCheckout('lab/shelf/node.sh');
 
-/** The file of a cluster whose system, hosts and router are the plugin's, as its user has it. */
+/** Writes and loads a cluster file that uses the plugin's system, host and router. */
 async function clusterOfPlugin(cluster: ClusterSpec, directory: string): Promise<ClusterSpec> {
   const { name, ...rest } = cluster;
   const doors = join(directory, 'doors');
@@ -36,7 +36,7 @@ async function clusterOfPlugin(cluster: ClusterSpec, directory: string): Promise
   return read;
 }
 
-it('a system, a host and a router of a plugin go through a whole run, with its probe', async () => {
+it("completes a run with a probe, using a plugin's system, host and router", async () => {
   const loads = join(tmpdir(), `rollgate-plugin-loads-${process.pid}`);
   const { state } = await runOn(
     {
@@ -72,7 +72,7 @@ it('a system, a host and a router of a plugin go through a whole run, with its p
         const doors = readFileSync(join(sample.directory, 'doors.log'), 'utf8').trimEnd().split('\n');
         expect(doors).toHaveLength(6);
         for (const [i, line] of doors.entries()) {
-          // One at a time: each is open again before the next is closed.
+          // Each node must be back in service before the next one is drained.
           if (i % 2 === 1) expect(line).toBe(doors[i - 1]?.replace('closed', 'open'));
         }
       },

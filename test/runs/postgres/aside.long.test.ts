@@ -12,8 +12,8 @@ async function set(sample: SampleCluster, node: string, change: string): Promise
   await sql(sample, node, 'SELECT pg_reload_conf()');
 }
 
-/** pg-3 follows pg-2, and pg-4 applies late. */
-async function setAside(sample: SampleCluster): Promise<ClusterSpec> {
+/** Makes pg-3 a cascading replica of pg-2, and pg-4 a delayed replica. */
+async function configureReplicas(sample: SampleCluster): Promise<ClusterSpec> {
   const [seen] = await sql<{ conninfo: string }>(
     sample,
     'pg-3',
@@ -38,10 +38,10 @@ const followersOf = async (sample: SampleCluster, node: string): Promise<string[
     )
   ).map((r) => r.name);
 
-it('R-ROLL-1: a delayed replica and one that follows another are upgraded, never promoted, and stay as they are', async () => {
+it('R-ROLL-1: upgrades delayed and cascading replicas without promoting or reconfiguring them', async () => {
   const { state } = await runScenario({
     sample: { nodes: 4 },
-    before: setAside,
+    before: configureReplicas,
     after: async ({ sample }, { state: ended }) => {
       expect(failedWith(ended)).toBeUndefined();
       expect((await inspectNodes(sample)).map((n) => [n.version, n.primary])).toEqual([
@@ -57,7 +57,7 @@ it('R-ROLL-1: a delayed replica and one that follows another are upgraded, never
         "SELECT current_setting('recovery_min_apply_delay') AS delay",
       );
       expect(kept?.delay).toBe(delay);
-      // What the new primary writes arrives there in the end: no part of the log was lost on the way.
+      // A write on the new primary must reach the delayed replica, which proves that it missed no WAL.
       await sql(sample, 'pg-2', 'CREATE TABLE arrived ()');
       await until('pg-4 has what pg-2 wrote', async () => {
         const [seen] = await sql<{ there: boolean }>(

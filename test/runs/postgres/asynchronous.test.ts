@@ -3,7 +3,7 @@ import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { createBench, type Bench } from '../../support/postgres/bench.js';
 import { outcomeOf, failedWith } from '../../../core/index.js';
 
-const window = 'asynchronous-replication';
+const risk = 'asynchronous-replication';
 
 let bench: Bench;
 beforeAll(async () => {
@@ -11,8 +11,8 @@ beforeAll(async () => {
 });
 afterAll(() => bench.close());
 
-describe('R-PLAN-2: a cluster whose commits wait for no replica', () => {
-  it('is refused by name, and nothing is changed', async () => {
+describe('R-PLAN-2: a cluster with asynchronous replication', () => {
+  it('is rejected with the name of the risk, and is left unchanged', async () => {
     const before = await inspectNodes(bench.sample);
     expect(before.map((n) => n.synchronousStandbyNames)).toEqual(['', '', '']);
 
@@ -24,8 +24,8 @@ describe('R-PLAN-2: a cluster whose commits wait for no replica', () => {
       {
         code: 'PG_ASYNCHRONOUS',
         node: 'pg-1',
-        acceptAs: window,
-        remedy: expect.stringContaining(window) as string,
+        acceptAs: risk,
+        remedy: expect.stringContaining(risk) as string,
       },
     ]);
     expect(failedWith(state)?.code).toBe('PLAN_REFUSED');

@@ -8,8 +8,8 @@ import { createLocalHost } from '../../../hosts/local/host.js';
 
 const node = 'pg-1';
 
-/** An updater that knows nothing of the run: stop, swap, start. */
-async function updateByOthers({ cluster }: SampleCluster): Promise<void> {
+/** Stops, upgrades and starts the node, like an external tool that is unaware of the run. */
+async function updateExternally({ cluster }: SampleCluster): Promise<void> {
   const [host, spec] = [createLocalHost(), nodeSpec(cluster, node)];
   const launch = sampleLaunch(spec);
   await host(spec).lifecycle.stop(launch, { timeoutMs: 60_000, pollMs: 20 }, sampleContext);
@@ -17,13 +17,13 @@ async function updateByOthers({ cluster }: SampleCluster): Promise<void> {
   await host(spec).lifecycle.start(launch, sampleContext);
 }
 
-it('R-ROLL-4, 6, 7: the primary is drained, updated by others, and rejoins as a replica', async () => {
+it('R-ROLL-4, 6, 7: the primary is drained, updated externally, and rejoins as a replica', async () => {
   const during = async ({ client, sample, cluster, until }: ScenarioContext): Promise<void> => {
     const { nodes } = await until('drained', (s) => drainedIn(s) === node);
     expect(nodes.map((n) => n.roleAfter)).toEqual(['replica', 'primary', 'replica']);
-    // A script that was interrupted asks again.
+    // An interrupted script may repeat the request.
     await client.drain({ cluster, node });
-    await updateByOthers(sample);
+    await updateExternally(sample);
     const state = await client.rejoin(cluster.name, node);
     expect(outcomeOf(state)).toBe('completed');
     await client.rejoin(cluster.name, node);
@@ -34,10 +34,10 @@ it('R-ROLL-4, 6, 7: the primary is drained, updated by others, and rejoins as a 
       start: (client, cluster) => client.drain({ cluster, node }),
     },
     {
-      // The worker dies on both sides of the wait.
+      // Kill the worker once before and once after the wait for the external update.
       faults: [
         { activity: 'drainNode', nth: 1, at: 'after' },
-        // In prepare, before and after the switchover, and now.
+        // The first three calls are in the prepare step, and before and after the switchover.
         { activity: 'proveReplication', nth: 4, at: 'before' },
       ],
       during,

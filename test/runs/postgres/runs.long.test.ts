@@ -12,7 +12,7 @@ import { runScenario, type ScenarioContext } from '../../../lab/scenario/run.js'
 import { connectTemporal } from '../../../temporal/connection.js';
 import { sql } from '../../support/postgres/lag.js';
 
-/** The whole history with its payloads as plain text. */
+/** Returns the workflow history with its payloads decoded. */
 async function historyOf(workflowId: string): Promise<string> {
   const { connection, namespace } = await connectTemporal();
   try {
@@ -29,8 +29,8 @@ async function historyOf(workflowId: string): Promise<string> {
 const versionsNow = async (context: ScenarioContext): Promise<string[]> =>
   (await inspectNodes(context.sample)).map((n) => n.version);
 
-describe('R-SAGA-4: a bad target goes back to the former version, and no write is lost', () => {
-  it('a target that dies', async () => {
+describe('R-SAGA-4: a failed upgrade is rolled back or retried without losing writes', () => {
+  it('rolls back if the target version crashes', async () => {
     let versions: string[] = [];
     const { state } = await runScenario({
       before: (sample) => withBrokenTarget(sample.cluster, sample.directory, 'dies'),
@@ -46,11 +46,11 @@ describe('R-SAGA-4: a bad target goes back to the former version, and no write i
     expect(state.borrowed).toEqual([]);
   });
 
-  it('onFailure wait: retry after the cause is gone', async () => {
+  it('onFailure wait: a retry succeeds after the cause is fixed', async () => {
     const { state } = await runScenario({
       upgrade: { onFailure: 'wait', approvals: { before: ['switchover'] }, timeouts: { gate: '2s' } },
       during: async ({ sample, handle, until }) => {
-        // No node is stopped while it waits.
+        // All nodes are running while the run waits for approval.
         const { plan } = await until('it waits', (s) => waitsFor(s) !== undefined);
         const replicas = ['pg-2', 'pg-3'];
         for (const id of replicas) await sql(sample, id, 'SELECT pg_wal_replay_pause()');
@@ -66,7 +66,7 @@ describe('R-SAGA-4: a bad target goes back to the former version, and no write i
   });
 });
 
-it('R-SAGA-4: an upgrade that has completed is taken back by a run of its own, and no write is lost', async () => {
+it('R-SAGA-4: a separate run rolls back a completed upgrade without losing writes', async () => {
   let back: RunState | undefined;
   let versions: string[] = [];
   await runScenario({
@@ -82,13 +82,13 @@ it('R-SAGA-4: an upgrade that has completed is taken back by a run of its own, a
 });
 
 describe('R-SPEC-3: secrets', () => {
-  it('are in no history, log, metric, report or error', async () => {
+  it('appear in no history, log, metric, report or error', async () => {
     let secrets: string[] = [];
     let places: string[] = [];
     await runScenario({
       upgrade: { onFailure: 'wait', timeouts: { gate: '2s' } },
       during: async ({ sample, handle, until }) => {
-        // An error on the way: the password is changed under the run, and put back.
+        // Provoke an error by changing the password during the run, then restore it.
         const password = sample.connection('pg-1').password;
         await until('a replica is done', (s) => s.nodes.some((n) => n.status === 'complete'));
         await sql(sample, 'pg-1', `ALTER ROLE rollgate PASSWORD 'another-${password.slice(0, 6)}'`);
@@ -105,7 +105,7 @@ describe('R-SPEC-3: secrets', () => {
         await client.end();
         const state = await until(
           'it went on or is blocked',
-          // Without a primary that it can ask it goes on by itself.
+          // A run blocked with NO_PRIMARY resumes automatically.
           (s) =>
             s.status.kind === 'ended' ||
             (s.status.kind === 'blocked' && failedWith(s)?.code !== 'NO_PRIMARY'),
@@ -127,7 +127,7 @@ describe('R-SPEC-3: secrets', () => {
     });
     expect(secrets.every((s) => s.length >= 16)).toBe(true);
     expect(places.length).toBeGreaterThan(6);
-    // The grep itself is seen to find: what is no secret is there.
+    // As a control, the search must find a value that is not secret.
     expect(places[0]?.includes('"to":"17.10"')).toBe(true);
     for (const secret of secrets) {
       const forms = [

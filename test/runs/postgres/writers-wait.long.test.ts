@@ -9,13 +9,13 @@ import { runScenario, type Scenario, type ScenarioContext } from '../../../lab/s
 import { sql } from '../../support/postgres/lag.js';
 
 interface Fault extends Pick<Scenario, 'sample' | 'upgrade'> {
-  /** After it no replica can confirm the commits of pg-2. */
+  /** Injects the fault, after which no replica can acknowledge commits on pg-2. */
   set(sample: SampleCluster): Promise<ClusterSpec>;
-  /** What is told as the cause. */
+  /** The cause that the run must report. */
   readonly cause: RegExp;
   during?(sample: SampleCluster, until: ScenarioContext['until']): Promise<void>;
-  /** Needed where the way back needs it as well. */
-  mend?(sample: SampleCluster): Promise<unknown>;
+  /** Removes the fault, if it would also block the rollback. */
+  repair?(sample: SampleCluster): Promise<unknown>;
 }
 
 const replicas = ['pg-2', 'pg-3'];
@@ -26,7 +26,7 @@ const rulesOf = ({ directory }: SampleCluster, node: string): string =>
 const passwords = ({ directory }: SampleCluster): string => join(directory, 'replication.pgpass');
 
 const faults: Readonly<Record<string, Fault>> = {
-  'its pg_hba.conf lets no replica in': {
+  'pg_hba.conf rejects all replicas': {
     async set(sample) {
       for (const id of replicas) {
         const rules = await readFile(rulesOf(sample, id), 'utf8');
@@ -36,26 +36,26 @@ const faults: Readonly<Record<string, Fault>> = {
       return sample.cluster;
     },
     cause: /no pg_hba\.conf entry for replication/,
-    async mend(sample) {
+    async repair(sample) {
       for (const id of replicas) {
         await appendFile(rulesOf(sample, id), 'host replication all 127.0.0.1/32 trust\n');
       }
       await reload(sample);
     },
   },
-  'the password file knows only the first primary': {
+  'the password file covers only the old primary': {
     async set(sample) {
       const lines = await readFile(passwords(sample), 'utf8');
       await writeFile(passwords(sample), lines.replace('*:*', nodeSpec(sample.cluster, 'pg-1').address));
       return sample.cluster;
     },
     cause: /no password supplied/,
-    async mend(sample) {
+    async repair(sample) {
       const lines = await readFile(passwords(sample), 'utf8');
       await writeFile(passwords(sample), lines.replace(nodeSpec(sample.cluster, 'pg-1').address, '*:*'));
     },
   },
-  'somebody gives the rule back by hand, and who is to confirm them is not in the cluster file': {
+  'an operator restores a synchronous standby name that is not in the cluster file': {
     sample: { synchronous: 'FIRST 1 ("pg-3")' },
     upgrade: { accept: ['sole-synchronous-replica-down', 'replicas-left-out'] },
     set: ({ cluster }) =>
@@ -71,8 +71,8 @@ const faults: Readonly<Record<string, Fault>> = {
   },
 };
 
-describe('R-SAGA-7: commits that wait for nobody after a switchover that was not tried before', () => {
-  it.each(Object.entries(faults))('%s: it is named, and a rollback ends it', async (_, fault) => {
+describe('R-SAGA-7: commits stall after a switchover without preflight checks', () => {
+  it.each(Object.entries(faults))('%s: reports the cause, and a rollback resolves it', async (_, fault) => {
     const { state } = await runScenario({
       env: { ROLLGATE_PLUGINS: inCheckout('test/support/plugin/unchecked.mjs') },
       sample: fault.sample,
@@ -89,7 +89,7 @@ describe('R-SAGA-7: commits that wait for nobody after a switchover that was not
         await handle.rollback({ by: 'the test', reason: 'writes first' });
         await until('writes pass', (s) => s.stall === undefined);
         await sql(sample, 'pg-2', 'CREATE TABLE passes ()');
-        await fault.mend?.(sample);
+        await fault.repair?.(sample);
         const { status } = await handle.status();
         if (status.kind === 'blocked') await handle.retry({ by: 'the test' });
       },
@@ -99,7 +99,7 @@ describe('R-SAGA-7: commits that wait for nobody after a switchover that was not
     expect(state.borrowed).toEqual([]);
   });
 
-  it('somebody lets them wait for a name that nobody has: the run does not end so, and goes back', async () => {
+  it('a nonexistent synchronous standby keeps the run from finishing, but not from rolling back', async () => {
     const { state } = await runScenario({
       upgrade: { onFailure: 'wait', approvals: { before: ['finish'] } },
       during: async ({ sample, handle, until }) => {

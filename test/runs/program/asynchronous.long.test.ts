@@ -5,7 +5,7 @@ import { runOn } from '../../../lab/scenario/run.js';
 import { toldOf } from '../../machines/upgrade.js';
 import { createValkeyReplication } from '../../support/valkey-replication.js';
 
-it('R-OWN-1: a Valkey whose replicas have to be told of their primary goes a version up and back, and loses no write', async () => {
+it('R-OWN-1: upgrades and rolls back Valkey, repointing its replicas, without losing writes', async () => {
   let needReplicas: (count: number) => Promise<void>;
   const { state } = await runOn(
     {
@@ -63,6 +63,7 @@ it('R-OWN-1: a Valkey whose replicas have to be told of their primary goes a ver
   expect(state.switchovers.map((s) => s.result)).toEqual(['done', 'done']);
   expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });
   expect(state.writes?.acknowledged).toBeGreaterThan(100);
-  // The replica that stood by in each move. No node has started as a second primary, though none had `replicaof` in its file.
+  // Only the uninvolved replica is repointed in each switchover. No node started as a second primary,
+  // although none had `replicaof` in its configuration file.
   expect(state.timeline.filter((e) => e.text.includes('was configured to replicate'))).toHaveLength(2);
 });

@@ -11,7 +11,7 @@ async function listOf(sample: ShelfCluster, node: NodeId, list: 'members' | 'vot
   return (new RegExp(`^${list}=(.*)$`, 'm').exec(status)?.[1] ?? '').split(',').sort();
 }
 
-it('R-ROLL-11, R-OWN-1: new nodes of a service take the place of old ones, which stay out', async () => {
+it('R-ROLL-11, R-OWN-1: new nodes replace the old ones, which do not rejoin', async () => {
   const { state } = await runShelfScenario({
     sample: { spares: 3 },
     upgrade: strategy,
@@ -25,7 +25,7 @@ it('R-ROLL-11, R-OWN-1: new nodes of a service take the place of old ones, which
         '',
         '',
       ]);
-      // Somebody starts one of them again.
+      // Simulate an operator who restarts a removed node.
       await sample.node('n1', 'start');
       for (let i = 0; i < 20; i++) await sample.admin('n5', 'put', 'a', `${i}`);
       expect(await listOf(sample, 'n5', 'members')).toEqual(fresh);
@@ -39,13 +39,13 @@ it('R-ROLL-11, R-OWN-1: new nodes of a service take the place of old ones, which
   expect(added).toHaveLength(7);
 });
 
-it('R-SAGA-5, R-OWN-1: on the way back old nodes join again on the data that they have left with', async () => {
+it('R-SAGA-5, R-OWN-1: a rollback rejoins the old nodes with their previous data', async () => {
   const { state } = await runShelfScenario({
     sample: { spares: 3 },
     upgrade: { ...strategy, approvals: { before: ['finish'] } },
     during: async ({ sample, until, handle }) => {
       await until('all have come', (s) => waitsFor(s)?.step === 'finish');
-      // Clients of the old nodes have found the new ones.
+      // The probe's clients must have moved from the old nodes to the new ones.
       const written = async () => (await sample.admin('n4', 'list', 'rollgate/ledger/')).length;
       const before = await written();
       await expect.poll(written, { timeout: 100_000, interval: 500 }).toBeGreaterThan(before);

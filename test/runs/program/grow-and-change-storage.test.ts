@@ -17,8 +17,8 @@ const faults = everyReply({
   ],
 });
 
-/** Between the two comparisons of n3 the adapter waits for the hand that alters the new copy. */
-const waitingForTheHand = `if [ "$verb $ROLLGATE_NODE" = 'feed n3' ]; then
+/** Pauses the adapter between the two comparisons of n3, until the test has corrupted the new copy. */
+const waitForCorruption = `if [ "$verb $ROLLGATE_NODE" = 'feed n3' ]; then
   touch "$0.waits"
   while [ -e "$0" ] && [ ! -e "$0.altered" ]; do sleep 0.1; done
 fi`;
@@ -49,7 +49,7 @@ it(
       faults,
       before: async (sample) => {
         await sample.admin('n1', 'put', 'color', 'green');
-        return adapterWith(sample, waitingForTheHand);
+        return adapterWith(sample, waitForCorruption);
       },
       during: async (context) => {
         const { sample, until } = context;

@@ -6,48 +6,49 @@ import { isOver, outcomeOf } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import { toldOf } from '../../machines/upgrade.js';
 
-/** What an adapter does instead of its work; `$real` is the good one. */
-const moods = {
+/** These scripts replace the adapter's normal behavior. `$real` is the working adapter. */
+const faults = {
   silent: 'exec sleep 60',
   endless: 'exec yes',
   noisy: 'echo "this is no JSON"; exec $real "$verb"',
   dies: 'kill -9 $$',
-  'speaks for another cluster of one node': `$real "$verb" | if [ "$ROLLGATE_NODE" = n2 ]; then sed 's/"cluster": "[^"]*"/"cluster": "another"/'; else cat; fi`,
+  'reports a wrong cluster ID for one node': `$real "$verb" | if [ "$ROLLGATE_NODE" = n2 ]; then sed 's/"cluster": "[^"]*"/"cluster": "another"/'; else cat; fi`,
   'calls every node the primary': `$real "$verb" | sed 's/"role": "[a-z]*"/"role": "primary"/'`,
 };
 
-it('R-OWN-1: an adapter that lies, hangs or dies in mid-run holds the run, and harms nothing', async () => {
-  let mood = '';
+it('R-OWN-1: an adapter that misreports, hangs or crashes blocks the run without causing damage', async () => {
+  let faultFile = '';
   const held: { from: string; to: string }[] = [];
   const { state } = await runShelfScenario({
     upgrade: { onFailure: 'wait' },
     before: ({ cluster, directory }) => {
       const adapter = join(directory, 'adapter');
-      mood = join(directory, 'mood');
-      writeFileSync(mood, '');
+      faultFile = join(directory, 'mood');
+      writeFileSync(faultFile, '');
       const [good = '', program = ''] = cluster.settings['adapter'] as string[];
       writeFileSync(
         adapter,
-        `#!/bin/bash\nreal="${good} ${program}" verb=$1\n. ${mood}\nexec $real "$verb"\n`,
+        `#!/bin/bash\nreal="${good} ${program}" verb=$1\n. ${faultFile}\nexec $real "$verb"\n`,
       );
       chmodSync(adapter, 0o755);
       return { ...cluster, settings: { ...cluster.settings, adapter: [adapter] } };
     },
     during: async ({ until, handle }) => {
       await until('the first node is being replaced', (s) => s.nodes.some((n) => n.status !== 'pending'));
-      for (const script of Object.values(moods)) {
-        writeFileSync(mood, `${script}\nexit\n`);
-        // What was seen just before may still be acted on.
+      for (const script of Object.values(faults)) {
+        writeFileSync(faultFile, `${script}\nexit\n`);
+        // The run may still act on an observation made just before the fault.
         await delay(1200);
         const from = new Date().toISOString();
         await delay(1300);
         held.push({ from, to: new Date().toISOString() });
-        writeFileSync(mood, '');
+        writeFileSync(faultFile, '');
         await delay(700);
       }
-      // What no gate can wait for asks an operator.
-      const asks = () => until('the run asks, or is over', (s) => s.status.kind === 'blocked' || isOver(s));
-      while ((await asks()).status.kind === 'blocked') {
+      // A failure outside a gate blocks the run until an operator retries.
+      const blockedOrOver = () =>
+        until('the run asks, or is over', (s) => s.status.kind === 'blocked' || isOver(s));
+      while ((await blockedOrOver()).status.kind === 'blocked') {
         await handle.retry({ by: 'the test', reason: 'the adapter is itself again' });
         await delay(500);
       }
@@ -61,7 +62,7 @@ it('R-OWN-1: an adapter that lies, hangs or dies in mid-run holds the run, and h
       expect(begun.filter((e) => held.some(({ from, to }) => from < e.at && e.at < to))).toEqual([]);
       for (const { id } of cluster.nodes) {
         expect(await sample.admin(id, 'status')).toContain('version=2.0.0\n');
-        // Nobody was stopped but the node whose turn it was, once.
+        // Each node must have been restarted exactly once.
         const log = readFileSync(join(sample.directory, id, 'log'), 'utf8');
         expect(log.match(/serves clients/g)).toHaveLength(2);
       }

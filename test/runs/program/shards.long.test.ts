@@ -9,7 +9,7 @@ async function expectVersion(sample: ShelfCluster, version: string): Promise<voi
     expect(await sample.admin(id, 'status')).toContain(`version=${version}\n`);
 }
 
-it('R-OWN-3: two shards go to 2.0.0 and back, each with its own switchovers and proof', async () => {
+it('R-OWN-3: upgrades and rolls back two shards, with separate switchovers and write ledgers', async () => {
   const { state } = await runShelfScenario({
     sample: { shards: 2 },
     upgrade: { soak: '0ms', approvals: { before: ['finish'] } },

@@ -4,7 +4,7 @@ import { createValkeyCluster } from '../../../lab/valkey/cluster.js';
 import { valkeyUpgrade } from '../../../lab/valkey/upgrade.js';
 import { expectRolled } from '../../support/valkey.js';
 
-it('R-OWN-1, R-PROOF-2: two shards of Valkey Cluster go from 9.0 to 9.1, each with its own account of writes', async () => {
+it('R-OWN-1, R-PROOF-2: upgrades two Valkey Cluster shards to 9.1, with separate write ledgers', async () => {
   await runOn(
     {
       make: (where) => createValkeyCluster({ ...where, shards: 2, nodesEach: 2 }),

@@ -8,7 +8,7 @@ import { startBrowser } from '../../../lab/browser.js';
 import { pages } from '../../unit/report/pages.js';
 
 const [green, red, blue] = ['rgb(19, 121, 91)', 'rgb(179, 38, 30)', 'rgb(36, 86, 199)'];
-/** By the colour of its outcome. */
+/** Each sample page with the expected color of its outcome badge. */
 const badges: readonly (readonly [keyof typeof pages, string])[] = [
   ['a run', green],
   ['a run that failed', red],
@@ -20,8 +20,8 @@ const badges: readonly (readonly [keyof typeof pages, string])[] = [
   ['a train that is halted', red],
 ];
 
-/** Asked in the page, of which the compiler knows nothing. */
-const look = `(() => {
+/** This script runs in the browser. It is a string because the DOM types are not available here. */
+const measurePage = `(() => {
   const find = (selector) => document.querySelector(selector);
   const { fontFamily, fontSize } = getComputedStyle(find('h1'));
   const { left, width } = find('main').getBoundingClientRect();
@@ -42,33 +42,36 @@ describe('R-PROOF-1: report.html in a browser', () => {
   });
   afterAll(() => browser?.close());
 
-  test.each(badges)('%s: it has its styles, fits, and asks for nothing', async (name, badge) => {
-    const file = join(mkdtempSync(join(tmpdir(), 'report-')), 'report.html');
-    writeFileSync(file, pages[name]);
-    const url = pathToFileURL(file).href;
-    const page = await browser?.newPage();
-    if (!page) throw new Error('there is no browser');
-    const said: string[] = [];
-    page.on('console', (message) => said.push(message.text()));
-    page.on('pageerror', (error) => said.push(String(error)));
-    page.on('request', (request) => {
-      if (request.url() !== url && !request.url().startsWith('data:')) said.push(request.url());
-    });
-
-    await page.goto(url);
-    for (const [width, size, padding] of [
-      [1200, '30px', '28px 20px 56px'],
-      [400, '24px', '18px 12px 40px'],
-    ] as const) {
-      await page.setViewport({ width, height: 900 });
-      expect(await page.evaluate(look), `${width} pixels wide`).toEqual({
-        heading: ['system-ui', size],
-        margins: ['0px', padding],
-        badge,
-        centred: true,
-        tooWide: [],
+  test.each(badges)(
+    '%s: is styled, fits the viewport, and makes no network requests',
+    async (name, badge) => {
+      const file = join(mkdtempSync(join(tmpdir(), 'report-')), 'report.html');
+      writeFileSync(file, pages[name]);
+      const url = pathToFileURL(file).href;
+      const page = await browser?.newPage();
+      if (!page) throw new Error('there is no browser');
+      const problems: string[] = [];
+      page.on('console', (message) => problems.push(message.text()));
+      page.on('pageerror', (error) => problems.push(String(error)));
+      page.on('request', (request) => {
+        if (request.url() !== url && !request.url().startsWith('data:')) problems.push(request.url());
       });
-    }
-    expect(said).toEqual([]);
-  });
+
+      await page.goto(url);
+      for (const [width, size, padding] of [
+        [1200, '30px', '28px 20px 56px'],
+        [400, '24px', '18px 12px 40px'],
+      ] as const) {
+        await page.setViewport({ width, height: 900 });
+        expect(await page.evaluate(measurePage), `${width} pixels wide`).toEqual({
+          heading: ['system-ui', size],
+          margins: ['0px', padding],
+          badge,
+          centred: true,
+          tooWide: [],
+        });
+      }
+      expect(problems).toEqual([]);
+    },
+  );
 });

@@ -42,7 +42,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-it('R-SAFE-1: with an API key and a certificate, where search attributes may be neither listed nor added, a run goes its way', async () => {
+it('R-SAFE-1: completes a run with an API key and mTLS, without access to search attributes', async () => {
   const upgrade = { name: 'u', to: '2.0.0', soak: '500ms', onFailure: 'rollback', probe: { enabled: false } };
   const stage: Stage<ShelfCluster> = {
     make: (where) => createShelfCluster(where),

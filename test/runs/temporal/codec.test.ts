@@ -9,20 +9,20 @@ import { createShelfCluster } from '../../../lab/shelf/cluster.js';
 import { toldOf } from '../../machines/upgrade.js';
 import { temporalAddress } from '../../support/client/temporal.js';
 
-/** What a history says of a run: of each payload how it is encoded, and the message of each failure. */
+/** Collects the payload encodings and failure messages in a workflow history. */
 function readable(value: unknown, found = { encodings: new Set<string>(), messages: new Set<string>() }) {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return found;
   const { metadata, message } = value as { metadata?: { encoding?: Uint8Array } | null; message?: unknown };
   if (metadata?.encoding) found.encodings.add(Buffer.from(metadata.encoding).toString());
   if (typeof message === 'string') found.messages.add(message);
   for (const [name, part] of Object.entries(value)) {
-    // Temporal searches by the former, and names patches of the workflow code in the latter.
+    // Search attributes and patch markers do not pass through the codec, because Temporal reads them.
     if (name !== 'searchAttributes' && name !== 'markerRecordedEventAttributes') readable(part, found);
   }
   return found;
 }
 
-it('R-SAFE-1: with a codec Temporal holds no readable payload and no message of a failure', async () => {
+it('R-SAFE-1: with a codec, Temporal stores no readable payload or failure message', async () => {
   const upgradeTo = (cluster: string, to: string): RollingUpgradeSpec =>
     RollingUpgradeSpec.parse({ name: 'u', cluster, to, soak: '500ms', probe: { enabled: false } });
   await runOn(

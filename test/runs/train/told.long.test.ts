@@ -13,14 +13,14 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { freePort } from '../../../lab/free-port.js';
 import { temporalAddress } from '../../support/client/temporal.js';
 
-const patiently = { timeout: 180_000, interval: 500 };
+const polling = { timeout: 180_000, interval: 500 };
 
-it('R-TRAIN-4: a halt reaches a webhook and the metrics, by the commands that people type', async () => {
+it('R-TRAIN-4: a train run from the CLI reports a halt to a webhook and in the metrics', async () => {
   const cwd = await mkdtemp(join(tmpdir(), 'rollgate-told-'));
-  const [hook, metrics, nobody] = [await freePort(), await freePort(), await freePort()];
-  const told: TrainMessage[] = [];
+  const [hook, metrics, closedPort] = [await freePort(), await freePort(), await freePort()];
+  const messages: TrainMessage[] = [];
   const receiver = createServer((request, response) => {
-    void json(request).then((message) => response.end(String(told.push(message as TrainMessage))));
+    void json(request).then((message) => response.end(String(messages.push(message as TrainMessage))));
   });
   await once(receiver.listen(hook, '127.0.0.1'), 'listening');
   const name = `t-${randomUUID().slice(0, 8)}`;
@@ -35,7 +35,7 @@ metadata: { name: ${name} }
 spec:
   system: postgres
   settings: { user: postgres }
-  nodes: [{ id: gone, address: '127.0.0.1:${nobody}', host: { kind: local, directory: ${cwd}/gone } }]
+  nodes: [{ id: gone, address: '127.0.0.1:${closedPort}', host: { kind: local, directory: ${cwd}/gone } }]
 `;
   await writeFile(join(cwd, 'train.yaml'), documents);
   const env = { ...process.env, TEMPORAL_ADDRESS: temporalAddress(), HOOK: `http://127.0.0.1:${hook}/` };
@@ -63,19 +63,21 @@ spec:
     return /^rollgate_trains\{.*status="halted".*\} (\d+)$/m.exec(text)?.[1];
   };
 
-  await expect.poll(halted, patiently).toBe('0');
+  await expect.poll(halted, polling).toBe('0');
   await expect(rollgate('worker', '--metrics', `127.0.0.1:${metrics}`)).rejects.toMatchObject({
     code: 2,
     stderr: expect.stringContaining(`metrics on 127.0.0.1:${metrics}`) as string,
   });
   await rollgate('start', '-f', 'train.yaml');
-  await expect.poll(halted, patiently).toBe('1');
-  await expect.poll(() => told.map((m) => m.kind), patiently).toEqual(['halted']);
-  expect(told[0]?.text).toContain(`refused for ${name}`);
-  expect(told[0]?.commands).toContain(`rollgate train resume ${name}`);
+  await expect.poll(halted, polling).toBe('1');
+  await expect.poll(() => messages.map((m) => m.kind), polling).toEqual(['halted']);
+  expect(messages[0]?.text).toContain(`refused for ${name}`);
+  expect(messages[0]?.commands).toContain(`rollgate train resume ${name}`);
 
   await rollgate('train', 'skip', name, name, '--reason', 'it is gone');
   await rollgate('train', 'resume', name);
-  await expect.poll(() => told.map((m) => m.kind), patiently).toEqual(['halted', 'wave-done', 'ended']);
-  expect(told[2]?.text).toBe(`Release train ${name} finished with skipped clusters (1 cluster: 1 skipped)`);
+  await expect.poll(() => messages.map((m) => m.kind), polling).toEqual(['halted', 'wave-done', 'ended']);
+  expect(messages[2]?.text).toBe(
+    `Release train ${name} finished with skipped clusters (1 cluster: 1 skipped)`,
+  );
 });

@@ -10,7 +10,7 @@ const run = promisify(execFile);
 const buildMs = 900_000;
 
 test.each(usualEtcdVersions)(
-  'etcd %s is prepared with the digest of what is there, and both programs are of that version',
+  'prepares etcd %s with a matching digest and both binaries at that version',
   async (version) => {
     const { directory, sha256 } = await prepareEtcd(version, (line) => console.error(line));
     expect(await digestDirectory(directory)).toBe(sha256);
@@ -23,7 +23,7 @@ test.each(usualEtcdVersions)(
 );
 
 test(
-  'a tool of our own is one program that is named like its folder',
+  'builds a lab tool as one executable named after its directory',
   async () => {
     const { directory, program, sha256 } = await prepareGoTool('linearizability', (line) =>
       console.error(line),
@@ -35,6 +35,6 @@ test(
   buildMs,
 );
 
-test('a tool that is not there is named', async () => {
+test('names a missing tool in the error', async () => {
   await expect(prepareGoTool('no-such-tool')).rejects.toThrow(/programs\/no-such-tool/);
 });

@@ -30,14 +30,14 @@ async function sampleOf(options: EtcdSampleClusterOptions): Promise<EtcdSampleCl
   return sample;
 }
 
-/** A zombie is not: it waits for this test process, which has started it, to notice. */
+/** Returns false for a zombie, which remains until this test process reaps it. */
 const isAlive = async (pid: number): Promise<boolean> => (await processFacts(pid)) !== undefined;
 
 const facts = async (sample: EtcdSampleCluster, node: NodeId) =>
   (await inspectMembers(sample)).find((each) => each.node === node);
 
 test.each(['3.5.35', '3.6.16'] as const)(
-  'a sample cluster on %s is three voters of one cluster that replicate, agree on the version and tell it',
+  'a sample cluster on %s has three voters that replicate and report the same version',
   async (version) => {
     const sample = await sampleOf({ version, spares: ['etcd-4'] });
     const leader = await sample.leader();
@@ -77,7 +77,7 @@ test.each(['3.5.35', '3.6.16'] as const)(
   },
 );
 
-test('a node that is paused is silent until it is resumed; one that is killed comes back with its data', async () => {
+test('a paused node is unresponsive until resumed, and a killed node restarts with its data', async () => {
   const sample = await sampleOf({});
   const leader = await sample.leader();
   const [paused, killed] = sample.cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
@@ -104,7 +104,7 @@ test('a node that is paused is silent until it is resumed; one that is killed co
   await expect.poll(() => sample.get(killed, 'k', { local: true })).toBe('v');
 });
 
-test('R-FORM: a standalone is one member with data, and the other nodes of its cluster file have none', async () => {
+test('R-FORM: a standalone sample has one member with data, and its other nodes are empty', async () => {
   const sample = await sampleOf({ standalone: true, version: '3.6.16' });
   await sample.put('etcd-1', 'k', 'v');
   expect(sample.cluster.nodes.map(({ id }) => id)).toEqual(['etcd-1', 'etcd-2', 'etcd-3']);
@@ -116,14 +116,14 @@ test('R-FORM: a standalone is one member with data, and the other nodes of its c
   await expect.poll(() => sample.get('etcd-1', 'k').catch(() => undefined), { timeout: 10_000 }).toBe('v');
 });
 
-test('a cluster found again by its directory is the same, and destroying it leaves neither process nor file', async () => {
+test('reopens a cluster from its directory and destroys all its processes and files', async () => {
   const sample = await sampleOf({ nodes: 1, name: 'found' });
   const again = await openEtcdSampleCluster(sample.directory);
   expect(again.cluster).toEqual(sample.cluster);
   const specs = await loadSpecs([join(sample.directory, 'cluster.yaml')]);
   expect([...specs.clusters.keys()]).toEqual(['found']);
 
-  // A scratch node such as a run that was killed leaves: below the record of a node, with a process of its own.
+  // Simulate a killed run, which leaves a running scratch node in a node's record directory.
   const scratch = NodeSpec.parse({
     id: 'scratch',
     address: `127.0.0.1:${await freePort()}`,
@@ -157,7 +157,7 @@ test('a cluster found again by its directory is the same, and destroying it leav
   await expect(stat(sample.directory)).rejects.toThrow('ENOENT');
 });
 
-test('a sample cluster does not start in a directory that holds something', async () => {
+test('rejects a directory that is not empty', async () => {
   const sample = await sampleOf({ nodes: 1 });
   await expect(createEtcdSampleCluster({ directory: sample.directory })).rejects.toThrow('is not empty');
   expect(await isAlive(await sample.pid('etcd-1'))).toBe(true);

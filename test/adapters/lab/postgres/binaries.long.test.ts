@@ -17,18 +17,15 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test.each(sampleVersions)(
-  'PostgreSQL %s is prepared with the digest of what is there, and runs',
-  async (version) => {
-    const { directory: artifact, sha256 } = await preparePostgres(version);
-    expect(await digestDirectory(artifact)).toBe(sha256);
-    const nobody = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : {};
-    const { stdout } = await promisify(execFile)(join(artifact, 'bin', 'postgres'), ['--version'], nobody);
-    expect(stdout).toBe(`postgres (PostgreSQL) ${version}\n`);
-  },
-);
+test.each(sampleVersions)('prepares a working PostgreSQL %s with a matching digest', async (version) => {
+  const { directory: artifact, sha256 } = await preparePostgres(version);
+  expect(await digestDirectory(artifact)).toBe(sha256);
+  const nobody = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : {};
+  const { stdout } = await promisify(execFile)(join(artifact, 'bin', 'postgres'), ['--version'], nobody);
+  expect(stdout).toBe(`postgres (PostgreSQL) ${version}\n`);
+});
 
-test('two at once give one artifact; a damaged copy is made again', async () => {
+test('concurrent calls produce one artifact, and a corrupt artifact is recreated', async () => {
   vi.stubEnv('ROLLGATE_PROGRAMS', directory);
   const fresh = async () => {
     vi.resetModules();

@@ -23,7 +23,7 @@ async function sampleOf(version: '17.5' | '17.10', synchronous?: null): Promise<
   return sample;
 }
 
-async function ask<T extends object>(sample: SampleCluster, node: string, sql: string): Promise<T[]> {
+async function query<T extends object>(sample: SampleCluster, node: string, sql: string): Promise<T[]> {
   const client = new Client(sample.connection(node));
   await client.connect();
   try {
@@ -37,30 +37,33 @@ const walSenders =
   'SELECT application_name AS id, state, sync_state AS sync FROM pg_stat_replication ORDER BY 1';
 
 test.each(['17.5', '17.10'] as const)(
-  'a sample cluster on %s has a primary and two replicas that confirm its commits',
+  'a sample cluster on %s has a primary and two synchronous replicas',
   async (version) => {
     const sample = await sampleOf(version);
 
-    expect(await ask(sample, 'pg-1', walSenders)).toEqual([
+    expect(await query(sample, 'pg-1', walSenders)).toEqual([
       { id: 'pg-2', state: 'streaming', sync: 'quorum' },
       { id: 'pg-3', state: 'streaming', sync: 'quorum' },
     ]);
     for (const node of ['pg-1', 'pg-2', 'pg-3']) {
-      const rows = await ask(
+      const rows = await query(
         sample,
         node,
         "SELECT pg_is_in_recovery() AS replica, split_part(current_setting('server_version'), ' ', 1) AS version, current_setting('cluster_name') AS name",
       );
       expect(rows).toEqual([{ replica: node !== 'pg-1', version, name: node }]);
     }
-    await ask(sample, 'pg-1', 'CREATE TABLE t AS SELECT 42 AS n');
+    await query(sample, 'pg-1', 'CREATE TABLE t AS SELECT 42 AS n');
     for (const node of ['pg-2', 'pg-3']) {
-      await until('the row is there', async () => (await ask(sample, node, 'SELECT n FROM t')).length === 1);
+      await until(
+        'the row is there',
+        async () => (await query(sample, node, 'SELECT n FROM t')).length === 1,
+      );
     }
   },
 );
 
-test('a replica on 17.10 follows a primary on 17.5 and applies what it writes', async () => {
+test('a 17.10 replica streams and replays WAL from a 17.5 primary', async () => {
   const sample = await sampleOf('17.5');
   const host = createLocalHost();
   const replace = async (id: string) => {
@@ -76,21 +79,21 @@ test('a replica on 17.10 follows a primary on 17.5 and applies what it writes', 
 
   await replace('pg-2');
   await until('the replica on 17.10 streams from the primary on 17.5', async () => {
-    const rows = await ask<{ id: string; state: string }>(sample, 'pg-1', walSenders);
+    const rows = await query<{ id: string; state: string }>(sample, 'pg-1', walSenders);
     return rows.some(({ id, state }) => id === 'pg-2' && state === 'streaming');
   });
   const versionOf = async (id: string) =>
-    (await ask<{ v: string }>(sample, id, "SELECT current_setting('server_version_num') AS v"))[0]?.v;
+    (await query<{ v: string }>(sample, id, "SELECT current_setting('server_version_num') AS v"))[0]?.v;
   expect([await versionOf('pg-1'), await versionOf('pg-2')]).toEqual(['170005', '170010']);
 
-  await ask(sample, 'pg-1', 'CREATE TABLE mixed AS SELECT generate_series(1, 1000) AS n');
+  await query(sample, 'pg-1', 'CREATE TABLE mixed AS SELECT generate_series(1, 1000) AS n');
   await until('it applies what the primary writes', async () => {
-    const rows = await ask<{ n: string }>(sample, 'pg-2', 'SELECT count(*) AS n FROM mixed');
+    const rows = await query<{ n: string }>(sample, 'pg-2', 'SELECT count(*) AS n FROM mixed');
     return rows[0]?.n === '1000';
   });
 });
 
-test('R-SPEC-3: no password of a sample cluster is in its document, its configuration or its logs', async () => {
+test('R-SPEC-3: no password appears in the cluster file, configuration or logs', async () => {
   const sample = await sampleOf('17.5');
   const { password } = sample.connection('pg-1');
   const passfile = await readFile(join(sample.directory, 'replication.pgpass'), 'utf8');
@@ -110,10 +113,10 @@ test('R-SPEC-3: no password of a sample cluster is in its document, its configur
   expect((await stat(join(sample.directory, 'replication.pgpass'))).mode & 0o777).toBe(0o600);
 });
 
-test('stopped nodes keep their data, and a destroyed cluster leaves neither process nor file', async () => {
+test('stopped nodes keep their data, and a destroyed cluster leaves no processes or files', async () => {
   const sample = await sampleOf('17.5', null);
   const host = createLocalHost();
-  await ask(sample, 'pg-1', 'CREATE TABLE t AS SELECT 1 AS n');
+  await query(sample, 'pg-1', 'CREATE TABLE t AS SELECT 1 AS n');
   await sample.stop();
   for (const node of sample.cluster.nodes) {
     expect(await host(node).lifecycle.status(sampleLaunch(node), sampleContext)).toMatchObject({
@@ -123,7 +126,7 @@ test('stopped nodes keep their data, and a destroyed cluster leaves neither proc
   const [first] = sample.cluster.nodes;
   if (!first) throw new Error('no node');
   await host(first).lifecycle.start(sampleLaunch(first), sampleContext);
-  await until('the row is there', async () => (await ask(sample, 'pg-1', 'SELECT n FROM t')).length === 1);
+  await until('the row is there', async () => (await query(sample, 'pg-1', 'SELECT n FROM t')).length === 1);
   const running = await host(first).lifecycle.status(sampleLaunch(first), sampleContext);
 
   await sample.destroy();

@@ -21,7 +21,7 @@ async function pairOf(options?: SamplePairOptions): Promise<SamplePair> {
   return pair;
 }
 
-async function ask<T extends object>(sample: SampleCluster, node: string, sql: string): Promise<T[]> {
+async function query<T extends object>(sample: SampleCluster, node: string, sql: string): Promise<T[]> {
   const client = new Client(sample.connection(node));
   await client.connect();
   try {
@@ -34,23 +34,23 @@ async function ask<T extends object>(sample: SampleCluster, node: string, sql: s
 const versionAndLevel =
   "SELECT split_part(current_setting('server_version'), ' ', 1) AS version, current_setting('wal_level') AS wal";
 
-test('each side subscribes to the other as the superuser of that other side', async () => {
+test("each cluster can subscribe to the other as the publisher's superuser", async () => {
   const { source, destination, pair } = await pairOf();
   expect(pair).toEqual({ source: source.cluster, destination: destination.cluster });
-  expect(await ask(source, 'pg-1', versionAndLevel)).toEqual([{ version: '17.10', wal: 'logical' }]);
-  expect(await ask(destination, 'new-1', versionAndLevel)).toEqual([{ version: '18.4', wal: 'logical' }]);
+  expect(await query(source, 'pg-1', versionAndLevel)).toEqual([{ version: '17.10', wal: 'logical' }]);
+  expect(await query(destination, 'new-1', versionAndLevel)).toEqual([{ version: '18.4', wal: 'logical' }]);
   expect(source.connection('pg-1').password).not.toBe(destination.connection('new-1').password);
 
   const stream = async (from: [SampleCluster, string], to: [SampleCluster, string], table: string) => {
     const { host, port, user, password, database } = from[0].connection(from[1]);
-    await ask(...from, `CREATE TABLE ${table} (id int PRIMARY KEY)`);
-    await ask(...to, `CREATE TABLE ${table} (id int PRIMARY KEY)`);
-    await ask(...from, `CREATE PUBLICATION p FOR TABLE ${table}`);
+    await query(...from, `CREATE TABLE ${table} (id int PRIMARY KEY)`);
+    await query(...to, `CREATE TABLE ${table} (id int PRIMARY KEY)`);
+    await query(...from, `CREATE PUBLICATION p FOR TABLE ${table}`);
     const conninfo = `host=${host} port=${port} user=${user} password=${password} dbname=${database}`;
-    await ask(...to, `CREATE SUBSCRIPTION s CONNECTION '${conninfo}' PUBLICATION p WITH (origin = none)`);
-    await ask(...from, `INSERT INTO ${table} SELECT generate_series(1, 10)`);
+    await query(...to, `CREATE SUBSCRIPTION s CONNECTION '${conninfo}' PUBLICATION p WITH (origin = none)`);
+    await query(...from, `INSERT INTO ${table} SELECT generate_series(1, 10)`);
     await until(`the rows of ${table} have arrived`, async () => {
-      const [found] = await ask<{ n: string }>(...to, `SELECT count(*) AS n FROM ${table}`);
+      const [found] = await query<{ n: string }>(...to, `SELECT count(*) AS n FROM ${table}`);
       return found?.n === '10';
     });
   };
@@ -58,25 +58,25 @@ test('each side subscribes to the other as the superuser of that other side', as
   await stream([destination, 'new-1'], [source, 'pg-1'], 'back');
 });
 
-test('standbys follow on both sides', async () => {
+test('standbys stream in both clusters', async () => {
   const { source, destination } = await pairOf({ nodes: 2, destinationNodes: 2, version: '17.5' });
   const senders = 'SELECT application_name AS id, state, sync_state AS sync FROM pg_stat_replication';
-  expect(await ask(source, 'pg-1', senders)).toEqual([{ id: 'pg-2', state: 'streaming', sync: 'quorum' }]);
-  expect(await ask(destination, 'new-1', senders)).toEqual([
+  expect(await query(source, 'pg-1', senders)).toEqual([{ id: 'pg-2', state: 'streaming', sync: 'quorum' }]);
+  expect(await query(destination, 'new-1', senders)).toEqual([
     { id: 'new-2', state: 'streaming', sync: 'quorum' },
   ]);
-  expect(await ask(source, 'pg-2', versionAndLevel)).toEqual([{ version: '17.5', wal: 'logical' }]);
-  expect(await ask(destination, 'new-2', versionAndLevel)).toEqual([{ version: '18.4', wal: 'logical' }]);
+  expect(await query(source, 'pg-2', versionAndLevel)).toEqual([{ version: '17.5', wal: 'logical' }]);
+  expect(await query(destination, 'new-2', versionAndLevel)).toEqual([{ version: '18.4', wal: 'logical' }]);
 });
 
-test('both sides are gone when a pair is destroyed', async () => {
+test('destroying a pair stops both clusters', async () => {
   const pair = await createSamplePair();
   await pair.destroy();
-  await expect(ask(pair.source, 'pg-1', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
-  await expect(ask(pair.destination, 'new-1', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
+  await expect(query(pair.source, 'pg-1', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
+  await expect(query(pair.destination, 'new-1', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
 });
 
-test('nothing is left of a pair of which one side cannot be made', async () => {
+test('cleans up if one of the clusters cannot be created', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-pair-'));
   await chmod(directory, 0o755);
   vi.stubEnv('TMPDIR', directory);

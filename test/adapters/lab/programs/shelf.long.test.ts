@@ -5,8 +5,8 @@ import { inCheckout } from '../../../../lab/checkout.js';
 
 const run = promisify(execFile);
 
-it('R-MIG-6: the tests of the storage engines of the sample service pass', { timeout: 300_000 }, async () => {
-  // Built as the lab builds it, so that Go has its libraries compiled already.
+it("R-MIG-6: the sample service's storage engine tests pass", { timeout: 300_000 }, async () => {
+  // Use the lab's build flags so that Go reuses its build cache.
   const args = ['test', '-count=1', '-trimpath', '-vet=off', '-tags=release2', '-v', '-run=TestStorage', '.'];
   const { stdout } = await run('go', args, {
     cwd: inCheckout('lab/programs/shelf'),

@@ -38,21 +38,21 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-interface Given {
+interface MemberOptions {
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** With a configuration file flags do not count. */
+  /** The content of the configuration file. If one is given, etcd ignores flags. */
   readonly file?: object;
-  /** Where HTTP is spoken, if not with gRPC. */
+  /** The HTTP port, if it differs from the gRPC port. */
   readonly http?: number;
-  /** Absent: of the version that runs. */
+  /** The etcd binary. Defaults to the artifact of the `running` version. */
   readonly program?: string;
 }
 
-/** A cluster of one that its machine starts in its own way. */
-async function member(
+/** Starts a single-member cluster with a custom service command. */
+async function startMember(
   name: string,
-  { args = [], env = {}, file, http, program }: Given,
+  { args = [], env = {}, file, http, program }: MemberOptions,
 ): Promise<ClusterSpec> {
   const [client, peer] = [await freePort(), await freePort()];
   const artifacts = await Promise.all([running, next].map((version) => prepareEtcd(version)));
@@ -118,10 +118,10 @@ const refusals = async (cluster: ClusterSpec, target: string, by = system): Prom
   return ((await by.rehearse?.(cluster, of, ctx)) ?? []).map((o) => `${o.code} ${o.message}`);
 };
 
-test('R-PLAN-2: a log on another disk is found, and a variable with a value that the next version refuses is named', async () => {
+test('R-PLAN-2: finds a separate WAL directory, and names a variable that the target version rejects', async () => {
   const http = await freePort();
   const env = { ETCD_WAL_DIR: join(directory, 'log'), ETCD_V2_DEPRECATION: 'not-yet' };
-  const cluster = await member('variables', {
+  const cluster = await startMember('variables', {
     env,
     http,
     args: [`--listen-client-http-urls=http://127.0.0.1:${http}`],
@@ -134,7 +134,7 @@ test('R-PLAN-2: a log on another disk is found, and a variable with a value that
     ),
   ]);
 
-  // Clients are told the address of gRPC.
+  // The member advertises its gRPC address to clients.
   const found = await discoverEtcd(new URL(`http://127.0.0.1:${http}`), {}, noSecrets);
   expect(found.nodes).toMatchObject([{ address: `127.0.0.1:${http}`, version: running }]);
   const grpc = (await (
@@ -149,8 +149,8 @@ test('R-PLAN-2: a log on another disk is found, and a variable with a value that
   });
 });
 
-test('R-PLAN-2: a flag that the next version does not know is named, and so is a gateway that is off', async () => {
-  const cluster = await member('flags', { args: ['--enable-v2=false', '--enable-grpc-gateway=false'] });
+test('R-PLAN-2: reports a flag unknown to the target version, and a disabled gateway', async () => {
+  const cluster = await startMember('flags', { args: ['--enable-v2=false', '--enable-grpc-gateway=false'] });
   const { obstacles } = await system.observe(cluster, ctx);
   expect(obstacles[0]).toMatchObject({
     code: 'NO_GATEWAY',
@@ -164,9 +164,9 @@ test('R-PLAN-2: a flag that the next version does not know is named, and so is a
   );
 });
 
-test('R-PLAN-2: what the next version refuses in a configuration file is named', async () => {
+test('R-PLAN-2: reports configuration file settings that the target version rejects', async () => {
   const file = { 'compaction-batch-limit': 100, 'experimental-compaction-batch-limit': 100 };
-  const cluster = await member('file', { file });
+  const cluster = await startMember('file', { file });
   expect(await refusals(cluster, running)).toEqual([]);
   expect(await refusals(cluster, next)).toEqual([
     expect.stringContaining('cannot set --experimental-compaction-batch-limit and --compaction-batch-limit'),
@@ -177,23 +177,20 @@ test.each([
   ['flag', { args: ['--force-new-cluster'] }],
   ['variable', { env: { ETCD_FORCE_NEW_CLUSTER: 'true' } }],
   ['key', { file: { 'force-new-cluster': true } }],
-])(
-  'R-PLAN-2: a member that would leave the others at its next start is refused, whatever is to run: by %s',
-  async (how, given) => {
-    const cluster = await member(`founds-by-${how}`, given);
-    const refused = [expect.stringMatching(/^FORCES_NEW_CLUSTER e1 .* force-new-cluster/)];
-    expect(await refusals(cluster, next)).toEqual(refused);
-    expect(await refusals(cluster, running)).toEqual(refused);
-  },
-);
+])('R-PLAN-2: rejects force-new-cluster set by a %s, for any target version', async (how, given) => {
+  const cluster = await startMember(`founds-by-${how}`, given);
+  const refused = [expect.stringMatching(/^FORCES_NEW_CLUSTER e1 .* force-new-cluster/)];
+  expect(await refusals(cluster, next)).toEqual(refused);
+  expect(await refusals(cluster, running)).toEqual(refused);
+});
 
-test('R-PLAN-2: what the v2 API has left is looked for by the etcdutl beside the program that runs', async () => {
-  const beside = await member('beside', {});
+test('R-PLAN-2: checks for v2 data with the etcdutl next to the running binary', async () => {
+  const beside = await startMember('beside', {});
   expect(await refusals({ ...beside, artifacts: {} }, next)).toEqual([]);
   const [{ directory: there }, alone] = [await prepareEtcd(running), join(directory, 'alone')];
   await mkdir(alone);
   await copyFile(join(there, 'etcd'), join(alone, 'etcd'));
-  const without = await member('without', { program: join(alone, 'etcd') });
+  const without = await startMember('without', { program: join(alone, 'etcd') });
   expect(await refusals(without, next)).toEqual([]);
   const env = { PATH: pathWithout(['etcdutl'], join(directory, 'path')) };
   const lacking = createEtcdSystem({
@@ -205,8 +202,8 @@ test('R-PLAN-2: what the v2 API has left is looked for by the etcdutl beside the
   ]);
 });
 
-test('R-PLAN-2: a worker without the programs that a backup is restored by is found before the run', async () => {
-  const cluster = { ...(await member('unrestorable', {})), artifacts: {} };
+test('R-PLAN-2: preflight detects a worker that lacks the binaries to restore a backup', async () => {
+  const cluster = { ...(await startMember('unrestorable', {})), artifacts: {} };
   const missing = async (...versions: string[]) =>
     ((await system.backup?.rehearse?.(cluster, versions, ctx)) ?? []).map((o) => `${o.code} ${o.remedy}`);
   const lacks = (version: string) =>
@@ -228,10 +225,10 @@ test('R-PLAN-2: a worker without the programs that a backup is restored by is fo
   }
 });
 
-test('R-PLAN-2: what counts is what its service gives a member at its next start', async () => {
-  const cluster = await member('changed', { env: { ETCD_FORCE_NEW_CLUSTER: 'true' } });
+test('R-PLAN-2: checks the settings that the service will pass at the next start', async () => {
+  const cluster = await startMember('changed', { env: { ETCD_FORCE_NEW_CLUSTER: 'true' } });
   const path = '/etc/default/etcd';
-  const told = (start: Partial<NextStart>) =>
+  const withNextStart = (start: Partial<NextStart>) =>
     createEtcdSystem({
       host: overrideHost(host, () => ({
         lifecycle: {
@@ -240,42 +237,45 @@ test('R-PLAN-2: what counts is what its service gives a member at its next start
       })),
       secrets: noSecrets,
     });
-  expect(await refusals(cluster, next, told({}))).toEqual([]);
-  // The version that runs does not take it either.
-  expect(await refusals(cluster, next, told({ env: { ETCD_QUOTA_BACKEND_BYTES: '8GB' } }))).toEqual([
+  expect(await refusals(cluster, next, withNextStart({}))).toEqual([]);
+  // The running version also rejects this value.
+  expect(await refusals(cluster, next, withNextStart({ env: { ETCD_QUOTA_BACKEND_BYTES: '8GB' } }))).toEqual([
     expect.stringMatching(/^SETTINGS_REFUSED .* invalid value "8GB" for ETCD_QUOTA_BACKEND_BYTES/),
   ]);
-  expect(await refusals(cluster, next, told({ command: ['/usr/bin/etcd', '--nonsense'] }))).toEqual([
+  expect(await refusals(cluster, next, withNextStart({ command: ['/usr/bin/etcd', '--nonsense'] }))).toEqual([
     expect.stringContaining('not defined: -nonsense'),
   ]);
-  const wrapped = told({ command: ['/bin/sh', '-c', 'exec etcd'], env: { ETCD_QUOTA_BACKEND_BYTES: '1' } });
+  const wrapped = withNextStart({
+    command: ['/bin/sh', '-c', 'exec etcd'],
+    env: { ETCD_QUOTA_BACKEND_BYTES: '1' },
+  });
   expect(await refusals(cluster, next, wrapped)).toEqual([expect.stringMatching(/^FORCES_NEW_CLUSTER/)]);
 
   const notes = async (changedAt: string) =>
-    (await told({ unread: [{ path, changedAt }] }).dependents?.(cluster, [next], ctx))?.notes;
+    (await withNextStart({ unread: [{ path, changedAt }] }).dependents?.(cluster, [next], ctx))?.notes;
   expect(await notes('2001-01-01T00:00:00.000Z')).toEqual([]);
   expect(await notes('2999-01-01T00:00:00.000Z')).toEqual([
     expect.stringMatching(new RegExp(`e1 .*running process.*: ${path} `)),
   ]);
 });
 
-test('R-PLAN-2: a configuration file counts as it is now', async () => {
-  const cluster = await member('rewritten', { file: {} });
+test('R-PLAN-2: checks the current content of the configuration file', async () => {
+  const cluster = await startMember('rewritten', { file: {} });
   expect(await refusals(cluster, next)).toEqual([]);
   const path = join(directory, 'rewritten.json');
   const file = JSON.parse(await readFile(path, 'utf8')) as object;
   await writeFile(path, JSON.stringify({ ...file, 'quota-backend-bytes': '8GB' }));
-  // Its file system counts whole seconds for whoever asks.
+  // Modification times are read in whole seconds.
   const later = new Date(Date.now() + 2000);
   await utimes(path, later, later);
   expect(await refusals(cluster, next)).toEqual([expect.stringMatching(/^SETTINGS_REFUSED .*quota/)]);
 });
 
-test('R-PLAN-2: a member that is older than what can be upgraded is refused for that, with its guide', async () => {
+test('R-PLAN-2: rejects a member that is too old to upgrade, and links the upstream guide', async () => {
   const { directory: old } = await keepArtifact('etcd-3.4', (to) =>
     keepCondaProgram('etcd=3.4.16', 'etcd', join(to, 'etcd'), (line) => console.error(line)),
   );
-  const cluster = await member('older', { program: join(old, 'etcd') });
+  const cluster = await startMember('older', { program: join(old, 'etcd') });
   const { obstacles } = await system.observe(cluster, ctx);
   expect(obstacles).toMatchObject([
     {

@@ -17,22 +17,22 @@ const secrets = {
 };
 const host = createLocalHost();
 
-/** What the gateway says to `path`, changed before anybody sees it. */
+/** Wraps a client so that `change` can modify each gateway response. */
 function clientWhere(
   real: EtcdClient,
-  change: (node: string, path: string, body: unknown, said: unknown) => unknown,
+  change: (node: string, path: string, body: unknown, response: unknown) => unknown,
 ): EtcdClient {
   return {
     ...real,
     async post(cluster, node, path, body, schema, options) {
-      const said = await real.post(cluster, node, path, body, schema, options);
-      return schema.parse(change(node, path, body, said));
+      const response = await real.post(cluster, node, path, body, schema, options);
+      return schema.parse(change(node, path, body, response));
     },
   };
 }
 
 for (const version of ['3.5.35', '3.6.16'] as const) {
-  describe(`R-SWITCH: a backup of etcd ${version} is one that was restored`, () => {
+  describe(`R-SWITCH: verified backups of etcd ${version}`, () => {
     let sample: EtcdSampleCluster;
     let cluster: ClusterSpec;
     let directory: string;
@@ -68,7 +68,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       await rm(directory, { recursive: true, force: true });
     });
 
-    it('is saved, restored, started and compared; again it is kept', async () => {
+    it('saves and verifies a backup, and reuses it on retry', async () => {
       const path = join(directory, 'before', 'etcd.db');
       const saved = await backup.save(cluster, path, ctx);
       expect(saved).toMatchObject({ path, content: 'revision 31, 10 keys' });
@@ -79,7 +79,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       expect((await readdir(join(directory, 'before'))).sort()).toEqual(['etcd.db', 'etcd.db.json']);
     });
 
-    it('and copies are compared where the gateway has no call for their hashes, as before 3.5.10', async () => {
+    it('compares members if the gateway lacks hashkv, as before 3.5.10', async () => {
       const older: EtcdClient = {
         ...client,
         post: (of, node, path, ...rest) =>
@@ -92,7 +92,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       expect(compared).toEqual(await backup.compare(cluster, ctx));
     });
 
-    it('of another run, or changed since, is refused', async () => {
+    it('rejects a backup that was modified or belongs to another run', async () => {
       const path = join(directory, 'other.db');
       await backup.save(cluster, path, ctx);
       await expect(backup.save(cluster, path, { ...ctx, runId: 'run-2' })).rejects.toMatchObject({
@@ -102,7 +102,7 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       await expect(backup.save(cluster, path, ctx)).rejects.toMatchObject({ code: 'BACKUP_UNVERIFIED' });
     });
 
-    it('whose stream was cut off is no backup', async () => {
+    it('rejects a truncated snapshot stream', async () => {
       const cut: EtcdClient = {
         ...client,
         async *stream(...args) {
@@ -116,11 +116,11 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       expect(await readdir(directory)).not.toContain('cut.db.partial');
     });
 
-    it('that does not have what the cluster has is no backup', async () => {
-      const lying = clientWhere(client, (node, path, _, said) =>
+    it("rejects a backup whose hash differs from the cluster's", async () => {
+      const lying = clientWhere(client, (node, path, _, response) =>
         path === '/v3/maintenance/hashkv' && node.startsWith('etcd-') && !node.includes('restored')
-          ? { ...(said as object), hash: 1 }
-          : said,
+          ? { ...(response as object), hash: 1 }
+          : response,
       );
       const saving = createBackup({ client: lying, host }).save(
         cluster,
@@ -133,9 +133,9 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       });
     });
 
-    it('is compared also when the cluster is compacted between the snapshot and the comparison', async () => {
+    it('verifies a backup if the cluster is compacted after the snapshot', async () => {
       let compacted = false;
-      const racing = clientWhere(client, (_, __, ___, said) => said);
+      const racing = clientWhere(client, (_, __, ___, response) => response);
       const compacting: EtcdClient = {
         ...racing,
         async post(spec, node, path, body, schema, options) {
@@ -155,14 +155,14 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       expect(saved.content).toBe('revision 32, 11 keys');
     });
 
-    it('R-SWITCH: copies are identical at one revision and one compact revision', async () => {
+    it('R-SWITCH: compares members at the same revision and compact revision', async () => {
       await sample.put('etcd-1', 'again', 'x');
       const same = await backup.compare(cluster, ctx);
       expect(same).toMatchObject({ verdict: 'pass' });
       expect(same.observed).toContain('revision 33, compacted at 20');
     });
 
-    it('an idle cluster is compared after a compaction at its last revision and a restart', async () => {
+    it('compares an idle cluster after a compaction at its last revision and a restart', async () => {
       await compact(33);
       await sample.stop(['etcd-2']);
       await sample.start('etcd-2');
@@ -172,11 +172,13 @@ for (const version of ['3.5.35', '3.6.16'] as const) {
       expect((await backup.save(cluster, join(directory, 'idle.db'), ctx)).content).toContain('revision 33');
     });
 
-    it('a difference holds; another compact revision or a silent member is inconclusive', async () => {
+    it('blocks on a hash mismatch, and is inconclusive if compaction differs or a member is down', async () => {
       const on = (node: string, change: object) =>
         createBackup({
-          client: clientWhere(client, (asked, path, _, said) =>
-            asked === node && path === '/v3/maintenance/hashkv' ? { ...(said as object), ...change } : said,
+          client: clientWhere(client, (asked, path, _, response) =>
+            asked === node && path === '/v3/maintenance/hashkv'
+              ? { ...(response as object), ...change }
+              : response,
           ),
           host,
         }).compare(cluster, ctx);

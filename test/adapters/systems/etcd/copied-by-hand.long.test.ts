@@ -30,7 +30,7 @@ const versionThere = async (): Promise<string> => {
 };
 const serves = (): Promise<void> => until('etcd serves', async () => (await fetch(`${client}/health`)).ok);
 
-/** As most guides have it: the programs of a release are copied into a directory of the PATH. */
+/** Installs etcd as most guides do, by copying the release binaries into a `bin` directory. */
 beforeAll(async () => {
   const { directory: release } = await prepareEtcd(running);
   directory = await newReachableDirectory('rollgate-copied-by-hand-');
@@ -84,7 +84,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-test('R-HOST-2, R-HOST-3: an etcd that was copied to its place is found, gets the next release, and the former one back', async () => {
+test('R-HOST-2, R-HOST-3: discovers, upgrades and downgrades a manually installed etcd', async () => {
   const status = await host(node).lifecycle.status(launch, ctx);
   if (status.kind !== 'running') throw new Error(`it is ${status.kind}`);
   const process = { pid: status.pid, program: 'etcd', file: 'member/snap/db' };

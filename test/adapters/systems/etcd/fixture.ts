@@ -11,7 +11,9 @@ import { type EtcdSampleCluster, etcdSampleContext } from '../../../../lab/etcd/
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 
-/** These clusters are without authentication: nothing may ask for a secret. */
+/* Shared helpers for the tests that run the etcd adapter against a real sample cluster. */
+
+/** Rejects every lookup, because the sample clusters do not use authentication. */
 export const noSecrets: SecretResolver = {
   resolve: (ref) => Promise.reject(new Error(`nobody should ask for ${ref}`)),
   redact: (text) => text,
@@ -36,14 +38,14 @@ export function groupIn(view: ClusterView): ClusterView['groups'][number] {
   return group;
 }
 
-/** Every node but the leader, in the order of the cluster file. */
+/** Returns the first two nodes other than the leader, in cluster file order. */
 export const followersOf = (sample: EtcdSampleCluster, leader: NodeId): readonly [NodeId, NodeId] => {
   const [a, b] = sample.cluster.nodes.map((n) => n.id).filter((id) => id !== leader);
   if (a === undefined || b === undefined) throw new Error('three nodes are needed');
   return [a, b];
 };
 
-/** The code of the error that the call ends with. */
+/** Returns the code of the `RollgateError` that `call` rejects with, and throws on any other outcome. */
 export async function codeOf(call: Promise<unknown>): Promise<string> {
   try {
     await call;

@@ -37,7 +37,7 @@ async function digest(directory: string): Promise<string> {
   return hash.digest('hex');
 }
 
-/** What holds of every supported etcd. */
+/** Registers the cluster formation tests, which apply to every supported etcd version. */
 export function formationCases(version: EtcdVersion): void {
   afterAll(() => client.close());
 
@@ -46,7 +46,7 @@ export function formationCases(version: EtcdVersion): void {
     let cluster: ClusterSpec;
     let dataDir: string;
     const formation = createFormation({ client, host });
-    /** Left by anything that is cut off: nothing but what is to be found again. */
+    /** Lists the seed's scratch directories. An interrupted step may leave only those that a retry reuses. */
     const scratch = async () =>
       (await readdir(layoutOf(nodeSpec(cluster, seed)).record))
         .filter((name) => name.startsWith('scratch-'))
@@ -81,7 +81,7 @@ export function formationCases(version: EtcdVersion): void {
     });
     afterEach(() => sample.destroy());
 
-    it('that runs is inspected, and not taken as stopped', async () => {
+    it('inspects a running standalone node but does not snapshot it', async () => {
       expect(await formation.inspect(cluster, seed, ctx)).toMatchObject({
         mode: 'standalone',
         running: { value: true },
@@ -93,15 +93,15 @@ export function formationCases(version: EtcdVersion): void {
       await expect(formation.snapshot(cluster, seed, version, ctx)).rejects.toMatchObject({
         code: 'SYSTEM_REFUSED',
       });
-      // One that the host did not start, or has no record of, is seen by its answer.
+      // Without a PID file, the running node is still detected because it responds.
       const { pid, record } = layoutOf(nodeSpec(cluster, seed));
       await rename(pid, join(record, 'pid.away'));
       await expect(formation.snapshot(cluster, seed, version, ctx)).rejects.toThrow(/still responding/);
       await rename(join(record, 'pid.away'), pid);
     });
 
-    it('that was killed is read with what only its log has, and not changed by being looked at', async () => {
-      // The database file is written every 100 ms; what comes just before the kill is in the log alone.
+    it('reads a killed node, including writes only in its WAL, without modifying it', async () => {
+      // etcd commits its database file every 100 ms, so the last writes before the kill are only in the WAL.
       for (let i = 0; i < 20; i++) await sample.put(seed, `late-${i}`, 'x');
       await sample.kill(seed);
       const before = await digest(dataDir);
@@ -122,7 +122,7 @@ export function formationCases(version: EtcdVersion): void {
       expect(await scratch()).toEqual(['scratch-formation']);
     });
 
-    it('is restored, verified, put in place and served, and grows; the standalone is kept', async () => {
+    it('restores, verifies, installs and grows the seed, and keeps the standalone data', async () => {
       await sample.stop([seed]);
       const before = await digest(dataDir);
       const snapshot = await seeded();
@@ -135,7 +135,7 @@ export function formationCases(version: EtcdVersion): void {
       expect(await formation.finalize(cluster, seed, version, { ...ctx, runId: 'run-2' })).toEqual({ kept });
       expect(kept).toBe(`${dataDir}.standalone-run-1`);
       expect(await digest(kept)).toBe(before);
-      // Too late to go back: what is in place stays.
+      // After finalization, discarding leaves the seed in place.
       await formation.discard(cluster, seed, ctx);
       await host(nodeSpec(cluster, seed)).lifecycle.start(launch(cluster, seed), ctx);
       await expect.poll(() => sample.get(seed, 'key-9').catch(() => undefined)).toBe('value 49');
@@ -153,7 +153,7 @@ export function formationCases(version: EtcdVersion): void {
       await membership.promoteLearner(cluster, 'etcd-2', ctx);
       expect(await sample.get('etcd-2', 'key-9')).toBe('value 49');
 
-      // Not a standalone any more: told, and no copy of it is started, which would speak for it to the other.
+      // The node now has a peer. Inspection must not start a copy, which would impersonate it to that peer.
       await sample.stop([seed]);
       const view = await formation.inspect(cluster, seed, ctx);
       expect(view.members).toMatchObject({ kind: 'known' });
@@ -164,7 +164,7 @@ export function formationCases(version: EtcdVersion): void {
       });
     });
 
-    it('a seed that is not what the snapshot has does not pass', async () => {
+    it('fails verification if the seed differs from the snapshot', async () => {
       await sample.stop([seed]);
       const snapshot = await seeded();
       const other = { ...snapshot, hash: snapshot.hash.replace(/hash \d+/, 'hash 1') };
@@ -181,7 +181,7 @@ export function formationCases(version: EtcdVersion): void {
       });
     });
 
-    it('R-SAGA-1: cut off at any change of the host, it ends in the same seed', async () => {
+    it('R-SAGA-1: produces the same seed after an interruption at any host operation', async () => {
       await sample.stop([seed]);
       const before = await digest(dataDir);
       for (const method of [
@@ -213,7 +213,7 @@ export function formationCases(version: EtcdVersion): void {
       expect(await scratch()).toEqual(['scratch-formation', 'scratch-formation-seed']);
     });
 
-    it('finalizing is finished by whoever comes next, or taken back whole', async () => {
+    it('another run can finish or roll back an interrupted finalization', async () => {
       await sample.stop([seed]);
       const before = await digest(dataDir);
       for (const [method, after] of [
@@ -238,7 +238,7 @@ export function formationCases(version: EtcdVersion): void {
       await expect.poll(() => sample.get(seed, 'key-9').catch(() => undefined)).toBe('value 49');
     });
 
-    it('a standalone that was started after its snapshot is not replaced by it', async () => {
+    it('does not finalize if the standalone data changed after the snapshot', async () => {
       await sample.stop([seed]);
       const snapshot = await seeded();
       await sample.start(seed);

@@ -1,4 +1,4 @@
 import { formationCases } from './formation-cases.js';
 
-// Of 3.5: test/full/etcd/older.test.ts.
+// test/full/etcd/older.test.ts covers etcd 3.5.
 formationCases('3.6.16');

@@ -18,8 +18,8 @@ import { createDesk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { codeOf, ctx, noSecrets } from './fixture.js';
 
-// Real members with configuration files and TLS between them. A stand-in of systemctl runs them.
-const desk = createDesk();
+// These tests run real members with configuration files and peer TLS under a fake `systemctl`.
+const sandbox = createDesk();
 const host = createInstalledHost();
 const client = createEtcdClient(noSecrets);
 const growth = createGrowth({ client, host });
@@ -29,7 +29,7 @@ let cluster: ClusterSpec;
 let etcd: string;
 let tls: Tls;
 
-const at = (path: string): string => join(desk.directory, path);
+const at = (path: string): string => join(sandbox.directory, path);
 const addressOf = (id: string): string => nodeSpec(cluster, id).address;
 const peerOf = (id: string): string => `https://${peers[id] ?? ''}`;
 const joining = (node: string) => ({ node, before: {} });
@@ -42,9 +42,9 @@ const isRefusedByEtcd = (id: string): boolean => {
   return (status ?? 0) > 0 && stderr.includes('proxy');
 };
 
-/** Each would found a cluster of its own. */
+/** Writes a configuration with which the node would bootstrap its own cluster. */
 const configure = (id: string, more: Record<string, unknown> = {}): string =>
-  desk.write(
+  sandbox.write(
     `${id}.yaml`,
     JSON.stringify({
       name: id,
@@ -56,7 +56,7 @@ const configure = (id: string, more: Record<string, unknown> = {}): string =>
       'enable-grpc-gateway': true,
       'listen-client-urls': `http://${addressOf(id)}`,
       'advertise-client-urls': `http://${addressOf(id)}`,
-      // So that a new member is sent a snapshot.
+      // These low limits make the leader send a snapshot to each new member.
       'snapshot-count': 5,
       'snapshot-catchup-entries': 2,
       'peer-transport-security': { 'auto-tls': true },
@@ -82,8 +82,8 @@ async function add(node: string): Promise<void> {
 beforeAll(async () => {
   etcd = join((await prepareEtcd('3.6.16')).directory, 'etcd');
   tls = (await makeCertificates(at('certificates'))).server;
-  desk.login(userInfo().username, 0);
-  desk.stand(
+  sandbox.login(userInfo().username, 0);
+  sandbox.stand(
     'systemctl',
     `for unit; do :; done; run="${etcd} --config-file $desk/$unit.yaml"
     case "$*" in
@@ -95,7 +95,7 @@ beforeAll(async () => {
   const nodes = [];
   for (const id of ids) {
     peers[id] = `127.0.0.1:${await freePort()}`;
-    nodes.push({ ...installedNode(desk, id, id), id, address: `127.0.0.1:${await freePort()}` });
+    nodes.push({ ...installedNode(sandbox, id, id), id, address: `127.0.0.1:${await freePort()}` });
   }
   cluster = ClusterSpec.parse({
     name: 'g',
@@ -112,10 +112,10 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(ids.map(stop));
   await client.close();
-  desk.remove();
+  sandbox.remove();
 });
 
-test('R-FORM-5: what would keep a node from joining is named beforehand', async () => {
+test('R-FORM-5: preflight reports everything that would prevent a node from joining', async () => {
   expect(await refusals()).toBe('');
   configure('e2', { 'peer-transport-security': { 'cert-file': tls.cert, 'key-file': tls.key } });
   expect(await refusals()).toBe('');
@@ -155,12 +155,12 @@ test('R-FORM-5: what would keep a node from joining is named beforehand', async 
     'TOO_FEW_MEMBERS',
   );
   await host(nodeSpec(cluster, 'e3')).data.create(ctx);
-  desk.stand('df', 'echo Avail; echo 1000');
+  sandbox.stand('df', 'echo Avail; echo 1000');
   expect(await refusals()).toContain('DISK_TOO_SMALL');
-  desk.stand('df', 'exec /bin/df "$@"');
+  sandbox.stand('df', 'exec /bin/df "$@"');
 });
 
-test('R-FORM-5: one member becomes three, one is made anew, and they become one again', async () => {
+test('R-FORM-5: grows from one member to three, rebuilds one, and shrinks back to one', async () => {
   configure('e2', { 'listen-peer-urls': peerOf('e1') });
   await expect(growth.fill(cluster, joining('e2'), ctx)).rejects.toThrow(
     /e2 .*exited.*address already in use/s,

@@ -26,7 +26,7 @@ beforeAll(async () => {
 }, 900_000);
 afterAll(() => sample.destroy());
 
-/** As an operator would, by etcd's own interface. */
+/** Calls the etcd API directly, bypassing the adapter. */
 async function call(path: string, body: object): Promise<{ token?: string }> {
   const { address } = nodeSpec(sample.cluster, 'etcd-1');
   const headers = { authorization: token };
@@ -44,10 +44,10 @@ const as = (user: string): ClusterSpec => ({
   settings: { ...sample.cluster.settings, user, password: 'env:ETCD_PASSWORD' },
 });
 
-test('R-SAFE-1: when all logins have ended, everything that asks at once goes on with a new one', async () => {
+test('R-SAFE-1: concurrent requests authenticate again after all tokens expire', async () => {
   expect((await system.observe(as('root'), ctx)).obstacles).toEqual([]);
   token = (await call('/v3/auth/authenticate', { name: 'root', password })).token ?? '';
-  // It forgets every token, as time does.
+  // Toggling authentication invalidates every token, which simulates expiry.
   await call('/v3/auth/disable', {});
   await call('/v3/auth/enable', {});
   const [compared, seen] = await Promise.all([
@@ -58,7 +58,7 @@ test('R-SAFE-1: when all logins have ended, everything that asks at once goes on
   expect(seen.obstacles).toEqual([]);
 });
 
-test('R-PLAN-2: a user with too few rights for a run is refused, with the role that it has', async () => {
+test('R-PLAN-2: rejects a user with insufficient privileges and names its role', async () => {
   const of = { nodes: as('root').nodes.map((n) => n.id), versions: [] };
   expect(await system.rehearse?.(as('root'), of, ctx)).toEqual([]);
   expect(await system.rehearse?.(as('app'), of, ctx)).toMatchObject([

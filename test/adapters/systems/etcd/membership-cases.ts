@@ -23,11 +23,11 @@ const ctx: EffectContext = {
   runId: 'run-1',
 };
 
-/** What holds of every supported etcd. */
+/** Registers the membership tests, which apply to every supported etcd version. They run in order. */
 export function membershipCases(version: EtcdVersion): void {
   afterAll(() => client.close());
 
-  describe(`R-FORM-4: members of etcd ${version} come and go`, () => {
+  describe(`R-FORM-4: membership changes in etcd ${version}`, () => {
     let sample: EtcdSampleCluster;
     const membershipOver = (by: EtcdClient, at: HostLookup = host) =>
       createMembership({ client: by, host: at });
@@ -52,7 +52,7 @@ export function membershipCases(version: EtcdVersion): void {
     });
     afterAll(() => sample.destroy());
 
-    it('a node that is in no list is not started', async () => {
+    it('does not start or promote a node that is not in the member list', async () => {
       await expect(membership.startMember(sample.cluster, 'etcd-4', ctx)).rejects.toMatchObject({
         code: 'SYSTEM_REFUSED',
       });
@@ -61,7 +61,7 @@ export function membershipCases(version: EtcdVersion): void {
       });
     });
 
-    it('is added once, though it is refused until the cluster is healthy and answers are lost', async () => {
+    it('adds a learner once despite temporary rejections and lost responses', async () => {
       const add = /member\/add/;
       const unsent = flapping(client, add, false, 1);
       await membershipOver(unsent).addLearner(sample.cluster, 'etcd-4', ctx);
@@ -76,14 +76,14 @@ export function membershipCases(version: EtcdVersion): void {
       expect(await nodes()).toEqual(['etcd-1', 'etcd-2', 'etcd-3', 'etcd-4']);
     });
 
-    it('a second learner is refused in the words of etcd', async () => {
+    it("rejects a second learner with etcd's error message", async () => {
       await expect(membership.addLearner(sample.cluster, 'etcd-5', ctx)).rejects.toMatchObject({
         code: 'SYSTEM_REFUSED',
         message: expect.stringContaining('too many learner members') as string,
       });
     });
 
-    it('joins on an empty directory; what lay there is moved aside; again it is left alone', async () => {
+    it('moves existing data aside before a member joins, but not on retry', async () => {
       const { dataDir } = layoutOf(spec('etcd-4'));
       await host(spec('etcd-4')).data.create(ctx);
       await writeFile(join(dataDir, 'old'), 'x');
@@ -104,7 +104,7 @@ export function membershipCases(version: EtcdVersion): void {
       expect((await readdir(dirname(dataDir))).filter((n) => n.includes('.replaced-'))).toHaveLength(1);
     });
 
-    it('is promoted once, though the answer is lost, and says so itself', async () => {
+    it('promotes a learner once despite a lost response', async () => {
       await expect.poll(() => sample.get('etcd-4', 'key', { local: true }).catch(() => '')).toBe('value');
       const unanswered = flapping(client, /member\/promote/, true, 1);
       await membershipOver(unanswered).promoteLearner(sample.cluster, 'etcd-4', ctx);
@@ -115,7 +115,7 @@ export function membershipCases(version: EtcdVersion): void {
       await membership.promoteLearner(sample.cluster, 'etcd-4', ctx);
     });
 
-    it('the leader is not removed', async () => {
+    it('does not remove the leader', async () => {
       const leader = await sample.leader();
       await expect(membership.removeMember(sample.cluster, leader, options, ctx)).rejects.toMatchObject({
         code: 'NOT_PRIMARY',
@@ -123,7 +123,7 @@ export function membershipCases(version: EtcdVersion): void {
       expect(await nodes()).toContain(leader);
     });
 
-    it('a wrong peer address in the settings stops nobody', async () => {
+    it('stops no member if the configured peer address is wrong', async () => {
       const peers = sample.cluster.settings['peers'] as Record<string, string>;
       const wrong = {
         ...sample.cluster,
@@ -135,14 +135,14 @@ export function membershipCases(version: EtcdVersion): void {
       expect(await statusOf('etcd-4')).toMatchObject({ kind: 'running' });
     });
 
-    it('R-TRUTH-3: a worker that comes back late removes nobody', async () => {
+    it('R-TRUTH-3: a superseded worker cannot remove a member', async () => {
       await host(spec('etcd-2')).lock.claim({ ...ctx, token: 2000 });
       const late = membership.removeMember(sample.cluster, 'etcd-4', options, { ...ctx, token: 1000 });
       await expect(late).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
       expect(await nodes()).toContain('etcd-4');
     });
 
-    it('is removed once, though the answer is lost, and its process ends', async () => {
+    it('removes and stops a member despite a lost response', async () => {
       const unanswered = flapping(client, /member\/remove/, true, 1);
       await membershipOver(unanswered).removeMember(sample.cluster, 'etcd-4', options, ctx);
       expect(unanswered.asked()).toBe(1);
@@ -151,12 +151,13 @@ export function membershipCases(version: EtcdVersion): void {
       await membership.removeMember(sample.cluster, 'etcd-4', options, ctx);
     });
 
-    it('stays out when it is started again', async () => {
+    it('a removed member does not rejoin when restarted', async () => {
       await sample.start('etcd-4').catch(() => undefined);
       await expect.poll(async () => (await statusOf('etcd-4')).kind, { timeout: 10_000 }).toBe('stopped');
       expect(await nodes()).toEqual(['etcd-1', 'etcd-2', 'etcd-3']);
       expect(await sample.get('etcd-1', 'key')).toBe('value');
-      // Its list has the others and not itself: nobody takes it for a standalone, and no copy of it is started.
+      // The node's member list has only the other members. Inspection must not mistake it for a standalone
+      // node or start a copy of it.
       const formation = createFormation({ client, host });
       expect(await formation.inspect(sample.cluster, 'etcd-4', ctx)).toMatchObject({
         running: { value: false },
@@ -164,7 +165,7 @@ export function membershipCases(version: EtcdVersion): void {
       });
     });
 
-    it('comes back as a new member, with its former data kept beside', async () => {
+    it('adds a removed node as a new member and keeps its previous data', async () => {
       await membership.addLearner(sample.cluster, 'etcd-4', ctx);
       await membership.startMember(sample.cluster, 'etcd-4', ctx);
       await started('etcd-4');
@@ -172,7 +173,7 @@ export function membershipCases(version: EtcdVersion): void {
       expect((await readdir(dirname(dataDir))).filter((n) => n.includes('.replaced-'))).toHaveLength(2);
     });
 
-    it('a member that has joined does not start on an empty directory', async () => {
+    it('does not start an existing member on an empty directory', async () => {
       await sample.stop(['etcd-4']);
       await host(spec('etcd-4')).data.moveAside('lost', launch(sample.cluster, 'etcd-4'), ctx);
       await expect(membership.startMember(sample.cluster, 'etcd-4', ctx)).rejects.toMatchObject({
@@ -182,7 +183,7 @@ export function membershipCases(version: EtcdVersion): void {
       await membership.removeMember(sample.cluster, 'etcd-4', options, ctx);
     });
 
-    it('a member that does not hear of its removal is stopped; one that cannot be stopped is told', async () => {
+    it('stops a member that missed its removal, and reports a stop timeout', async () => {
       await membership.addLearner(sample.cluster, 'etcd-4', ctx);
       await membership.startMember(sample.cluster, 'etcd-4', ctx);
       await started('etcd-4');
@@ -196,7 +197,7 @@ export function membershipCases(version: EtcdVersion): void {
       expect(await statusOf('etcd-4')).toMatchObject({ kind: 'stopped' });
     });
 
-    it('without a quorum nothing is asked for', async () => {
+    it('requests no change without a quorum', async () => {
       await sample.stop(['etcd-2', 'etcd-3']);
       await expect(membership.addLearner(sample.cluster, 'etcd-5', ctx)).rejects.toMatchObject({
         code: 'SYSTEM_UNREACHABLE',

@@ -1,4 +1,4 @@
 import { membershipCases } from './membership-cases.js';
 
-// Of 3.5: test/full/etcd/older.test.ts.
+// test/full/etcd/older.test.ts covers etcd 3.5.
 membershipCases('3.6.16');

@@ -36,7 +36,7 @@ function plan(withUnit: readonly string[]) {
   return makePlan(deps as unknown as ActivityDependencies, { cluster, upgrade, runId: 'r' }, ctx);
 }
 
-it('R-PLAN-2, R-ROLL-11: new members are refused where a node has a service of its own, be it a new or an old one', async () => {
+it('R-PLAN-2, R-ROLL-11: rejects by-membership if an old or new node is run by a service manager', async () => {
   expect(await plan([])).toMatchObject({ kind: 'possible', refusals: [] });
   for (const node of ['etcd-5', 'etcd-2']) {
     const { refusals } = await plan([node]);

@@ -25,7 +25,7 @@ afterAll(() => sample.destroy());
 
 const codes = (view: ClusterView): string[] => view.obstacles.map((o) => o.code);
 
-test('R-PLAN-2: a healthy cluster is seen as it is, and a node that is no member yet is not taken for one', async () => {
+test('R-PLAN-2: reports a healthy cluster and does not count a spare node as a member', async () => {
   const leader = await sample.leader();
   const view = await observe();
   const group = groupIn(view);
@@ -65,14 +65,14 @@ test('R-PLAN-2: a healthy cluster is seen as it is, and a node that is no member
   expect(spare.stop.verdict).toBe('unknown');
 });
 
-test('R-PLAN-2: to look at a cluster puts nothing into its log', async () => {
+test('R-PLAN-2: observing a cluster appends nothing to the Raft log', async () => {
   const leader = await sample.leader();
   const before = (await sample.status(leader)).raftIndex;
   for (let i = 0; i < 5; i++) await observe();
   expect((await sample.status(leader)).raftIndex).toBe(before);
 });
 
-test('R-ROLL-3: a member that is stopped by SIGSTOP holds every other one', async () => {
+test('R-ROLL-3: a member frozen by SIGSTOP blocks stopping any other member', async () => {
   const leader = await sample.leader();
   const [stopped, other] = followersOf(sample, leader);
   await sample.pause(stopped);
@@ -85,7 +85,7 @@ test('R-ROLL-3: a member that is stopped by SIGSTOP holds every other one', asyn
   });
   expect(groupIn(view).epoch.kind).toBe('known');
   expect(codes(view)).toEqual([]);
-  // Two of three are left and a write needs two: neither of them may go, and the stopped one may.
+  // The quorum needs both remaining members, so only the frozen member may be stopped.
   for (const id of [leader, other]) {
     const { stop } = nodeIn(view, id);
     expect(stop.verdict).toBe('hold');
@@ -94,7 +94,7 @@ test('R-ROLL-3: a member that is stopped by SIGSTOP holds every other one', asyn
   expect(nodeIn(view, stopped).stop.verdict).toBe('pass');
 });
 
-test('R-PLAN-2: when quorum is lost nothing is known that only a quorum can say, and nothing may be stopped', async () => {
+test('R-PLAN-2: without a quorum, cluster state is unknown and no member may be stopped', async () => {
   const leader = await sample.leader();
   const [a, b] = followersOf(sample, leader);
   await sample.pause(a);

@@ -22,7 +22,7 @@ beforeAll(async () => {
 }, 900_000);
 afterAll(() => sample.destroy());
 
-/** As an operator would, by etcd's own interface. */
+/** Calls the etcd API directly, bypassing the adapter. */
 async function call(path: string, body: object): Promise<unknown> {
   const answer = await fetch(`http://${nodeSpec(sample.cluster, 'etcd-1').address}${path}`, {
     method: 'POST',
@@ -36,7 +36,7 @@ const short = (view: ClusterView): string[] =>
   view.obstacles.map((o) => [o.code, o.node].filter(Boolean).join(' '));
 
 test.each(['NOSPACE', 'CORRUPT'])(
-  'R-PLAN-2: the alarm %s is named with the member that raised it',
+  'R-PLAN-2: reports the %s alarm with the member that raised it',
   async (alarm) => {
     const { memberId } = await sample.status('etcd-2');
     await call('/v3/maintenance/alarm', { action: 'ACTIVATE', memberID: memberId, alarm });
@@ -48,7 +48,7 @@ test.each(['NOSPACE', 'CORRUPT'])(
   },
 );
 
-test('R-PLAN-2: an address that answers as another member is refused, and nothing is known of the node', async () => {
+test('R-PLAN-2: rejects an address that reaches another member, and reports the node as unknown', async () => {
   const [one, two, ...others] = sample.cluster.nodes;
   if (!one || !two) throw new Error('three nodes are needed');
   const swapped = [{ ...one, address: two.address }, { ...two, address: one.address }, ...others];
@@ -58,7 +58,7 @@ test('R-PLAN-2: an address that answers as another member is refused, and nothin
   expect(nodeIn(view, 'etcd-1').stop.verdict).toBe('unknown');
 });
 
-test('R-SAFE-4: an address whose member is not the one in the data directory is refused', async () => {
+test('R-SAFE-4: rejects an address whose member does not match the data directory', async () => {
   const [one, two, ...others] = sample.cluster.nodes;
   if (!one || !two) throw new Error('three nodes are needed');
   const swapped = [{ ...one, host: two.host }, { ...two, host: one.host }, ...others];
@@ -70,10 +70,10 @@ test('R-SAFE-4: an address whose member is not the one in the data directory is 
   expect(short(await observe({ ...sample.cluster, nodes: absent }))).toEqual(['OTHER_SERVER etcd-1']);
 });
 
-test('R-PLAN-2: a member that never started, a learner left over and a member of nobody are refused by name', async () => {
+test('R-PLAN-2: rejects an unstarted member, a leftover learner and an undeclared member', async () => {
   const { cluster } = sample;
   const peer = (cluster.settings as { peers: Record<string, string> }).peers['etcd-4'];
-  // etcd takes a new member only when all have been connected for 5 s.
+  // etcd accepts a new member only after all members have been connected for 5 seconds.
   await until(
     'etcd takes a member',
     async () => {
@@ -105,12 +105,12 @@ test('R-PLAN-2: a member that never started, a learner left over and a member of
     serving: known(true),
     inSync: known(false),
     upstream: known(await sample.leader()),
-    // It has no vote: the voters keep their quorum without it.
+    // A learner does not vote, so stopping it cannot affect the quorum.
     stop: { verdict: 'pass' },
   });
 });
 
-test('R-PLAN-2: a cluster with authentication refuses a user that may not ask, by name, and answers one that may', async () => {
+test('R-PLAN-2: with authentication enabled, reports missing credentials and works as root', async () => {
   const password = 'canary-of-a-password';
   await call('/v3/auth/user/add', { name: 'root', password });
   await call('/v3/auth/role/add', { name: 'root' });

@@ -14,8 +14,8 @@ const password = 'canary-of-a-password';
 const host = createLocalHost();
 const secrets = { resolve: () => Promise.resolve(password), redact: (text: string) => text };
 
-/** What a plan asks, each time as somebody who has not logged in before. */
-async function ask(cluster: ClusterSpec, ...versions: string[]): Promise<Dependents> {
+/** Runs the plan's checks with a new adapter, so that no authentication token is reused. */
+async function runChecks(cluster: ClusterSpec, ...versions: string[]): Promise<Dependents> {
   const system = createEtcdSystem({ host, secrets });
   const nodes = cluster.nodes.map((n) => n.id);
   const { notes = [], obstacles = [] } = (await system.dependents?.(cluster, versions, ctx)) ?? {};
@@ -25,7 +25,7 @@ async function ask(cluster: ClusterSpec, ...versions: string[]): Promise<Depende
 
 const codes = ({ obstacles }: Dependents): string[] => obstacles.map((o) => o.code);
 
-/** As a client would, by etcd's own interface. */
+/** Calls the etcd API directly, bypassing the adapter. */
 async function call<T = unknown>({ cluster }: EtcdSampleCluster, path: string, body: object): Promise<T> {
   const answer = await fetch(`http://${nodeSpec(cluster, 'etcd-1').address}${path}`, {
     method: 'POST',
@@ -45,7 +45,7 @@ const put = (sample: EtcdSampleCluster, key: string, value: string, lease?: stri
 const leaseOf = async (sample: EtcdSampleCluster): Promise<string> =>
   (await call<{ ID: string }>(sample, '/v3/lease/grant', { TTL: 300 })).ID;
 
-/** The keys of a cluster as Patroni writes them; the first of its members leads. */
+/** Writes a Patroni cluster's DCS keys. If `leads` is true, the first member is the leader. */
 async function writePatroni(
   sample: EtcdSampleCluster,
   path: string,
@@ -67,37 +67,37 @@ async function writePatroni(
 
 beforeAll(() => prepareEtcd('3.5.35'), 900_000);
 
-describe('the clusters of Patroni that an etcd serves', () => {
+describe('Patroni clusters that use etcd as their DCS', () => {
   let sample: EtcdSampleCluster;
   beforeAll(async () => {
     sample = await createEtcdSampleCluster({ artifacts: ['3.5.35'] });
   });
   afterAll(() => sample.destroy());
 
-  test('R-PLAN-1: are named by their keys, in whichever namespace, and nobody else is taken for one', async () => {
-    expect(await ask(sample.cluster, '3.6.16')).toEqual({ notes: [], obstacles: [] });
+  test('R-PLAN-1: finds them in any namespace and ignores unrelated keys', async () => {
+    expect(await runChecks(sample.cluster, '3.6.16')).toEqual({ notes: [], obstacles: [] });
     await writePatroni(sample, '/service/orders', { versions: ['4.1.5', '4.1.5'] });
     await writePatroni(sample, '/teams/a/billing', { versions: ['4.1.3'], leads: false, pause: true });
-    // Of one that is gone for good these are left.
+    // A decommissioned cluster leaves these keys behind.
     await writePatroni(sample, '/service/former', { versions: [], leads: false });
     await put(sample, '/service/other/members/x', 'no member of Patroni', await leaseOf(sample));
-    const { notes, obstacles } = await ask(sample.cluster, '3.6.16');
+    const { notes, obstacles } = await runChecks(sample.cluster, '3.6.16');
     expect(notes).toEqual([
       'Patroni uses this etcd cluster as the DCS for /service/orders (leader n1, Patroni 4.1.5), /teams/a/billing (in maintenance mode, Patroni 4.1.3)',
     ]);
     expect(obstacles).toEqual([]);
   });
 
-  test('R-PLAN-2: one without a leader is refused unless that is accepted by name', async () => {
+  test('R-PLAN-2: a cluster without a leader is a risk that must be acknowledged', async () => {
     await writePatroni(sample, '/service/leaderless', { versions: ['4.1.5'], leads: false });
-    expect((await ask(sample.cluster)).obstacles).toMatchObject([
+    expect((await runChecks(sample.cluster)).obstacles).toMatchObject([
       { code: 'PATRONI_NO_LEADER', acceptAs: 'patroni-without-leader' },
     ]);
     await put(sample, '/service/leaderless/leader', 'n1');
-    expect(codes(await ask(sample.cluster))).toEqual([]);
+    expect(codes(await runChecks(sample.cluster))).toEqual([]);
   });
 
-  test('R-PLAN-2: where etcd asks for a login, a Patroni that does not log in again is refused; a user that may not look says so', async () => {
+  test('R-PLAN-2: rejects a Patroni that cannot reauthenticate, and reports unreadable keys', async () => {
     const as = (user: string): ClusterSpec => ({
       ...sample.cluster,
       settings: { ...sample.cluster.settings, user, password: 'env:ETCD_PASSWORD' },
@@ -107,20 +107,20 @@ describe('the clusters of Patroni that an etcd serves', () => {
     await call(sample, '/v3/auth/role/add', { name: 'root' });
     await call(sample, '/v3/auth/user/grant', { user: 'root', role: 'root' });
     await call(sample, '/v3/auth/enable', {});
-    expect(await ask(as('root'), '3.5.27')).toMatchObject({ obstacles: [] });
-    const refused = await ask(as('root'), '3.6.16');
+    expect(await runChecks(as('root'), '3.5.27')).toMatchObject({ obstacles: [] });
+    const refused = await runChecks(as('root'), '3.6.16');
     expect(refused.obstacles.map((o) => `${o.code} ${o.message}`)).toEqual([
       expect.stringMatching(/^PATRONI_VERSION \/service\/old .*Patroni 4\.0\.7,/),
     ]);
-    const restricted = await ask(as('app'), '3.6.16');
+    const restricted = await runChecks(as('app'), '3.6.16');
     expect(restricted.notes).toEqual([expect.stringMatching(/Patroni .*permission denied/)]);
     expect(codes(restricted)).toEqual(['RIGHTS_MISSING']);
   });
 });
 
-test('R-PLAN-2: who uses the v2 API is refused a release that has none, and also when only its traces are left', async () => {
+test('R-PLAN-2: rejects a release without the v2 API if v2 is in use or v2 data remains', async () => {
   const sample = await createEtcdSampleCluster({ artifacts: ['3.5.35'], args: ['--enable-v2=true'] });
-  /** Each member with other arguments. */
+  /** Restarts every member with the given arguments. */
   const restart = async (...args: string[]): Promise<ClusterSpec> => {
     const cluster = { ...sample.cluster, settings: { ...sample.cluster.settings, args } };
     await sample.stop();
@@ -136,19 +136,19 @@ test('R-PLAN-2: who uses the v2 API is refused a release that has none, and also
     const url = `http://${address}/v2/keys/service/orders/leader`;
     const { ok } = await fetch(url, { method: 'PUT', body: new URLSearchParams({ value: 'n1' }) });
     expect(ok).toBe(true);
-    const { notes, obstacles } = await ask(sample.cluster, '3.5.35');
+    const { notes, obstacles } = await runChecks(sample.cluster, '3.5.35');
     expect([notes, obstacles]).toEqual([[expect.stringContaining('keys: /service')], []]);
-    expect(codes(await ask(sample.cluster, '3.5.35', '3.6.16'))).toContain('V2_API');
+    expect(codes(await runChecks(sample.cluster, '3.5.35', '3.6.16'))).toContain('V2_API');
     expect((await fetch(`http://${address}/v2/keys/service?recursive=true`, { method: 'DELETE' })).ok).toBe(
       true,
     );
 
-    const left = await ask(await restart(), '3.5.35', '3.6.16');
+    const left = await runChecks(await restart(), '3.5.35', '3.6.16');
     expect(codes(left)).toEqual(['V2_LEFT_OVER', 'V2_LEFT_OVER', 'V2_LEFT_OVER']);
-    // What the remedy says.
+    // Apply the blocker's remedy.
     await restart('--snapshot-count=1');
     await sample.put('etcd-1', 'any', 'value');
-    expect(codes(await ask(await restart(), '3.5.35', '3.6.16'))).toEqual([]);
+    expect(codes(await runChecks(await restart(), '3.5.35', '3.6.16'))).toEqual([]);
   } finally {
     await sample.destroy();
   }

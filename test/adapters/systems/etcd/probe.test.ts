@@ -51,7 +51,7 @@ async function readBack(runId: string): Promise<ProbeKey[]> {
   return keys;
 }
 
-test('R-PROOF-2: what was acknowledged is read back, all of it and of this run alone', async () => {
+test('R-PROOF-2: reads back all acknowledged writes of a run and none of another run', async () => {
   const client = connect();
   const sent = Array.from({ length: 1203 }, (_, i) => ({ runId: 'run', writer: i % 5, seq: i }));
   for (const key of sent) expect(await client.write(key, 5000)).toEqual({ kind: 'acknowledged' });
@@ -63,7 +63,7 @@ test('R-PROOF-2: what was acknowledged is read back, all of it and of this run a
   expect(await readBack('ru')).toEqual([]);
 });
 
-test('R-PROOF-2: a register shows the write that was last, to a client that only reads as well', async () => {
+test('R-PROOF-2: a register returns the latest write, even to a read-only client', async () => {
   const [writer, reader] = [connect(), connect()];
   expect(await probe.registers?.(sample.cluster)).toBe(3);
   await writer.write({ runId: 'reg', writer: 4, seq: 7 }, 5000);
@@ -72,7 +72,7 @@ test('R-PROOF-2: a register shows the write that was last, to a client that only
   for (let i = 0; i < 3; i++) expect(await reader.read(5000, 1)).toEqual({ runId: 'reg', writer: 1, seq: 8 });
 });
 
-test('R-PROOF-2: a write goes on when a member or the leader is killed, and nothing acknowledged is lost', async () => {
+test('R-PROOF-2: writes resume after the leader is killed, and no acknowledged write is lost', async () => {
   const client = connect();
   const outcomes: { seq: number; outcome: WriteOutcome }[] = [];
   const leader = await sample.leader();
@@ -90,7 +90,7 @@ test('R-PROOF-2: a write goes on when a member or the leader is killed, and noth
   expect(refused.filter((seq) => found.has(seq))).toEqual([]);
 });
 
-test('R-PROOF-2: while leadership is switched over again and again, no outcome is told wrong', async () => {
+test('R-PROOF-2: reports write outcomes correctly during repeated leadership transfers', async () => {
   const writers = [connect(), connect(), connect()];
   const outcomes: { writer: number; seq: number; kind: string; reason: string }[] = [];
   let over = false;
@@ -120,7 +120,7 @@ test('R-PROOF-2: while leadership is switched over again and again, no outcome i
   expect(outcomes.filter((o) => o.kind === 'acknowledged').length).toBeGreaterThan(50);
 }, 60_000);
 
-test('R-PROOF-2: without a quorum a write that was sent is unknown, and it may come true later', async () => {
+test('R-PROOF-2: a write sent without a quorum has an unknown outcome', async () => {
   const leader = await sample.leader();
   const [a, b] = followersOf(sample, leader);
   const only = { ...sample.cluster, nodes: [nodeSpec(sample.cluster, leader)] };
@@ -133,14 +133,14 @@ test('R-PROOF-2: without a quorum a write that was sent is unknown, and it may c
   await expect(client.read(700, 0)).rejects.toThrow();
 });
 
-test('R-PROOF-2: a write that no member could be connected for is refused', async () => {
+test('R-PROOF-2: a write counts as refused if no member accepts a connection', async () => {
   const client = connect();
   await sample.stop();
   const outcome = await client.write({ runId: 'down', writer: 0, seq: 1 }, 2000);
   expect(outcome.kind).toBe('refused');
 });
 
-test('R-PROOF-2: a write may be there though etcd answers that its space is exceeded', async () => {
+test('R-PROOF-2: a write that fails with "database space exceeded" has an unknown outcome', async () => {
   const client = connect();
   const { memberId } = await sample.status('etcd-1');
   const alarm = (action: string) =>

@@ -6,8 +6,8 @@ import { startOn } from '../../../support/etcd/by-hand.js';
 import { type Tls, withClientTls } from '../../../support/etcd/tls.js';
 import { ctx, etcdSystem, nodeIn } from './fixture.js';
 
-// A whole run over TLS: test/full/etcd/tls.test.ts.
-it('R-SPEC-1: a member that wants a certificate answers those who have one, and nobody else; one whose gateway has none is named', async () => {
+// test/full/etcd/tls.test.ts covers a complete run over TLS.
+it('R-SPEC-1: connects with a client certificate, and reports missing or unsuitable certificates', async () => {
   const sample = await createEtcdSampleCluster({ nodes: 1, version: '3.6.16' });
   try {
     const cluster = await withClientTls(sample);
@@ -24,7 +24,7 @@ it('R-SPEC-1: a member that wants a certificate answers those who have one, and 
     expect(await refused({})).toMatchObject([{ code: 'AUTH_REFUSED', remedy: /settings\.tls\.ca/ }]);
     expect(version(await system.observe(sample.cluster, ctx))).toBeUndefined();
 
-    // Its gateway comes to it as a client, with the certificate of the server.
+    // The gateway connects to its member with the server certificate, which therefore needs `clientAuth`.
     const args = cluster.settings['args'] as readonly string[];
     const lacking = args.map((arg) => arg.replace(/server(?=\.(?:pem|key)$)/, 'server-only'));
     await sample.stop();

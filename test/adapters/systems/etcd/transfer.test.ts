@@ -41,7 +41,7 @@ const transfer = (
   return switchoverBy('transfer', system).transfer(sample.cluster, from, options, ctx);
 };
 
-test('R-ROLL-7: leadership goes to the candidate in a later term, and a second call finds it done', async () => {
+test('R-ROLL-7: transfers leadership to the candidate in a later term, idempotently', async () => {
   const from = await sample.leader();
   const [to, other] = followersOf(sample, from);
   const { term } = await sample.status(from);
@@ -59,7 +59,7 @@ test('R-ROLL-7: leadership goes to the candidate in a later term, and a second c
   expect(back.epoch).toBeGreaterThan(promotion.epoch);
 });
 
-test('R-ROLL-8: leadership that went elsewhere by itself is not moved a second time', async () => {
+test('R-ROLL-8: does not transfer leadership that has already moved to another member', async () => {
   const from = await sample.leader();
   const [moved, candidate] = followersOf(sample, from);
   const { term } = await sample.status(from);
@@ -70,7 +70,7 @@ test('R-ROLL-8: leadership that went elsewhere by itself is not moved a second t
   expect((await sample.status(moved)).term).toBe(after);
 });
 
-test('R-ROLL-8: a candidate that is stopped is passed over, and when there is no other the leader stays', async () => {
+test('R-ROLL-8: skips a frozen candidate, and keeps the leader if no other candidate exists', async () => {
   const from = await sample.leader();
   const [stopped, other] = followersOf(sample, from);
   const { term } = await sample.status(from);
@@ -82,7 +82,7 @@ test('R-ROLL-8: a candidate that is stopped is passed over, and when there is no
   expect(promotion.node).toBe(other);
 });
 
-test('R-ROLL-8: without a quorum nothing is claimed', async () => {
+test('R-ROLL-8: does not report a transfer without a quorum', async () => {
   const from = await sample.leader();
   const [a, b] = followersOf(sample, from);
   const { term } = await sample.status(from);
@@ -93,7 +93,7 @@ test('R-ROLL-8: without a quorum nothing is claimed', async () => {
   );
 });
 
-test('R-ROLL-5: a member comes back with its data only', async () => {
+test('R-ROLL-5: does not start a member whose data directory is missing or empty', async () => {
   await system.startAsReplica(sample.cluster, 'etcd-1', 'etcd-2', ctx);
   const [one, ...others] = sample.cluster.nodes;
   if (!one) throw new Error('there are nodes');
@@ -104,13 +104,13 @@ test('R-ROLL-5: a member comes back with its data only', async () => {
   expect(await codeOf(system.startAsReplica(cluster, 'etcd-1', 'etcd-2', ctx))).toBe('SYSTEM_REFUSED');
 });
 
-test('R-SPEC-2: settings are read when a member starts, and not changed while it runs', async () => {
+test('R-SPEC-2: rejects reading or changing settings at runtime', async () => {
   const { settings } = system;
   expect(await codeOf(settings.read(sample.cluster, 'etcd-1', 'quota', ctx))).toBe('SYSTEM_REFUSED');
   expect(await codeOf(settings.write(sample.cluster, 'etcd-1', 'quota', '1', ctx))).toBe('SYSTEM_REFUSED');
 });
 
-test('R-ROLL-7: a canary is shown by the copy of each node, and not by one that is stopped', async () => {
+test("R-ROLL-7: finds the canary in each node's local data, except on a frozen node", async () => {
   const leader = await sample.leader();
   const [a, b] = followersOf(sample, leader);
   await system.scratch.create(sample.cluster, ctx);
@@ -129,7 +129,7 @@ test('R-ROLL-7: a canary is shown by the copy of each node, and not by one that 
   expect(await sample.get(leader, 'someone/else')).toBe('stays');
 });
 
-test('R-ROLL-7: a canary of which no answer came is written again; a refusal is told', async () => {
+test('R-ROLL-7: retries a canary write after a lost response, and reports a rejection', async () => {
   const leader = await sample.leader();
   const client = createEtcdClient(noSecrets);
   const canary = { from: leader, on: followersOf(sample, leader), timeoutMs: 5000, pollMs: 20 };
@@ -151,7 +151,7 @@ test('R-ROLL-7: a canary of which no answer came is written again; a refusal is 
   }
 });
 
-test('R-SAGA-1: keys below the prefix that are not ours are neither used nor removed', async () => {
+test('R-SAGA-1: neither uses nor deletes foreign keys under the scratch prefix', async () => {
   const leader = await sample.leader();
   await sample.put(leader, 'rollgate/mine', 'x');
   expect(await codeOf(system.scratch.create(sample.cluster, ctx))).toBe('SYSTEM_REFUSED');

@@ -56,7 +56,7 @@ async function replace(id: string, version: string): Promise<void> {
   );
 }
 
-test('R-SWITCH-3: the feature level is downgraded once, seen while it is under way, and raised again when it is cancelled', async () => {
+test('R-SWITCH-3: starts, reports and cancels a feature level downgrade idempotently', async () => {
   expect(await level()).toEqual({ active: known('3.6'), downgrade: known(undefined) });
   await cancel();
 
@@ -73,7 +73,7 @@ test('R-SWITCH-3: the feature level is downgraded once, seen while it is under w
   await onLevel('3.6');
 });
 
-test('R-SWITCH-3: what etcd refuses is refused in its own words', async () => {
+test("R-SWITCH-3: rejects an invalid downgrade with etcd's error message", async () => {
   await expect(lower('3.4')).rejects.toMatchObject({
     code: 'SYSTEM_REFUSED',
     message: expect.stringContaining('invalid downgrade target version') as string,
@@ -81,7 +81,7 @@ test('R-SWITCH-3: what etcd refuses is refused in its own words', async () => {
   expect((await level())?.downgrade).toEqual(known(undefined));
 });
 
-test('R-SWITCH-3: a downgrade is seen and cancelled half-way, with a leader that does not tell it itself', async () => {
+test('R-SWITCH-3: detects and cancels a partial downgrade under a leader that does not report it', async () => {
   await lower('3.5');
   await onLevel('3.5');
   await replace('etcd-1', '3.5.35');
@@ -97,14 +97,14 @@ test('R-SWITCH-3: a downgrade is seen and cancelled half-way, with a leader that
   await cancel();
   expect((await level())?.downgrade).toEqual(known(undefined));
   await cancel();
-  // A member of 3.5 keeps the cluster down: it is there already, without anything under way.
+  // A 3.5 member already keeps the cluster at 3.5, so no downgrade starts.
   await lower('3.5');
   expect(await level()).toEqual({ active: known('3.5'), downgrade: known(undefined) });
   await replace('etcd-1', '3.6.16');
   await onLevel('3.6');
 });
 
-test('R-SWITCH-3: when every member has gone down etcd clears up by itself, and nothing is under way any more', async () => {
+test('R-SWITCH-3: etcd ends the downgrade automatically once every member is downgraded', async () => {
   await lower('3.5');
   await onLevel('3.5');
   for (const { id } of sample.cluster.nodes) await replace(id, '3.5.35');
@@ -126,20 +126,20 @@ test('R-SWITCH-3: when every member has gone down etcd clears up by itself, and 
   await lower('3.5');
 }, 120_000);
 
-test('R-SWITCH-3: 3.7 goes down to 3.6 and up again the same way', async () => {
+test('R-SWITCH-3: starts and cancels a downgrade from 3.7 to 3.6', async () => {
   await prepareEtcd('3.7.3');
   const seven = await createEtcdSampleCluster({ version: '3.7.3', artifacts: ['3.7.3'] });
   try {
-    const look = async () => groupIn(await system.observe(seven.cluster, ctx)).featureLevel;
+    const readLevel = async () => groupIn(await system.observe(seven.cluster, ctx)).featureLevel;
     const active = (wanted: string) =>
       until(
         `3.7 is on ${wanted}`,
-        async () => valueOf((await look())?.active ?? known('')) === wanted,
+        async () => valueOf((await readLevel())?.active ?? known('')) === wanted,
         20_000,
       );
-    expect(await look()).toEqual({ active: known('3.7'), downgrade: known(undefined) });
+    expect(await readLevel()).toEqual({ active: known('3.7'), downgrade: known(undefined) });
     await versionSwitch.lower(seven.cluster, '3.6', ctx);
-    expect((await look())?.downgrade).toEqual(known('3.6'));
+    expect((await readLevel())?.downgrade).toEqual(known('3.6'));
     await active('3.6');
     await versionSwitch.cancel(seven.cluster, ctx);
     await active('3.7');

@@ -23,7 +23,7 @@ const controlBytes = async (node: string): Promise<Buffer> => {
   return bytes;
 };
 
-/** What the streaming replica has replayed, once that is all it has received. */
+/** Waits until the replica has replayed all received WAL, and returns its replay LSN. */
 async function replayed(): Promise<string> {
   let at = '';
   await until('the replica has applied what it received', async () => {
@@ -42,7 +42,10 @@ interface Stop {
   readonly replica: string;
 }
 
-/** Stop the primary cleanly, read both sides, and start it again; the server then says what it has read itself. */
+/**
+ * Stops the primary cleanly and returns its control file and the replica's replay LSN. Restarts the primary
+ * and compares the parsed values with those that the server reports.
+ */
 async function stopAndCompare(): Promise<Stop> {
   await real.stop('pg-1');
   const control = parseControlFile(await controlBytes('pg-1'));
@@ -68,10 +71,10 @@ function expectExact({ control, replica }: Stop): void {
   expect(control.end).toEqual(parseLsn(replica));
 }
 
-/** 24 bytes of header, 2 of data header, 88 of checkpoint. */
+/** A checkpoint record has a 24-byte header, a 2-byte data header and 88 bytes of data. */
 const recordLength = 114;
 
-/** Stop where the shutdown checkpoint begins exactly `before` bytes before the boundary. */
+/** Stops the primary so that its shutdown checkpoint starts exactly `before` bytes before a boundary. */
 async function stopBefore(boundary: number, before: number): Promise<Stop> {
   for (let attempt = 0; attempt < 5; attempt++) {
     const now = await insertPosition(real, 'pg-1');
@@ -85,12 +88,12 @@ async function stopBefore(boundary: number, before: number): Promise<Stop> {
   throw new Error(`the primary never stopped ${before} bytes before a boundary of ${boundary}`);
 }
 
-describe('R-ROLL-7: where a cleanly stopped primary ended is what its replica has applied, to the byte', () => {
+describe("R-ROLL-7: a cleanly stopped primary's end LSN equals its replica's replay LSN", () => {
   const offsets: number[] = [];
 
-  // The record's own 114 bytes, 120 aligned: from the last 8 bytes of a page to one that just fits.
+  // The record takes 114 bytes, or 120 with alignment, so it does not fit at any of these offsets.
   it.each([8, 16, 24, 56, 64, 72, 88, 96, 104, 112])(
-    'a checkpoint record that begins %i bytes before a page ends runs into the next page',
+    'a checkpoint record that starts %i bytes before a page boundary spans two pages',
     async (before) => {
       const { control } = await stopBefore(pageSize, before);
       expect(control.checkpoint.offset % pageSize).toBe(pageSize - before);
@@ -100,7 +103,7 @@ describe('R-ROLL-7: where a cleanly stopped primary ended is what its replica ha
   );
 
   it.each([120, 128, 136, 1000, 4096])(
-    'a checkpoint record that begins %i bytes before a page ends fits into it',
+    'a checkpoint record that starts %i bytes before a page boundary fits on the page',
     async (before) => {
       const { control } = await stopBefore(pageSize, before);
       expect(control.end.offset - control.checkpoint.offset).toBe(120);
@@ -109,7 +112,7 @@ describe('R-ROLL-7: where a cleanly stopped primary ended is what its replica ha
   );
 
   it.each([8, 48, 96, 112])(
-    'a checkpoint record that begins %i bytes before a WAL segment ends runs into the next segment',
+    'a checkpoint record that starts %i bytes before a segment boundary spans two segments',
     async (before) => {
       const { control } = await stopBefore(segmentSize, before);
       expect(control.checkpoint.offset % segmentSize).toBe(segmentSize - before);
@@ -118,13 +121,13 @@ describe('R-ROLL-7: where a cleanly stopped primary ended is what its replica ha
     },
   );
 
-  it('a checkpoint record that ends with its segment ends where the next one begins', async () => {
+  it('a checkpoint record that fills its segment ends at the start of the next one', async () => {
     const { control } = await stopBefore(segmentSize, 120);
     expect(control.end.offset % segmentSize).toBe(0);
     offsets.push(control.end.offset);
   });
 
-  it('after a segment switch, and after ordinary work of any size', async () => {
+  it('the LSNs match after a segment switch and after writes of various sizes', async () => {
     await real.sql('pg-1', 'SELECT pg_switch_wal()');
     await real.sql('pg-1', 'CREATE TABLE work (id bigserial PRIMARY KEY, text text)');
     for (let i = 0; i < 11; i++) {
@@ -140,8 +143,8 @@ describe('R-ROLL-7: where a cleanly stopped primary ended is what its replica ha
   });
 });
 
-describe('R-ROLL-7: what is no clean stop of a primary is no position', () => {
-  it('a replica that was stopped cleanly', async () => {
+describe('R-ROLL-7: only a cleanly stopped primary has a valid end LSN', () => {
+  it('recognizes a cleanly stopped replica', async () => {
     await real.stop('pg-2');
     const control = parseControlFile(await controlBytes('pg-2'));
     expect(control).toMatchObject({ cleanPrimary: false, cleanStandby: true });
@@ -150,11 +153,11 @@ describe('R-ROLL-7: what is no clean stop of a primary is no position', () => {
     await real.streaming('pg-1', ['pg-2']);
   });
 
-  it('a primary that runs', async () => {
+  it('recognizes a running primary', async () => {
     expect(parseControlFile(await controlBytes('pg-1')).cleanPrimary).toBe(false);
   });
 
-  it.each(['SIGKILL', 'SIGQUIT'] as const)('a primary that was ended by %s', async (signal) => {
+  it.each(['SIGKILL', 'SIGQUIT'] as const)('does not fence a primary killed by %s', async (signal) => {
     await real.sql('pg-1', "INSERT INTO work (text) VALUES ('not flushed by a checkpoint')");
     await real.kill('pg-1', signal);
     const control = parseControlFile(await controlBytes('pg-1'));
@@ -167,7 +170,7 @@ describe('R-ROLL-7: what is no clean stop of a primary is no position', () => {
         real.ctx,
       ),
     ).rejects.toMatchObject({ code: 'FENCE_UNCLEAN' });
-    // A refused fence leaves nothing that would keep the node from starting.
+    // A failed fence must not prevent the node from starting.
     expect(await real.status('pg-1')).toMatchObject({ kind: 'stopped', ours: false });
     await real.start('pg-1');
     await real.ready('pg-1');
@@ -176,7 +179,7 @@ describe('R-ROLL-7: what is no clean stop of a primary is no position', () => {
   });
 });
 
-describe('R-ROLL-7: a control file that cannot be read for certain is refused', () => {
+describe('R-ROLL-7: control file validation', () => {
   const refused = { code: 'FORMAT_UNKNOWN' };
   const changed = async (change: (bytes: Buffer) => void): Promise<Buffer> => {
     const bytes = Buffer.from(await controlBytes('pg-1'));
@@ -185,7 +188,7 @@ describe('R-ROLL-7: a control file that cannot be read for certain is refused', 
   };
   const parsing = (bytes: Buffer) => (): ControlFile => parseControlFile(bytes);
 
-  it('one changed bit, anywhere in its fields', async () => {
+  it('rejects a flipped bit in any field', async () => {
     const whole = await controlBytes('pg-1');
     for (const at of [0, 12, 16, 33, 40, 48, 130, 200, 228, 250]) {
       const bytes = await changed((b) => b.writeUInt8(b.readUInt8(at) ^ 1, at));
@@ -194,13 +197,13 @@ describe('R-ROLL-7: a control file that cannot be read for certain is refused', 
     }
   });
 
-  it.each([0, 942, 1201, 1900, 0xffffffff])('version %i', async (version) => {
+  it.each([0, 942, 1201, 1900, 0xffffffff])('rejects version %i', async (version) => {
     const bytes = await changed((b) => b.writeUInt32LE(version, 8));
     expect(parsing(bytes)).toThrow(expect.objectContaining(refused));
     expect(parsing(bytes)).toThrow(new RegExp(`version ${version}`));
   });
 
-  /** Put a field of 4 bytes in at `at`, and sum the file anew, as a server of that layout would. */
+  /** Simulates another layout by inserting a 4-byte field at `at` and recomputing the checksum. */
   const relaidOut = async (version: number, at: number): Promise<Buffer> => {
     const old = await controlBytes('pg-1');
     const bytes = Buffer.concat([old.subarray(0, at), Buffer.alloc(4), old.subarray(at, 8188)]);
@@ -211,18 +214,18 @@ describe('R-ROLL-7: a control file that cannot be read for certain is refused', 
 
   // Version 18 has one more field, default_char_signedness, directly before the nonce:
   // https://github.com/postgres/postgres/blob/REL_18_STABLE/src/include/catalog/pg_control.h
-  it('the layout of version 18 is read like that of 17', async () => {
+  it('parses the PostgreSQL 18 layout like that of 17', async () => {
     const [old, bytes] = [await controlBytes('pg-1'), await relaidOut(1800, 256)];
     expect(parseControlFile(bytes)).toEqual(parseControlFile(old));
   });
 
-  it.each([40, 100, 128, 160])('a sum that fits, but one more field at byte %i', async (at) => {
+  it.each([40, 100, 128, 160])('rejects an extra field at byte %i despite a valid checksum', async (at) => {
     const bytes = await relaidOut(1700, at);
     expect(parsing(bytes)).toThrow(expect.objectContaining(refused));
     expect(parsing(bytes)).toThrow(/layout/);
   });
 
-  it('a file that was cut off, or is empty', async () => {
+  it('rejects a truncated or empty file', async () => {
     const bytes = await controlBytes('pg-1');
     expect(parsing(bytes.subarray(0, 200))).toThrow(expect.objectContaining(refused));
     expect(parsing(Buffer.alloc(0))).toThrow(expect.objectContaining(refused));

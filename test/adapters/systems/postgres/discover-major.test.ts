@@ -29,7 +29,10 @@ async function run(side: Side, statement: string, database?: string): Promise<vo
 const discover = (to: string, major = '18') =>
   rollgate(['discover', address(), '--name', 'orders', '--major', major, '--to', to]);
 
-/** As `plan -f` reads it, with what has to be decided about nodes on one machine that no unit runs. */
+/**
+ * Runs `discover` and parses its output as `plan -f` does. Fills in the host settings that cannot be
+ * discovered, because the sample nodes share one host and have no systemd unit.
+ */
 async function written(to: string) {
   const { code, stdout: text, stderr } = await discover(to);
   expect(code, stderr).toBe(0);
@@ -40,7 +43,7 @@ async function written(to: string) {
   };
   const documents = parseAllDocuments(text).map((document) => {
     const plain = document.toJS() as { spec: { nodes?: { id: string; host: object }[] } };
-    // The replica of a sample listens at a port that nobody can tell.
+    // The sample replica listens on a port that cannot be discovered.
     plain.spec.nodes &&= plain.spec.nodes
       .filter(({ id }) => id !== 'pg-2')
       .map((node) => ({ ...node, host: { ...lacking, ...node.host, dataDir: `/data/${node.id}` } }));
@@ -61,7 +64,7 @@ beforeAll(async () => {
 });
 afterAll(() => sample.destroy());
 
-it('R-SPEC-1: machines on which nobody answers get a start from a standby', async () => {
+it('R-SPEC-1: chooses a standby start if no server runs on the target hosts', async () => {
   const ports = [await freePort(), await freePort()];
   const { text, cluster, destination, migration } = await written(
     `first=127.0.0.1:${ports[0]},localhost:${ports[1]}`,
@@ -79,7 +82,7 @@ it('R-SPEC-1: machines on which nobody answers get a start from a standby', asyn
   expect(text).toMatch(/# TODO: .*database shop .* also has another\./);
 });
 
-it('R-SPEC-1: under Patroni the new members have its port and login, and their names are asked for', async () => {
+it('R-SPEC-1: new Patroni members inherit the API port and login, and need explicit names', async () => {
   const found = await discoverPostgres(address(), secrets());
   const own = { login: { user: 'patroni', password: 'env:API' } };
   const patroni = { ...own, addresses: { 'pg-1': '127.0.0.1:8009' } };
@@ -100,7 +103,7 @@ it('R-SPEC-1: under Patroni the new members have its port and login, and their n
   ]);
 });
 
-it('R-SPEC-1: no later version, a node of the source, and a server that lets nobody in are refused', async () => {
+it('R-SPEC-1: rejects a version that is not newer, a source node, a duplicate and a failed login', async () => {
   for (const [to, major, said] of [
     [at('destination'), '14', '14 is not newer than 14.23'],
     [at('source'), '18', `${at('source')} is already a node of`],
@@ -113,7 +116,7 @@ it('R-SPEC-1: no later version, a node of the source, and a server that lets nob
   }
 });
 
-it('R-SPEC-1: a server of the new version that runs gets the rows, and nothing is in the way', async () => {
+it('R-SPEC-1: chooses a logical copy if a server of the target version is running', async () => {
   await run('destination', `ALTER ROLE rollgate PASSWORD '${login('source').password}'`);
   const silent = `127.0.0.1:${await freePort()}`;
   const { text, cluster, destination, migration } = await written(`${silent},${at('destination')}`);

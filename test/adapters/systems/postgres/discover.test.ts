@@ -15,23 +15,23 @@ beforeAll(async () => {
 });
 afterAll(() => real.dispose());
 
-/** With the login of the sample, whose address and options are `more`. */
-async function discover(more: string) {
+/** Runs discovery with the given connection string and the sample cluster's credentials. */
+async function discover(conninfo: string) {
   const { user, password } = real.sample.connection('pg-1');
-  return discoverPostgres(`${more} user=${user}`, createSecretResolver({ PGPASSWORD: password }));
+  return discoverPostgres(`${conninfo} user=${user}`, createSecretResolver({ PGPASSWORD: password }));
 }
 
-it('R-HOST-2: a connection string is read as libpq reads it, and names the primary as its replicas do', async () => {
+it('R-HOST-2: parses connection strings like libpq, and addresses the primary as its replicas do', async () => {
   const [one, two] = ['pg-1', 'pg-2'].map((id) => real.sample.connection(id).port);
   const address = new RegExp(`^(127\\.0\\.0\\.1|localhost):${one}$`);
-  for (const more of [
+  for (const conninfo of [
     `host=127.0.0.1 port=${one} password=x`,
     `host=localhost port=${one} password=x`,
-    // Nobody listens at the first; the second is a standby.
+    // The first port is closed, and the second belongs to a standby.
     `host=127.0.0.1,127.0.0.1 port=1,${two} password=x`,
     `host=/tmp hostaddr=127.0.0.1 port=${one} password=x sslmode=disable`,
   ]) {
-    const found = await discover(more);
+    const found = await discover(conninfo);
     expect(found.nodes[0]).toMatchObject({ address });
     expect(found.settings).not.toHaveProperty('tls');
     expect(new Set(found.nodes.map((n) => n.id)).size).toBe(3);
@@ -39,7 +39,7 @@ it('R-HOST-2: a connection string is read as libpq reads it, and names the prima
   await expect(discover("host='")).rejects.toMatchObject({ code: 'USAGE' });
 });
 
-it('R-HOST-2: a server that wants encryption gets it, and a subscriber is no node', async () => {
+it('R-HOST-2: uses TLS if the server requires it, and honors sslmode and sslrootcert', async () => {
   const data = layoutOf(nodeSpec(real.cluster, 'pg-1')).dataDir;
   const { uid, gid } = await stat(data);
   const files = ['server.key', 'server.crt'].map((name) => join(data, name));
@@ -80,11 +80,11 @@ it('R-HOST-2: a server that wants encryption gets it, and a subscriber is no nod
   }
 });
 
-it('R-HOST-2: who has no rule in pg_hba.conf is told that, also by a server without encryption', async () => {
+it('R-HOST-2: reports a missing pg_hba.conf entry, even if the server has no TLS', async () => {
   const rules = join(layoutOf(nodeSpec(real.cluster, 'pg-1')).dataDir, 'pg_hba.conf');
   const was = await readFile(rules, 'utf8');
   await real.sql('pg-1', 'ALTER SYSTEM SET ssl = off');
-  // A server keeps its rules where the file has none at all.
+  // The file needs one rule, because PostgreSQL does not reload an empty pg_hba.conf.
   await writeFile(rules, 'local all all reject\n');
   await real.sql('pg-1', 'SELECT pg_reload_conf()');
   try {

@@ -21,7 +21,7 @@ import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 
-/** A real cluster with the system under test and what a test needs to disturb it by hand. */
+/** A running PostgreSQL sample cluster, the adapter under test, and helpers to query and disrupt nodes. */
 export interface Real {
   readonly sample: SampleCluster;
   readonly cluster: ClusterSpec;
@@ -34,14 +34,17 @@ export interface Real {
   status(node: string): Promise<HostStatus>;
   start(node: string): Promise<void>;
   stop(node: string): Promise<void>;
-  /** Kill the postmaster and wait until it is gone. */
+  /** Signals the postmaster and waits until it has exited. */
   kill(node: string, signal: 'SIGKILL' | 'SIGQUIT' | 'SIGINT'): Promise<void>;
   ready(node: string): Promise<void>;
   streaming(upstream: string, replicas: readonly string[]): Promise<void>;
   dispose(): Promise<void>;
 }
 
-/** @param spare more nodes in its file, without data */
+/**
+ * Starts a sample cluster.
+ * @param spare IDs of additional nodes that are declared in the cluster file but have no data
+ */
 export async function realCluster(
   options: SampleClusterOptions = {},
   spare?: readonly string[],
@@ -109,7 +112,7 @@ export async function realCluster(
       }),
     dispose: () => sample.destroy(),
   };
-  // The default of 5 s between attempts to connect again would be most of the time of these tests.
+  // The default reconnect interval of 5 seconds would dominate the test duration.
   for (const { id } of made.cluster.nodes) {
     await sql(id, "ALTER SYSTEM SET wal_retrieve_retry_interval = '50ms'");
     await sql(id, 'SELECT pg_reload_conf()');
@@ -117,17 +120,24 @@ export async function realCluster(
   return real;
 }
 
-/** `pg_ctl start` by hand, or a service manager: again where the former process has not quite ended yet. */
-export async function startByOthers(real: Real, node: string, more: readonly string[] = []): Promise<void> {
+/**
+ * Starts a node outside rollgate, as `pg_ctl start` or a service manager would. Retries until the node
+ * responds, because the previous postmaster may still be exiting.
+ */
+export async function startByOthers(
+  real: Real,
+  node: string,
+  extraArgs: readonly string[] = [],
+): Promise<void> {
   const { executable, args } = real.system.launch(real.cluster, node);
   const { current, dataDir } = layoutOf(nodeSpec(real.cluster, node));
   const { uid, gid } = await stat(dataDir);
   const program = join(current, executable);
-  let over = false;
+  let finished = false;
   const start = (): void => {
-    const child = spawn(program, [...args, ...more], { detached: true, stdio: 'ignore', uid, gid });
+    const child = spawn(program, [...args, ...extraArgs], { detached: true, stdio: 'ignore', uid, gid });
     child.once('exit', () => {
-      if (!over) setTimeout(start, 20);
+      if (!finished) setTimeout(start, 20);
     });
     child.unref();
   };
@@ -135,7 +145,7 @@ export async function startByOthers(real: Real, node: string, more: readonly str
   try {
     await real.ready(node);
   } finally {
-    over = true;
+    finished = true;
   }
 }
 

@@ -41,8 +41,8 @@ function inspect({ add = [], rebuild = [] }: Partial<WantedGrowth>, cluster = re
   return facet().inspect(cluster, { members, add, rebuild, begun: [], version: '' }, real.ctx);
 }
 
-/** Each effect twice, as after a reply that was lost. */
-async function bringIn(
+/** Adds a node, running each activity twice to simulate a lost reply. */
+async function addNode(
   cluster: ClusterSpec,
   node: string,
   before: Readonly<Record<string, string>>,
@@ -68,11 +68,11 @@ function ownedDirectory(path: string): string {
   return path;
 }
 
-it('R-FORM-5: a single node waits for a replica once it has two, and is as it was when they are gone', async () => {
+it('R-FORM-5: enables synchronous replication with the second replica, and reverts it on removal', async () => {
   real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2', 'pg-3']);
   const { cluster, ctx } = real;
   const two = without(cluster, 'pg-3');
-  // Of a restore long ago: a standby would promote itself there.
+  // These leftovers of an earlier restore would make a cloned standby promote itself.
   await real.sql('pg-1', "ALTER SYSTEM SET recovery_target = 'immediate'");
   await real.sql('pg-1', "ALTER SYSTEM SET recovery_target_action = 'promote'");
   const written = readFileSync(join(dataOf('pg-1'), 'postgresql.auto.conf'), 'utf8');
@@ -84,9 +84,9 @@ it('R-FORM-5: a single node waits for a replica once it has two, and is as it wa
     readFileSync(join(real.sample.directory, 'replication-password'), 'utf8'),
   );
 
-  await bringIn(two, 'pg-2', before);
+  await addNode(two, 'pg-2', before);
   expect(await rules('pg-1', 'pg-2')).toEqual(['', '']);
-  await bringIn(cluster, 'pg-3', before);
+  await addNode(cluster, 'pg-3', before);
   expect(await rules('pg-1', 'pg-2', 'pg-3')).toEqual(Array(3).fill('ANY 1 ("pg-1", "pg-2", "pg-3")'));
   expect(await column('pg-3', 'SHOW cluster_name')).toEqual(['pg-3']);
   expect(codesOf(await real.observe())).toEqual([]);
@@ -106,19 +106,21 @@ it('R-FORM-5: a single node waits for a replica once it has two, and is as it wa
   expect(readFileSync(join(dataOf('pg-1'), 'postgresql.auto.conf'), 'utf8')).toBe(written);
 });
 
-it('R-FORM-5: a rule with names gets the new one, and a replica whose log is gone is made anew where it was', async () => {
+it('R-FORM-5: extends synchronous_standby_names, and rebuilds a replica in place after WAL loss', async () => {
   const former = 'FIRST 1 ("pg-2", "pg-1")';
   real = await realCluster({ nodes: 2, version: '18.4', artifacts: [], synchronous: former }, ['pg-3']);
   const { cluster, ctx } = real;
-  const anew = { ...leaving, forGood: false };
+  const rebuilding = { ...leaving, forGood: false };
   const two = without(cluster, 'pg-3');
   const alone = await inspect({ rebuild: ['pg-2'] }, two);
   expect(alone.obstacles).toMatchObject([{ code: 'COMMITS_WOULD_WAIT' }]);
-  await expect(facet().retire(two, { node: 'pg-2', before: alone.before }, anew, ctx)).rejects.toMatchObject({
+  await expect(
+    facet().retire(two, { node: 'pg-2', before: alone.before }, rebuilding, ctx),
+  ).rejects.toMatchObject({
     code: 'GATE_HELD',
   });
   const added = await inspect({ add: ['pg-3'] });
-  await bringIn(cluster, 'pg-3', added.before);
+  await addNode(cluster, 'pg-3', added.before);
   expect(await rules('pg-1', 'pg-2', 'pg-3')).toEqual(Array(3).fill('FIRST 1 ("pg-2", "pg-1", "pg-3")'));
 
   await real.stop('pg-2');
@@ -144,12 +146,12 @@ it('R-FORM-5: a rule with names gets the new one, and a replica whose log is gon
     ]);
   const { obstacles, before } = await inspect({ rebuild: ['pg-2'] });
   expect(obstacles).toEqual([]);
-  expect(await facet().retire(cluster, { node: 'pg-2', before }, anew, ctx)).toEqual({
+  expect(await facet().retire(cluster, { node: 'pg-2', before }, rebuilding, ctx)).toEqual({
     kept: join(disk, 'data.out'),
   });
   expect(readlinkSync(join(disk, 'data.out/pg_wal'))).toBe(join(disk, 'wal.out'));
   rmSync(join(disk, 'data.out'), { recursive: true });
-  await bringIn(cluster, 'pg-2', before);
+  await addNode(cluster, 'pg-2', before);
   expect(await column('pg-2', 'SHOW work_mem')).toEqual(['7MB']);
   expect([dataOf('pg-2'), join(disk, 'data/pg_wal')].map((link) => readlinkSync(link))).toEqual([
     join(disk, 'data'),
@@ -160,7 +162,7 @@ it('R-FORM-5: a rule with names gets the new one, and a replica whose log is gon
   expect(await rules('pg-1', 'pg-2')).toEqual([former, former]);
 });
 
-it('R-FORM-5: a copy outlasts its worker, confirms no commit, is no data directory, and is removed with its node', async () => {
+it('R-FORM-5: a running base backup survives its worker, never acts as a replica, and is cleaned up', async () => {
   real = await realCluster({ nodes: 2, synchronous: '*' }, ['pg-3']);
   const { cluster, ctx } = real;
   const { before } = await inspect({ add: ['pg-3'] });
@@ -187,11 +189,11 @@ it('R-FORM-5: a copy outlasts its worker, confirms no commit, is no data directo
   expect(await facet().retire(cluster, joining, leaving, ctx)).toEqual({});
   expect(readdirSync(dirname(dataOf('pg-3'))).sort()).toEqual(['data', 'rollgate']);
   expect(await slots()).toEqual(['pg_2']);
-  await bringIn(cluster, 'pg-3', before);
+  await addNode(cluster, 'pg-3', before);
   expect(await rules('pg-1', 'pg-3')).toEqual(['*', '*']);
 });
 
-it('R-FORM-5: what a copy or its node would fail at is refused beforehand', async () => {
+it('R-FORM-5: preflight rejects conditions that would break the base backup or the new node', async () => {
   real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2']);
   const { cluster } = real;
   const refusals = async (of = cluster, wanted: Partial<WantedGrowth> = { add: ['pg-2'] }): Promise<string> =>

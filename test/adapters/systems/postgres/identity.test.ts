@@ -11,7 +11,10 @@ beforeAll(async () => {
 });
 afterAll(() => real.dispose());
 
-/** Pin pg-2. The result opens both kinds of session on pg-2, while its address reaches the given node. */
+/**
+ * Pins the identity of pg-2. The returned function opens both kinds of session on pg-2 while its address
+ * points to the given node.
+ */
 async function pin(otherwise: { readonly systemIdentifier?: string } = {}) {
   const found = await real.system.identify?.(real.cluster, 'pg-2', real.ctx);
   return async (reached: string) => {
@@ -30,7 +33,7 @@ async function pin(otherwise: { readonly systemIdentifier?: string } = {}) {
   };
 }
 
-it('R-SAFE-4: a session reaches the pinned node, also after its restart, and no other node of the cluster', async () => {
+it('R-SAFE-4: opens sessions on the pinned node, even after a restart, but on no other node', async () => {
   const open = await pin();
   expect(await open('pg-2')).toEqual(['opened', 'opened']);
   expect(await open('pg-1')).toEqual(['IDENTITY_CHANGED', 'IDENTITY_CHANGED']);
@@ -40,7 +43,7 @@ it('R-SAFE-4: a session reaches the pinned node, also after its restart, and no 
   expect(await open('pg-2')).toEqual(['opened', 'opened']);
 });
 
-it('R-SAFE-4: a server with another system identifier than the pinned one is rejected', async () => {
+it('R-SAFE-4: rejects a server whose system identifier differs from the pinned one', async () => {
   const open = await pin({ systemIdentifier: '1' });
   expect(await open('pg-2')).toEqual(['IDENTITY_CHANGED', 'IDENTITY_CHANGED']);
 });

@@ -36,15 +36,15 @@ const learned = [
   'inFlight',
   'startedAt',
 ];
-const level = (): Promise<void> =>
+const waitForCatchUp = (): Promise<void> =>
   until('every replica has lag 0', async () => {
     const view = await real.observe();
     return nodesOf(view).every((n) => valueOf(n.lag) === 0 && valueOf(n.inSync) === true);
   });
 
-describe('R-ROLL-3: what an observation of real servers says', () => {
-  it('roles, versions, timeline, upstreams and identity of a healthy cluster', async () => {
-    await level();
+describe('R-ROLL-3: observing real servers', () => {
+  it('reports the roles, versions, timeline, upstreams and identity of a healthy cluster', async () => {
+    await waitForCatchUp();
     const view = await real.observe();
     const [identity] = await real.sql<{ id: string }>(
       'pg-1',
@@ -74,7 +74,7 @@ describe('R-ROLL-3: what an observation of real servers says', () => {
     }
   });
 
-  it('lag is the distance in bytes, on the node that lags alone', async () => {
+  it('reports lag in bytes, and only for the lagging node', async () => {
     await real.sql('pg-3', 'SELECT pg_wal_replay_pause()');
     await until('replay has stopped', async () => {
       const [row] = await real.sql<{ s: string }>('pg-3', 'SELECT pg_get_wal_replay_pause_state() AS s');
@@ -94,13 +94,13 @@ describe('R-ROLL-3: what an observation of real servers says', () => {
     expect(lag).toBeLessThanOrEqual(after);
     expect(valueOf(node(view, 'pg-3').position)?.offset).toBe(await at('pg-3', 'pg_last_wal_replay_lsn'));
     expect(valueOf(node(view, 'pg-2').lag)).toBe(0);
-    // It still streams, so its confirmations count; that it does not apply is an obstacle of its own.
+    // The replica still streams and acknowledges commits. Paused replay is a separate blocker.
     expect(view.obstacles.map((o) => [o.code, o.node])).toEqual([['PG_REPLAY_PAUSED', 'pg-3']]);
     await real.sql('pg-3', 'SELECT pg_wal_replay_resume()');
-    await level();
+    await waitForCatchUp();
   });
 
-  it('transactions of clients are in flight, those of rollgate are not', async () => {
+  it("counts client transactions as in flight, but not rollgate's", async () => {
     const client = new Client({ ...real.sample.connection('pg-2'), application_name: 'orders' });
     await client.connect();
     try {
@@ -116,14 +116,14 @@ describe('R-ROLL-3: what an observation of real servers says', () => {
   });
 });
 
-describe('R-ROLL-3: what does not answer is unknown, never healthy', () => {
+describe('R-ROLL-3: an unresponsive node is unknown, never healthy', () => {
   function expectSilent(view: ClusterView, id: string): void {
     const silent = node(view, id);
     expect(silent.reachable.kind).toBe('unknown');
     expect(unknowns(silent).sort()).toEqual([...learned, 'reachable'].sort());
   }
 
-  it('a replica that is stopped', async () => {
+  it('reports a stopped replica as unknown', async () => {
     await real.stop('pg-3');
     const view = await real.observe();
     expectSilent(view, 'pg-3');
@@ -132,10 +132,10 @@ describe('R-ROLL-3: what does not answer is unknown, never healthy', () => {
     expect(node(view, 'pg-2').stop.verdict).toBe('hold');
     await real.start('pg-3');
     await real.ready('pg-3');
-    await level();
+    await waitForCatchUp();
   });
 
-  it('a replica that hangs: the kernel takes the connection, the server says nothing', async () => {
+  it('reports a hung replica as unknown although its port accepts connections', async () => {
     const status = await real.status('pg-2');
     if (status.kind !== 'running') throw new Error('pg-2 does not run');
     process.kill(status.pid, 'SIGSTOP');
@@ -146,10 +146,10 @@ describe('R-ROLL-3: what does not answer is unknown, never healthy', () => {
     } finally {
       process.kill(status.pid, 'SIGCONT');
     }
-    await level();
+    await waitForCatchUp();
   });
 
-  it('a primary that is stopped: no primary, no epoch, no lag, no node may be stopped', async () => {
+  it('reports epoch, lag and stop verdicts as unknown if the primary is stopped', async () => {
     await real.stop('pg-1');
     const view = await real.observe();
     expectSilent(view, 'pg-1');
@@ -164,10 +164,10 @@ describe('R-ROLL-3: what does not answer is unknown, never healthy', () => {
     expect(nodesOf(view).map((n) => n.stop.verdict)).toEqual(['unknown', 'unknown', 'unknown']);
     await real.start('pg-1');
     await real.ready('pg-1');
-    await level();
+    await waitForCatchUp();
   });
 
-  it('R-SPEC-3: a password that is refused; it is not shown', async () => {
+  it('R-SPEC-3: reports a rejected password without revealing it', async () => {
     const file = `${real.sample.directory}/wrong`;
     await writeFile(file, 'canary-4711-secret');
     const cluster = { ...real.cluster, settings: { ...real.cluster.settings, password: `file:${file}` } };
@@ -179,7 +179,7 @@ describe('R-ROLL-3: what does not answer is unknown, never healthy', () => {
     });
   });
 
-  it('R-ROLL-8: two primaries: both are named, and neither is believed', async () => {
+  it('R-ROLL-8: names both primaries in a split brain and trusts neither', async () => {
     await real.sql('pg-3', 'SELECT pg_promote()');
     const view = await real.observe();
     expect(view.groups[0]?.primaries).toEqual(['pg-1', 'pg-3']);

@@ -27,7 +27,7 @@ async function setting(node: string, change: string): Promise<void> {
   await real.sql(node, 'SELECT pg_reload_conf()');
 }
 
-/** What every node says, for what cannot be made on servers that share one machine. */
+/** Reads each node's facts, which tests edit to simulate conditions that one host cannot reproduce. */
 function allFacts(): Promise<Answer[]> {
   const sessions = createSessions(createSecretResolver());
   const ask = async (spec: NodeSpec): Promise<Answer> => ({
@@ -37,8 +37,8 @@ function allFacts(): Promise<Answer[]> {
   return Promise.all(real.cluster.nodes.map(ask));
 }
 
-/** Make the obstacle, see that it is the only one, take it away, see that it is gone. */
-async function only(
+/** Causes a blocker, asserts that it is the only one, then reverts the cause and waits for it to clear. */
+async function expectOnlyBlocker(
   expected: { code: string; node: string; acceptAs?: string },
   make: () => Promise<unknown>,
   unmake: () => Promise<unknown>,
@@ -55,15 +55,15 @@ async function only(
   }
 }
 
-describe('R-PLAN-2: what forbids a run is found on real servers, by code, and nothing else is', () => {
-  it('a healthy cluster has none', async () => {
+describe('R-PLAN-2: detects each blocker on real servers, without false positives', () => {
+  it('a healthy cluster has no blockers', async () => {
     expect(await obstacles()).toEqual([]);
     expect((await real.observe()).groups[0]?.durability).toEqual({ kind: 'known', value: 'quorum' });
   });
 
-  it('PG_ASYNCHRONOUS: commits wait for nobody', async () => {
+  it('PG_ASYNCHRONOUS: synchronous_standby_names is empty', async () => {
     const code = { code: 'PG_ASYNCHRONOUS', node: 'pg-1', acceptAs: 'asynchronous-replication' };
-    await only(
+    await expectOnlyBlocker(
       code,
       () => setting('pg-1', "SET synchronous_standby_names = ''"),
       () => setting('pg-1', 'RESET synchronous_standby_names'),
@@ -72,15 +72,15 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
 
   it.each(['local', 'off'])('PG_ASYNCHRONOUS: names are set, but synchronous_commit is %s', async (level) => {
     const code = { code: 'PG_ASYNCHRONOUS', node: 'pg-1', acceptAs: 'asynchronous-replication' };
-    await only(
+    await expectOnlyBlocker(
       code,
       () => setting('pg-1', `SET synchronous_commit = '${level}'`),
       () => setting('pg-1', 'RESET synchronous_commit'),
     );
   });
 
-  it('PG_ASYNCHRONOUS: commits would wait for nobody once a replica is the primary', async () => {
-    await only(
+  it('PG_ASYNCHRONOUS: a replica would replicate asynchronously after its promotion', async () => {
+    await expectOnlyBlocker(
       { code: 'PG_ASYNCHRONOUS', node: 'pg-2', acceptAs: 'asynchronous-replication' },
       () => setting('pg-2', "SET synchronous_standby_names = ''"),
       () => setting('pg-2', 'RESET synchronous_standby_names'),
@@ -88,7 +88,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
   });
 
   it.each(['pg-2', 'pg-3'])('PG_REPLAY_PAUSED on %s', async (node) => {
-    await only(
+    await expectOnlyBlocker(
       { code: 'PG_REPLAY_PAUSED', node },
       () => real.sql(node, 'SELECT pg_wal_replay_pause()'),
       () => real.sql(node, 'SELECT pg_wal_replay_resume()'),
@@ -96,7 +96,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
   });
 
   it('PG_APPLY_DELAY on the primary, which becomes a replica', async () => {
-    const [obstacle] = await only(
+    const [obstacle] = await expectOnlyBlocker(
       { code: 'PG_APPLY_DELAY', node: 'pg-1' },
       () => setting('pg-1', "SET recovery_min_apply_delay = '2min'"),
       () => setting('pg-1', 'RESET recovery_min_apply_delay'),
@@ -104,13 +104,13 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(obstacle?.message).toContain(' 2m ');
   });
 
-  it('PG_DELAYED_LOG: a delayed replica for which nobody keeps the log', async () => {
+  it('PG_DELAYED_LOG: a delayed replica has neither a slot nor a WAL archive', async () => {
     const [row] = await real.sql<{ slot: string }>(
       'pg-3',
       "SELECT current_setting('primary_slot_name') AS slot",
     );
     const code = { code: 'PG_DELAYED_LOG', node: 'pg-3', acceptAs: 'delayed-replica-lost' };
-    await only(
+    await expectOnlyBlocker(
       code,
       async () => {
         await setting('pg-3', "SET primary_slot_name = ''");
@@ -126,7 +126,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     );
   });
 
-  it('a replica that never archived its log is a note', async () => {
+  it('notes a replica that has never archived WAL', async () => {
     const noted = async () => (await real.system.dependents?.(real.cluster, [], real.ctx))?.notes;
     expect(await noted()).toEqual([]);
     await real.sql('pg-3', 'ALTER SYSTEM SET archive_mode = on');
@@ -140,30 +140,30 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
   });
 
-  it('PG_READ_ONLY: what the primary refuses', async () => {
-    await only(
+  it('PG_READ_ONLY: the primary defaults to read-only transactions', async () => {
+    await expectOnlyBlocker(
       { code: 'PG_READ_ONLY', node: 'pg-1' },
       () => setting('pg-1', 'SET default_transaction_read_only = on'),
       () => setting('pg-1', 'RESET default_transaction_read_only'),
     );
   });
 
-  it('PG_HOT_STANDBY: the primary would answer nobody as a standby, already before it is restarted', async () => {
-    await only(
+  it('PG_HOT_STANDBY: hot_standby = off is pending on the primary', async () => {
+    await expectOnlyBlocker(
       { code: 'PG_HOT_STANDBY', node: 'pg-1' },
       () => setting('pg-1', 'SET hot_standby = off'),
       () => setting('pg-1', 'RESET hot_standby'),
     );
   });
 
-  it('PG_LOGICAL_SLOTS: a slot that a new primary does not have', async () => {
+  it('PG_LOGICAL_SLOTS: a logical slot would be missing on the new primary', async () => {
     await setting('pg-1', "SET wal_level = 'logical'");
     await real.stop('pg-1');
     await real.start('pg-1');
     await real.ready('pg-1');
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
     await until('the cluster is healthy', isHealthy);
-    const [obstacle] = await only(
+    const [obstacle] = await expectOnlyBlocker(
       { code: 'PG_LOGICAL_SLOTS', node: 'pg-1', acceptAs: 'logical-slots-lost' },
       () => real.sql('pg-1', "SELECT pg_create_logical_replication_slot('orders', 'pgoutput')"),
       () => real.sql('pg-1', "SELECT pg_drop_replication_slot('orders')"),
@@ -171,8 +171,8 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(obstacle?.message).toContain('orders');
   });
 
-  it('R-SAGA-2: PG_MIGRATION while the database is a side of a storage migration', async () => {
-    await only(
+  it('R-SAGA-2: PG_MIGRATION while the database is part of a migration', async () => {
+    await expectOnlyBlocker(
       { code: 'PG_MIGRATION', node: 'pg-1' },
       () => real.sql('pg-1', 'CREATE SCHEMA rollgate_migration'),
       () => real.sql('pg-1', 'DROP SCHEMA rollgate_migration'),
@@ -193,17 +193,17 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
   it('PG_BACKUP_IN_PROGRESS between pg_backup_start and pg_backup_stop', async () => {
     const session = new Client(real.sample.connection('pg-1'));
     await session.connect();
-    await only(
+    await expectOnlyBlocker(
       { code: 'PG_BACKUP_IN_PROGRESS', node: 'pg-1' },
       () => session.query("SELECT pg_backup_start('nightly', true)"),
       () => session.end(),
     );
   });
 
-  it('PG_ALTER_SYSTEM: configuration management does not allow it', async () => {
+  it('PG_ALTER_SYSTEM: allow_alter_system is off', async () => {
     const file = join(layoutOf(nodeSpec(real.cluster, 'pg-2')).dataDir, 'postgresql.conf');
     const before = await readFile(file, 'utf8');
-    await only(
+    await expectOnlyBlocker(
       { code: 'PG_ALTER_SYSTEM', node: 'pg-2' },
       async () => {
         await writeFile(file, `${before}\nallow_alter_system = off\n`);
@@ -216,7 +216,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     );
   });
 
-  it('PG_REPLICA_LEFT_OUT: it streams and is not in the cluster file', async () => {
+  it('PG_REPLICA_LEFT_OUT: a streaming replica is missing from the cluster file', async () => {
     const { nodes } = real.cluster;
     const without = { ...real.cluster, nodes: nodes.filter((n) => n.id !== 'pg-3') };
     const { obstacles: seen } = await real.system.observe(without, real.ctx);
@@ -226,14 +226,14 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(seen[0]?.message).toMatch(/pg-3 \(127\.0\.0\.1\) streams from pg-1/);
   });
 
-  it('PG_APPLICATION_NAME: a replica that streams under a name that is not its own', async () => {
+  it("PG_APPLICATION_NAME: a replica's application_name differs from its node ID", async () => {
     const [row] = await real.sql<{ now: string }>(
       'pg-3',
       "SELECT current_setting('primary_conninfo') AS now",
     );
     const named = (name: string): string =>
       `SET primary_conninfo = '${row?.now.replace('application_name=pg-3', `application_name=${name}`) ?? ''}'`;
-    const [obstacle] = await only(
+    const [obstacle] = await expectOnlyBlocker(
       { code: 'PG_APPLICATION_NAME', node: 'pg-3' },
       async () => {
         await setting('pg-3', named('walreceiver'));
@@ -244,7 +244,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(obstacle?.message).toContain('walreceiver');
   });
 
-  it('PG_STANDBY_SETTINGS: the others could not follow a candidate, already before it is restarted', async () => {
+  it("PG_STANDBY_SETTINGS: a candidate's pending setting would break its replicas", async () => {
     await setting('pg-2', 'SET max_connections = 150');
     try {
       const [obstacle, ...others] = await obstacles();
@@ -257,7 +257,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(await obstacles()).toEqual([]);
   });
 
-  it('PG_COMMAND_LINE: what only its command line says would be gone after a start of ours', async () => {
+  it('PG_COMMAND_LINE: a command-line setting would be lost when rollgate restarts the node', async () => {
     await real.stop('pg-3');
     await startByOthers(real, 'pg-3', ['-c', 'work_mem=8MB']);
     try {
@@ -272,7 +272,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     await until('the cluster is healthy again', isHealthy, 10_000);
   });
 
-  it('PG_PRIVILEGES on every node: the role is no superuser', async () => {
+  it('PG_PRIVILEGES on every node: the role is not a superuser', async () => {
     const file = `${real.sample.directory}/modest`;
     await writeFile(file, 'a-modest-password');
     await real.sql('pg-1', "CREATE ROLE modest LOGIN PASSWORD 'a-modest-password' IN ROLE pg_monitor");
@@ -291,13 +291,13 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
       ['PG_PRIVILEGES', 'pg-2'],
       ['PG_PRIVILEGES', 'pg-3'],
     ]);
-    // Refused once: a rehearsal may fail over nothing that this role is not told.
+    // The preflight check must not add failures for settings that this role cannot read.
     if (real.system.switchover?.kind !== 'fence') throw new Error('no fence');
     expect(await real.system.switchover.rehearse?.(cluster, ['pg-2', 'pg-3'], real.ctx)).toEqual([]);
     expect(await obstacles()).toEqual([]);
   });
 
-  it('PG_MIXED_MAJORS: what the nodes say, with one of them on another major version', async () => {
+  it('PG_MIXED_MAJORS: one node reports a different major version', async () => {
     const answers = await allFacts();
     expect(obstaclesOf(answers)).toEqual([]);
     const mixed = answers.map(({ spec, facts }) => ({
@@ -307,7 +307,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(obstaclesOf(mixed)).toMatchObject([
       { code: 'PG_MIXED_MAJORS', message: expect.stringMatching(/17, 16/) as string },
     ]);
-    // A node on another minor version is what a rolling upgrade is about.
+    // Mixed minor versions are normal during a rolling upgrade.
     const minor = answers.map(({ spec, facts }) => ({
       spec,
       ...(facts && { facts: { ...facts, version: `17.${spec.id.at(-1) ?? ''}` } }),
@@ -315,7 +315,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(obstaclesOf(minor)).toEqual([]);
   });
 
-  it('PG_COLLATIONS: a node that sorts text by another library, where anything is sorted by it', async () => {
+  it('PG_COLLATIONS: a node has a different version of a collation library that is in use', async () => {
     const answers = await allFacts();
     const sessions = createSessions(createSecretResolver());
     const seen = (library?: string): Promise<Obstacle[]> => {
@@ -337,7 +337,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     expect(await seen('C library')).toMatchObject([
       { code: 'PG_COLLATIONS', message: expect.stringMatching(/pg-3: .*C library 1\.2/) as string },
     ]);
-    // Databases are sorted by the C library here, so that another ICU changes nothing.
+    // These databases use libc collations, so the ICU version does not matter yet.
     expect(await seen('ICU')).toEqual([]);
 
     await real.sql('pg-1', 'CREATE TABLE sorted (t text COLLATE "en-x-icu")');
@@ -351,12 +351,12 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     await real.sql('pg-1', 'DROP DATABASE by_icu');
     expect(await seen('ICU')).toEqual([]);
 
-    // Who cannot learn whether it is used holds.
+    // If the query fails, ICU is assumed to be in use.
     const refused = { ...sessions, on: () => Promise.reject(new Error('refused')) };
     expect(await createIcuUse(refused)(real.cluster, 'pg-1')).toBe(true);
   });
 
-  it('PG_SEVERAL_GROUPS: a cluster file with more than one primary and its replicas', async () => {
+  it('PG_SEVERAL_GROUPS: the cluster file declares more than one replication group', async () => {
     const nodes = real.cluster.nodes.map((n) => (n.id === 'pg-3' ? { ...n, group: 'other' } : n));
     const view = await real.system.observe({ ...real.cluster, nodes }, real.ctx);
     expect(view.obstacles).toMatchObject([
@@ -364,7 +364,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
     ]);
   });
 
-  it('every code is made here', async () => {
+  it('every blocker code is tested in this file', async () => {
     const at = (path: string): URL => new URL(path, import.meta.url);
     const source = (
       await Promise.all(
@@ -381,7 +381,7 @@ describe('R-PLAN-2: what forbids a run is found on real servers, by code, and no
 });
 
 /**
- * BASE_BACKUP over the replication protocol, throttled so that it lasts; nobody reads to its end.
+ * Starts a throttled `BASE_BACKUP` over the replication protocol, which runs until it is abandoned.
  * https://www.postgresql.org/docs/17/protocol-replication.html
  */
 async function startBaseBackup(node: string): Promise<{ abandon(): Promise<void> }> {

@@ -28,7 +28,7 @@ beforeAll(async () => {
 afterAll(() => real.dispose());
 
 const ids = ['pg-1', 'pg-2', 'pg-3'];
-const rehearse = async (cluster = real.cluster, system = real.system): Promise<readonly Obstacle[]> => {
+const preflight = async (cluster = real.cluster, system = real.system): Promise<readonly Obstacle[]> => {
   if (system.switchover?.kind !== 'fence') throw new Error('no fence');
   return (await system.switchover.rehearse?.(cluster, ids, real.ctx)) ?? [];
 };
@@ -38,10 +38,10 @@ async function setting(node: string, change: string): Promise<void> {
   await real.sql(node, `ALTER SYSTEM ${change}`);
   await reload(node);
 }
-/** The line of a remedy that is to be typed. */
+/** Extracts the configuration line that a remedy tells the operator to add. */
 const lineOf = (remedy = ''): string => `${remedy.split(': ').at(-1) ?? ''}\n`;
 
-/** Its server lets nobody in for replication, as after `pg_basebackup` on Debian. */
+/** Removes the node's replication entries from pg_hba.conf, as on a Debian replica after `pg_basebackup`. */
 async function withoutRule(node: string): Promise<{ readonly file: string; readonly was: string }> {
   const file = join(dataOf(node), 'pg_hba.conf');
   const was = await readFile(file, 'utf8');
@@ -50,15 +50,15 @@ async function withoutRule(node: string): Promise<{ readonly file: string; reado
   return { file, was };
 }
 
-describe('R-PLAN-2: each node logs in for replication on each that may become the primary', () => {
-  it('a cluster that is set up as it should be has no obstacle', async () => {
-    expect(await rehearse()).toEqual([]);
+describe('R-PLAN-2: preflight tests a replication login from each node to each candidate', () => {
+  it('a correctly configured cluster has no blockers', async () => {
+    expect(await preflight()).toEqual([]);
   });
 
-  it('a node that does not answer then is no node that is fit', async () => {
+  it('an unreachable node does not pass', async () => {
     await real.stop('pg-3');
     try {
-      expect(await rehearse()).toMatchObject([{ code: 'NOT_TRIED', node: 'pg-3' }]);
+      expect(await preflight()).toMatchObject([{ code: 'NOT_TRIED', node: 'pg-3' }]);
     } finally {
       await real.start('pg-3');
       await real.ready('pg-3');
@@ -66,9 +66,9 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     }
   });
 
-  it('a candidate without a rule in pg_hba.conf; with the line of the remedy it has one', async () => {
+  it('reports a candidate without a pg_hba.conf entry, and the remedy fixes it', async () => {
     const { file, was } = await withoutRule('pg-2');
-    const found = await rehearse();
+    const found = await preflight();
     expect(found).toMatchObject([
       {
         code: 'REPLICATION_LOGIN',
@@ -84,12 +84,12 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     expect(found[0]?.remedy).toMatch(new RegExp(`pg-2.* ${file} `));
     await appendFile(file, lineOf(found[0]?.remedy));
     await reload('pg-2');
-    expect(await rehearse()).toEqual([]);
+    expect(await preflight()).toEqual([]);
     await writeFile(file, was);
     await reload('pg-2');
   });
 
-  it('R-ROLL-7: it is tried again before the fence, and the old primary serves', async () => {
+  it('R-ROLL-7: repeats the check before fencing, and leaves the primary running if it fails', async () => {
     const { file, was } = await withoutRule('pg-2');
     const deps = {
       system: () => real.system,
@@ -114,7 +114,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     await prepared();
   });
 
-  it('clients whom a candidate would turn away, and none where its rules are wider', async () => {
+  it('reports clients that a candidate would reject, but accepts broader rules', async () => {
     const files = Object.fromEntries(
       await Promise.all(
         ids.map(async (id) => {
@@ -130,7 +130,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     const app = 'host shop app 10.1.2.0/24 scram-sha-256';
     await allow('pg-1', `${app}\nhost all +staff db.example md5\nhost all all 10.9.0.0/16 reject`);
     await allow('pg-2', 'host all app 10.1.0.0/16 md5\nhost all +staff db.example md5');
-    const found = await rehearse();
+    const found = await preflight();
     expect(found).toMatchObject([{ code: 'PG_HOST_RULES', node: 'pg-3', acceptAs: 'host-rules' }]);
     expect(found[0]?.message).toContain(
       'for: host shop app 10.1.2.0 255.255.255.0 scram-sha-256, host all +staff db.example md5',
@@ -139,7 +139,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     // A loopback rule counts once a client uses it, for example a connection pooler on the same host.
     await allow('pg-1', 'host all pooler 127.0.0.0/8 scram-sha-256');
     await real.sql('pg-1', "CREATE ROLE pooler LOGIN PASSWORD 'pooler'");
-    expect(await rehearse()).toEqual([]);
+    expect(await preflight()).toEqual([]);
     const pooler = new Client({
       ...real.sample.connection('pg-1'),
       user: 'pooler',
@@ -147,18 +147,18 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
       application_name: '',
     });
     await pooler.connect();
-    expect(await rehearse().finally(() => pooler.end())).toMatchObject([
+    expect(await preflight().finally(() => pooler.end())).toMatchObject([
       { code: 'PG_HOST_RULES' },
       { code: 'PG_HOST_RULES' },
     ]);
     await allow('pg-1', '');
   });
 
-  it('a password file that has a line for the present primary alone', async () => {
+  it('reports a password file that covers only the current primary', async () => {
     const file = join(real.sample.directory, 'replication.pgpass');
     const was = await readFile(file, 'utf8');
     await writeFile(file, was.replace('*:*', nodeSpec(real.cluster, 'pg-1').address));
-    const found = await rehearse();
+    const found = await preflight();
     expect(found.map((o) => [o.code, o.node])).toEqual([
       ['REPLICATION_LOGIN', 'pg-1'],
       ['REPLICATION_LOGIN', 'pg-1'],
@@ -169,11 +169,11 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     const password = passwordOf(was, 'replicator') ?? '';
     expect(JSON.stringify(found)).not.toContain(password);
     for (const { remedy } of found) await appendFile(file, lineOf(remedy).replace('PASSWORD', password));
-    expect(await rehearse()).toEqual([]);
+    expect(await preflight()).toEqual([]);
     await writeFile(file, was);
   });
 
-  it('a service file, which the environment of the server names, with such a password file', async () => {
+  it("checks the password file of a service defined in the server's PGSERVICEFILE", async () => {
     const { directory } = real.sample;
     const owner = await ownerOf(layoutOf(nodeSpec(real.cluster, 'pg-3')));
     const passfile = join(directory, 'of-service.pgpass');
@@ -189,7 +189,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     );
     const own = `host=${host ?? ''} port=${port ?? ''} application_name=pg-3 service=upstream`;
     await setting('pg-3', `SET primary_conninfo = '${own}'`);
-    // The present primary has options of its own, and would not take over those of the new one.
+    // Give the current primary its own `primary_conninfo`, so that it does not inherit the candidate's.
     await setting('pg-1', `SET primary_conninfo = '${row?.was ?? ''}'`);
     process.env['PGSERVICEFILE'] = service;
     await real.stop('pg-3');
@@ -203,7 +203,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
       host: (node) => (node.host.kind === 'installed' ? installed : local)(node),
       secrets: createSecretResolver(),
     });
-    const found = await rehearse(cluster, system);
+    const found = await preflight(cluster, system);
     expect(found).toMatchObject([
       {
         code: 'REPLICATION_LOGIN',
@@ -215,7 +215,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
       passfile,
       lineOf(found[0]?.remedy).replace('PASSWORD', passwordOf(all, 'replicator') ?? ''),
     );
-    expect(await rehearse(cluster, system)).toEqual([]);
+    expect(await preflight(cluster, system)).toEqual([]);
 
     await setting('pg-3', `SET primary_conninfo = '${row?.was ?? ''}'`);
     await setting('pg-1', 'RESET primary_conninfo');
@@ -225,7 +225,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
   });
 
-  it('a client certificate whose authority one candidate does not know', async () => {
+  it("reports a candidate that does not trust the client certificate's CA", async () => {
     const { program } = await prepareGoTool('certificates');
     const [known, other] = ['known', 'other'].map((name) => join(real.sample.directory, name));
     if (known === undefined || other === undefined) throw new Error('no directory');
@@ -256,7 +256,7 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
       await setting(node, `SET primary_conninfo = '${row?.was ?? ''} ${files}'`);
     }
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
-    const found = await rehearse();
+    const found = await preflight();
     expect(found).toMatchObject([
       {
         code: 'REPLICATION_LOGIN',
@@ -272,21 +272,21 @@ describe('R-PLAN-2: each node logs in for replication on each that may become th
     expect(found[0]?.remedy).toMatch(/pg-2.* ssl_ca_file/);
     await appendFile(join(other, 'ca.pem'), await readFile(join(known, 'ca.pem')));
     await reload('pg-2');
-    expect(await rehearse()).toEqual([]);
+    expect(await preflight()).toEqual([]);
   });
 
-  it('REPLICATION_UNTRIED: what cannot be tried is said, and can be accepted', async () => {
+  it('REPLICATION_UNTRIED: a check that cannot run is a risk that can be acknowledged', async () => {
     const artifacts = Object.fromEntries(
       Object.keys(real.cluster.artifacts).map((version) => [version, { path: real.sample.directory }]),
     );
-    const found = await rehearse({ ...real.cluster, artifacts });
+    const found = await preflight({ ...real.cluster, artifacts });
     expect(found.map((o) => [o.code, o.node, o.acceptAs]).sort()).toEqual(
       ids.map((id) => ['REPLICATION_UNTRIED', id, 'replication-untried']),
     );
   });
 });
 
-/** The same node, as one that is run as it always was. */
+/** Returns the cluster with one node's host declared as `installed`, with no-op commands. */
 function asInstalled(cluster: ClusterSpec, id: string): ClusterSpec {
   const none = ['true'];
   const host = {
@@ -300,7 +300,7 @@ function asInstalled(cluster: ClusterSpec, id: string): ClusterSpec {
   return { ...cluster, nodes: cluster.nodes.map((n) => (n.id === id ? { ...n, host } : n)) };
 }
 
-describe('R-PLAN-2: COMMITS_WOULD_WAIT: the commits of each that may become the primary find their quorum', () => {
+describe('R-PLAN-2: COMMITS_WOULD_WAIT: each candidate needs its synchronous quorum', () => {
   const names = async (rule: string): Promise<void> => {
     for (const id of ids) await setting(id, `SET synchronous_standby_names = '${rule}'`);
   };
@@ -312,10 +312,10 @@ describe('R-PLAN-2: COMMITS_WOULD_WAIT: the commits of each that may become the 
     nodes: real.cluster.nodes.filter((n) => n.id !== id),
   });
 
-  it('a synchronous replica that the cluster file lacks', async () => {
+  it('reports a synchronous replica that is missing from the cluster file', async () => {
     await names('FIRST 1 ("pg-3", "pg-2")');
-    expect(await rehearse()).toEqual([]);
-    const [found, ...others] = await rehearse(without('pg-3'));
+    expect(await preflight()).toEqual([]);
+    const [found, ...others] = await preflight(without('pg-3'));
     expect(others).toEqual([]);
     expect(found).toMatchObject({ code: 'COMMITS_WOULD_WAIT', node: 'pg-2' });
     expect(found?.acceptAs).toBeUndefined();
@@ -323,15 +323,15 @@ describe('R-PLAN-2: COMMITS_WOULD_WAIT: the commits of each that may become the 
   });
 
   it.each(['*', 'ANY 1 (*)', 'ANY 1 ("PG-1", "PG-2")', 'FIRST 1 ("pg-3", "pg-2", "pg-1")'])(
-    '%s is met by the nodes of the file',
+    'the nodes in the cluster file satisfy %s',
     async (rule) => {
       await names(rule);
-      expect(await rehearse(without('pg-3'))).toEqual([]);
+      expect(await preflight(without('pg-3'))).toEqual([]);
     },
   );
 
-  it('a node that waits for itself alone', async () => {
+  it('reports a node that lists only itself as a synchronous standby', async () => {
     await names('"pg-2"');
-    expect(await rehearse()).toMatchObject([{ code: 'COMMITS_WOULD_WAIT', node: 'pg-2' }]);
+    expect(await preflight()).toMatchObject([{ code: 'COMMITS_WOULD_WAIT', node: 'pg-2' }]);
   });
 });

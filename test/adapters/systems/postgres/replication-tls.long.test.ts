@@ -12,7 +12,7 @@ import { makeCertificates } from '../../../support/etcd/tls.js';
 import { realCluster } from './fixture.js';
 import { createStage, ctx } from './standby/stage.js';
 
-/** Enable TLS on pg-1. Returns the cluster with verification enabled, and a CA that has not signed its certificate. */
+/** Enables TLS on pg-1. Returns the cluster with verification enabled, and an unrelated CA. */
 async function enableTls(
   { cluster, directory }: SampleCluster,
   sql: (statement: string) => Promise<unknown>,

@@ -41,18 +41,18 @@ it('the scratch tables work outside a FOR ALL TABLES publication, and their data
 
 it('a node that rejects the temporary database blocks the plan, and one that is down does not block a rollback', async () => {
   const { cluster, ctx, system } = real;
-  const rehearse = () => system.rehearse?.(cluster, { nodes: [], versions: [] }, ctx);
+  const preflight = () => system.rehearse?.(cluster, { nodes: [], versions: [] }, ctx);
   await real.sql(
     'pg-1',
     'DROP PUBLICATION IF EXISTS everything; CREATE PUBLICATION everything FOR ALL TABLES',
   );
   await real.stop('pg-3');
-  expect(await rehearse()).toMatchObject([{ code: 'NOT_TRIED', node: 'pg-3' }]);
+  expect(await preflight()).toMatchObject([{ code: 'NOT_TRIED', node: 'pg-3' }]);
 
   const file = join(layoutOf(nodeSpec(cluster, 'pg-2')).dataDir, 'pg_hba.conf');
   await writeFile(file, `host rollgate_temporary all all reject\n${await readFile(file, 'utf8')}`);
   await real.sql('pg-2', 'SELECT pg_reload_conf()');
-  await expect.poll(rehearse, { timeout: 60_000 }).toMatchObject([
+  await expect.poll(preflight, { timeout: 60_000 }).toMatchObject([
     { code: 'PG_SCRATCH', node: 'pg-2' },
     { code: 'NOT_TRIED', node: 'pg-3' },
   ]);

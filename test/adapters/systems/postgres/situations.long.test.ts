@@ -14,8 +14,8 @@ import { type Conninfo, parseConninfo } from '../../../../systems/postgres/serve
 import { type Real, realCluster, startByOthers, until } from './fixture.js';
 
 /*
- * What happens to clusters around a switchover, on real servers under writes: in the end one node takes writes,
- * everything follows it, and every write that was acknowledged is there.
+ * These tests inject faults around a switchover on real servers under write load. Afterward, one node must be
+ * the primary, the others must stream from it, and no acknowledged write may be lost.
  */
 
 let real: Real;
@@ -24,8 +24,8 @@ afterEach(() => real.dispose());
 const settings = { stopMs: 3000, startMs: 20_000, pollMs: 5 };
 const limits = { timeoutMs: 20_000, pollMs: 5 };
 
-/** Call the activity as a run does: again as long as no node takes writes. */
-async function settle(
+/** Calls the reconciliation activity as the workflow does, repeating it while there is no primary. */
+async function reconcile(
   move?: { from: string; candidates: readonly string[]; timeoutMs?: number },
   epoch = 1,
 ): Promise<SettledPrimary> {
@@ -48,13 +48,13 @@ async function setting(node: string, change: string): Promise<void> {
   await real.sql(node, 'SELECT pg_reload_conf()');
 }
 
-/** All processes of a server: it started as a session of its own, and so did each backend. */
+/** Signals the postmaster and each child separately, because each one has its own process group. */
 async function signalAll(node: string, signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): Promise<void> {
   const status = await real.status(node);
   if (status.kind !== 'running') throw new Error(`${node} does not run`);
   const children = await readFile(`/proc/${status.pid}/task/${status.pid}/children`, 'utf8');
   for (const pid of [status.pid, ...children.trim().split(' ').map(Number)]) {
-    // A session may have ended meanwhile.
+    // A backend may have exited in the meantime.
     if (existsSync(`/proc/${pid}`)) process.kill(pid, signal);
   }
 }
@@ -64,8 +64,8 @@ interface Written {
   readonly lost: number;
 }
 
-/** One client that writes to whoever takes it, until it is asked for what has become of its writes. */
-async function writing(): Promise<{ end(): Promise<Written> }> {
+/** Starts a client that writes to whichever node accepts writes. `end` stops it and counts lost writes. */
+async function startWriter(): Promise<{ end(): Promise<Written> }> {
   await real.sql('pg-1', 'CREATE TABLE written (n int PRIMARY KEY)');
   const acknowledged: number[] = [];
   const stop = new AbortController();
@@ -83,7 +83,7 @@ async function writing(): Promise<{ end(): Promise<Written> }> {
         acknowledged.push(n);
         return;
       } catch {
-        // Another node may take it.
+        // Try the next node.
       } finally {
         void client.end().catch(() => undefined);
       }
@@ -111,8 +111,8 @@ async function writing(): Promise<{ end(): Promise<Written> }> {
   };
 }
 
-/** One primary, which all others follow, and no write lost. */
-async function endsWell(primary: string, writer: { end(): Promise<Written> }): Promise<void> {
+/** Asserts that `primary` is the only primary, all other nodes stream from it, and no write was lost. */
+async function expectConverged(primary: string, writer: { end(): Promise<Written> }): Promise<void> {
   const written = await writer.end();
   const others = real.cluster.nodes.map((n) => n.id).filter((id) => id !== primary);
   await real.streaming(primary, others);
@@ -124,62 +124,62 @@ async function endsWell(primary: string, writer: { end(): Promise<Written> }): P
 const toTheOthers = { from: 'pg-1', candidates: ['pg-2', 'pg-3'] };
 const toPg2 = { from: 'pg-1', candidates: ['pg-2'] };
 
-describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow', () => {
-  it('the old primary carries leftovers of a restore: it comes back as a replica and stays one', async () => {
+describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all nodes stream from', () => {
+  it('the old primary stays a replica despite leftover recovery target settings', async () => {
     real = await realCluster();
     await real.sql(
       'pg-1',
       `ALTER SYSTEM SET recovery_target_time = '${new Date().toISOString().replace('Z', '+00')}'`,
     );
     await real.sql('pg-1', "ALTER SYSTEM SET recovery_target_action = 'promote'");
-    const writer = await writing();
-    expect(await settle(toPg2)).toMatchObject({ primary: 'pg-2', epoch: 2 });
-    await endsWell('pg-2', writer);
+    const writer = await startWriter();
+    expect(await reconcile(toPg2)).toMatchObject({ primary: 'pg-2', epoch: 2 });
+    await expectConverged('pg-2', writer);
     await sleep(1000);
     expect(await isReplica('pg-1')).toBe(true);
   });
 
-  it('a third node dies and nothing tells what it is: nobody could take over, so the old primary is not stopped', async () => {
+  it('does not stop the primary if a third node is down and its role is unknown', async () => {
     real = await realCluster();
-    const writer = await writing();
+    const writer = await startWriter();
     await real.kill('pg-3', 'SIGKILL');
     const control = join(layoutOf(nodeSpec(real.cluster, 'pg-3')).dataDir, 'global/pg_control');
     await rename(control, `${control}.aside`);
     const started = () => real.sql('pg-1', 'SELECT pg_postmaster_start_time()');
     const before = await started();
     const move = { ...toPg2, timeoutMs: 1500 };
-    expect(await settle(move)).toMatchObject({ primary: 'pg-1', refused: { code: 'HOST_UNKNOWN' } });
+    expect(await reconcile(move)).toMatchObject({ primary: 'pg-1', refused: { code: 'HOST_UNKNOWN' } });
     await rename(`${control}.aside`, control);
     await real.start('pg-3');
-    await endsWell('pg-1', writer);
+    await expectConverged('pg-1', writer);
     expect(await started()).toEqual(before);
   });
 
-  it('the candidate is killed in the middle of its promotion: it finishes that, and the old primary follows', async () => {
+  it('completes the promotion of a candidate that was killed during it', async () => {
     real = await realCluster();
-    // It is no standby any more when this runs, and its control file says so only afterwards.
+    // This command runs after `standby.signal` is removed but before the control file is updated.
     await setting('pg-2', "SET recovery_end_command = 'sleep 2'");
-    const writer = await writing();
-    const moving = settle({ from: 'pg-1', candidates: ['pg-2'] });
+    const writer = await startWriter();
+    const moving = reconcile({ from: 'pg-1', candidates: ['pg-2'] });
     const signal = (): Promise<Buffer | undefined> =>
       real.host(nodeSpec(real.cluster, 'pg-2')).files.read('standby.signal', real.ctx);
     await until('pg-2 is being promoted', async () => (await signal()) === undefined);
     await signalAll('pg-2', 'SIGKILL');
     expect(await moving).toMatchObject({ primary: 'pg-2' });
-    await endsWell('pg-2', writer);
-    expect(await settle()).toMatchObject({ primary: 'pg-2', did: [] });
+    await expectConverged('pg-2', writer);
+    expect(await reconcile()).toMatchObject({ primary: 'pg-2', did: [] });
   });
 
-  it('the only candidate hangs when it is asked to take over: the old primary goes on, long before the time is over', async () => {
+  it('resumes the old primary well before the deadline if the only candidate hangs', async () => {
     const { system, switchover, ...others } = await realCluster();
     const promote: typeof switchover.promote = async (...input) => {
       await signalAll('pg-2', 'SIGSTOP');
       return switchover.promote(...input);
     };
     real = { ...others, switchover, system: { ...system, switchover: { ...switchover, promote } } };
-    const writer = await writing();
+    const writer = await startWriter();
     // The test would time out if the switchover waited for its deadline.
-    const moving = settle({ ...toPg2, timeoutMs: 3_600_000 });
+    const moving = reconcile({ ...toPg2, timeoutMs: 3_600_000 });
     const signal = (): Promise<Buffer | undefined> =>
       real.host(nodeSpec(real.cluster, 'pg-2')).files.read('standby.signal', real.ctx);
     await Promise.race([moving, until('it is to end', async () => ((await signal())?.length ?? 0) > 0)]);
@@ -187,13 +187,13 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     const { primary, refused } = await moving;
     expect([primary, refused?.code]).toEqual(['pg-1', 'PROMOTION_UNVERIFIED']);
     expect(refused?.message).toMatch(/ pg-1: pg-2 /);
-    await endsWell('pg-1', writer);
+    await expectConverged('pg-1', writer);
   });
 
-  it('the preferred candidate dies during the fence: the other one takes over', async () => {
+  it('promotes the other candidate if the preferred one crashes during fencing', async () => {
     real = await realCluster();
-    const writer = await writing();
-    const moving = settle(toTheOthers);
+    const writer = await startWriter();
+    const moving = reconcile(toTheOthers);
     const guard = (): Promise<Buffer | undefined> =>
       real.host(nodeSpec(real.cluster, 'pg-1')).files.read('standby.signal', real.ctx);
     await until('pg-1 is being fenced', async () => (await guard()) !== undefined);
@@ -202,14 +202,14 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     expect(settled.primary).toBe('pg-3');
     await real.start('pg-2');
     await real.ready('pg-2');
-    await settle();
-    await endsWell('pg-3', writer);
+    await reconcile();
+    await expectConverged('pg-3', writer);
   });
 
-  it('a replica dies directly after the promotion: the old primary comes back, and commits pass', async () => {
+  it('the old primary rejoins and unblocks commits if a replica crashes after the promotion', async () => {
     real = await realCluster();
-    const writer = await writing();
-    const moving = settle({ from: 'pg-1', candidates: ['pg-2'] });
+    const writer = await startWriter();
+    const moving = reconcile({ from: 'pg-1', candidates: ['pg-2'] });
     await until('pg-2 is the primary', async () => !(await isReplica('pg-2')));
     await real.kill('pg-3', 'SIGKILL');
     expect(await moving).toMatchObject({ primary: 'pg-2' });
@@ -218,22 +218,22 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     expect(await isReplica('pg-1')).toBe(true);
   });
 
-  it('a replica that hangs is not waited for; it is re-pointed when it answers again', async () => {
+  it('does not wait for a hung replica, and repoints it when it recovers', async () => {
     real = await realCluster();
-    const writer = await writing();
+    const writer = await startWriter();
     await signalAll('pg-3', 'SIGSTOP');
     try {
-      expect(await settle({ from: 'pg-1', candidates: ['pg-2'] })).toMatchObject({ primary: 'pg-2' });
+      expect(await reconcile({ from: 'pg-1', candidates: ['pg-2'] })).toMatchObject({ primary: 'pg-2' });
       expect(await isReplica('pg-1')).toBe(true);
     } finally {
       await signalAll('pg-3', 'SIGCONT');
     }
     await until('pg-3 answers', () => isReplica('pg-3'));
-    await settle();
-    await endsWell('pg-2', writer);
+    await reconcile();
+    await expectConverged('pg-2', writer);
   });
 
-  it('a shutdown that does not end, because the archive hangs, is a fence and leaves no gap in the archive', async () => {
+  it('a shutdown stuck on the archiver counts as a fence and leaves no gap in the archive', async () => {
     real = await realCluster();
     for (const [id, command] of [
       ['pg-1', 'sleep 600'],
@@ -246,7 +246,7 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
       await real.ready(id);
     }
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
-    const writer = await writing();
+    const writer = await startWriter();
     await real.sql('pg-1', 'SELECT pg_switch_wal()');
     const { switchover, system } = real;
     let atPromotion: string | undefined;
@@ -256,12 +256,12 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
       return promoted;
     };
     real = { ...real, system: { ...system, switchover: { ...switchover, promote } } };
-    const settled = await settle(toPg2);
+    const settled = await reconcile(toPg2);
     expect(settled).toMatchObject({ primary: 'pg-2' });
     // Neither the fence nor the promotion waited for the archiver, which keeps the old primary's process running.
     expect(settled.did[0]).toMatchObject({ node: 'pg-1', text: expect.stringMatching(/^Fenced/) as string });
     expect(atPromotion).toBe('running');
-    await endsWell('pg-2', writer);
+    await expectConverged('pg-2', writer);
 
     // A restartpoint recycles the unarchived segments.
     for (const id of ['pg-2', 'pg-1']) await real.sql(id, 'CHECKPOINT');
@@ -286,30 +286,31 @@ describe('R-ROLL-7, R-ROLL-8: a switchover ends with one primary that all follow
     );
   });
 
-  it('a candidate is asked while it looks for its upstream again: it takes over all the same', async () => {
+  it('promotes a candidate that is waiting to reconnect to its upstream', async () => {
     real = await realCluster({ nodes: 2 });
     for (const { id } of real.cluster.nodes) await setting(id, "SET wal_retrieve_retry_interval = '10min'");
-    // The server forgets about one request in four that comes so soon after the stop, and sleeps on one in thirty.
+    // This soon after the stop, PostgreSQL drops about one in four promotion requests and delays one in
+    // thirty.
     for (let epoch = 1; epoch <= 12; epoch++) {
       const [from, to] = epoch % 2 === 1 ? (['pg-1', 'pg-2'] as const) : (['pg-2', 'pg-1'] as const);
-      const settled = await settle({ from, candidates: [to] }, epoch);
+      const settled = await reconcile({ from, candidates: [to] }, epoch);
       expect(settled.refused).toBeUndefined();
       expect(settled).toMatchObject({ primary: to, epoch: epoch + 1 });
     }
   });
 
-  it('somebody has moved the primary by hand: what follows the former one is re-pointed', async () => {
+  it('repoints the replicas after a manual promotion', async () => {
     real = await realCluster();
-    const writer = await writing();
+    const writer = await startWriter();
     await real.stop('pg-1');
     await real.sql('pg-2', 'SELECT pg_promote()');
-    const settled = await settle(toTheOthers);
+    const settled = await reconcile(toTheOthers);
     expect(settled).toMatchObject({ primary: 'pg-2' });
-    await endsWell('pg-2', writer);
+    await expectConverged('pg-2', writer);
   });
 });
 
-/** Let each replica have all hosts, in the order of the cluster file, as teams write it for every node alike. */
+/** Lists all hosts, in cluster file order, in each replica's `primary_conninfo`. This is a common setup. */
 async function listAllHosts(more: string): Promise<void> {
   const ports = real.cluster.nodes.map((n) => n.address.split(':')[1]);
   const list = `host=127.0.0.1,127.0.0.1,127.0.0.1 port=${ports.join()} user=replicator ${more}`;
@@ -326,22 +327,25 @@ const connectionOf = async (node: string): Promise<Conninfo> => {
   return parseConninfo(row?.now ?? '');
 };
 
-describe('R-ROLL-7: replicas that have a list of hosts', () => {
-  it.each(['', 'target_session_attrs=read-write'])('keep it, the new primary first [%s]', async (more) => {
-    real = await realCluster();
-    await listAllHosts(more);
-    const writer = await writing();
-    expect(await settle(toPg2)).toMatchObject({ primary: 'pg-2', epoch: 2 });
-    await endsWell('pg-2', writer);
-    const [one, two, three] = real.cluster.nodes.map((n) => n.address.split(':')[1] ?? '');
-    for (const node of ['pg-1', 'pg-3']) {
-      const connection = await connectionOf(node);
-      expect(connection.get('port')).toBe([two, one, three].join());
-      expect(connection.get('target_session_attrs')).toBe(more === '' ? undefined : 'read-write');
-    }
-  });
+describe('R-ROLL-7: replicas with a multi-host primary_conninfo', () => {
+  it.each(['', 'target_session_attrs=read-write'])(
+    'keep the host list, with the new primary first [%s]',
+    async (more) => {
+      real = await realCluster();
+      await listAllHosts(more);
+      const writer = await startWriter();
+      expect(await reconcile(toPg2)).toMatchObject({ primary: 'pg-2', epoch: 2 });
+      await expectConverged('pg-2', writer);
+      const [one, two, three] = real.cluster.nodes.map((n) => n.address.split(':')[1] ?? '');
+      for (const node of ['pg-1', 'pg-3']) {
+        const connection = await connectionOf(node);
+        expect(connection.get('port')).toBe([two, one, three].join());
+        expect(connection.get('target_session_attrs')).toBe(more === '' ? undefined : 'read-write');
+      }
+    },
+  );
 
-  it('and have found each other while the primary was away: they follow it again', async () => {
+  it('return to the primary after cascading from each other during its outage', async () => {
     real = await realCluster();
     for (const node of ['pg-2', 'pg-3']) await setting(node, 'RESET primary_slot_name');
     await listAllHosts('');
@@ -349,13 +353,13 @@ describe('R-ROLL-7: replicas that have a list of hosts', () => {
     await real.streaming('pg-2', ['pg-3']);
     await real.start('pg-1');
     await real.ready('pg-1');
-    expect(await settle()).toMatchObject({ primary: 'pg-1', epoch: 1 });
+    expect(await reconcile()).toMatchObject({ primary: 'pg-1', epoch: 1 });
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
   });
 });
 
-describe('R-ROLL-7, R-SAFE-4: what happens to a primary that is down', () => {
-  it('the log lies on a disk of its own', async () => {
+describe('R-ROLL-7, R-SAFE-4: handling a stopped primary', () => {
+  it('switches over if pg_wal is a symbolic link', async () => {
     real = await realCluster();
     for (const node of real.cluster.nodes) {
       const { dataDir } = layoutOf(node);
@@ -366,14 +370,14 @@ describe('R-ROLL-7, R-SAFE-4: what happens to a primary that is down', () => {
       await real.ready(node.id);
     }
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
-    const writer = await writing();
-    expect(await settle(toPg2)).toMatchObject({ primary: 'pg-2' });
-    await endsWell('pg-2', writer);
+    const writer = await startWriter();
+    expect(await reconcile(toPg2)).toMatchObject({ primary: 'pg-2' });
+    await expectConverged('pg-2', writer);
   });
 
-  it('the new primary dies before the old one is back, and before its first checkpoint: its writes count', async () => {
+  it('keeps the writes of a new primary that crashes before its first checkpoint', async () => {
     real = await realCluster();
-    const writer = await writing();
+    const writer = await startWriter();
     const held = await real.switchover.fence(
       real.cluster,
       'pg-1',
@@ -387,18 +391,18 @@ describe('R-ROLL-7, R-SAFE-4: what happens to a primary that is down', () => {
     await real.switchover.promote(real.cluster, 'pg-2', held, { ...limits, begun: false }, real.ctx);
     await real.sql('pg-2', 'INSERT INTO written VALUES (-1)');
     await loseNode(real.sample, 'pg-2');
-    expect(await settle()).toMatchObject({ primary: 'pg-2' });
-    await endsWell('pg-2', writer);
+    expect(await reconcile()).toMatchObject({ primary: 'pg-2' });
+    await expectConverged('pg-2', writer);
     expect(await real.sql('pg-2', 'SELECT FROM written WHERE n = -1')).toHaveLength(1);
   });
 
-  it('others have stopped it, whatever rollgate did before: it is theirs', async () => {
+  it('does not restart a primary that was last stopped outside rollgate', async () => {
     real = await realCluster();
     await real.stop('pg-1');
     await startByOthers(real, 'pg-1');
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
     await real.kill('pg-1', 'SIGINT');
-    const settling = settle();
+    const settling = reconcile();
     await sleep(500);
     await real.sql('pg-2', 'SELECT pg_promote()');
     expect(await settling).toMatchObject({ primary: 'pg-2' });
@@ -406,37 +410,37 @@ describe('R-ROLL-7, R-SAFE-4: what happens to a primary that is down', () => {
     expect(await real.status('pg-1')).toMatchObject({ kind: 'stopped', ours: false });
   });
 
-  it('it does not start at once when a fence is taken back: it is tried again', async () => {
+  it('retries if the primary fails to start when its fence is lifted', async () => {
     real = await realCluster();
-    const writer = await writing();
+    const writer = await startWriter();
     await real.switchover.fence(real.cluster, 'pg-1', { ...limits, epoch: 1, heir: 'pg-2' }, real.ctx);
     await until('it is gone', async () => (await real.status('pg-1')).kind === 'stopped');
     const port = Number(nodeSpec(real.cluster, 'pg-1').address.split(':')[1]);
     const other = createServer((socket) => socket.destroy());
     await new Promise<void>((listens) => other.listen(port, '127.0.0.1', listens));
-    const moving = settle();
+    const moving = reconcile();
     await sleep(700);
     other.close();
     expect(await moving).toMatchObject({ primary: 'pg-1' });
-    await endsWell('pg-1', writer);
+    await expectConverged('pg-1', writer);
   });
 
-  it('a backend that hangs holds up its shutdown: it is ended, and takes writes again', async () => {
+  it('terminates and resumes a primary whose shutdown is stuck on a hung backend', async () => {
     real = await realCluster();
     const client = new Client(real.sample.connection('pg-1'));
     client.on('error', () => undefined);
     await client.connect();
     const { rows } = await client.query<{ pid: number }>('SELECT pg_backend_pid() AS pid');
     const pid = rows[0]?.pid ?? 0;
-    const writer = await writing();
+    const writer = await startWriter();
     process.kill(pid, 'SIGSTOP');
-    expect(await settle(toTheOthers)).toMatchObject({ primary: 'pg-1', refused: {} });
-    await endsWell('pg-1', writer);
+    expect(await reconcile(toTheOthers)).toMatchObject({ primary: 'pg-1', refused: {} });
+    await expectConverged('pg-1', writer);
   });
 });
 
-describe('R-SAGA-2: what is given back does not stop the writes', () => {
-  it('a rule that no standby can meet stays away, and the error says so', async () => {
+describe('R-SAGA-2: restoring a temporary override does not block writes', () => {
+  it('does not restore synchronous_standby_names while no standby satisfies it', async () => {
     real = await realCluster({ nodes: 2 });
     const [row] = await real.sql<{ rule: string }>(
       'pg-1',
@@ -457,8 +461,8 @@ describe('R-SAGA-2: what is given back does not stop the writes', () => {
   });
 });
 
-describe('R-SAFE-4: a node is what answers', () => {
-  it('two nodes whose directories are swapped: seen by the plan, and nothing is stopped', async () => {
+describe("R-SAFE-4: a node's address and data directory must belong to the same server", () => {
+  it('detects swapped directories and stops no node', async () => {
     real = await realCluster();
     const [one, two, three] = real.cluster.nodes;
     if (!one || !two || !three) throw new Error('three nodes are needed');
@@ -488,13 +492,13 @@ describe('R-SAFE-4: a node is what answers', () => {
       kind: 'unknown',
       reason: expect.stringContaining(`${two.address} is process`) as string,
     });
-    // They follow a primary that the cluster file does not name.
+    // Both nodes stream from a primary that is missing from the cluster file.
     expect((await look([two, three])).map((s) => s.kind)).toEqual(['unknown', 'unknown']);
   });
 });
 
-describe('R-SAFE-2: whoever may make schemas and functions gains no rights by a run', () => {
-  it('neither by a function that fits better than the one of the server, nor by a schema like ours', async () => {
+describe('R-SAFE-2: a run gives no extra privileges to a role that can create objects', () => {
+  it('ignores an overloaded built-in function and rejects an imitation scratch schema', async () => {
     real = await realCluster();
     await real.sql('pg-1', 'CREATE ROLE app');
     await real.sql(

@@ -54,7 +54,10 @@ const slotOn = async (node: string, name: string): Promise<Slot | undefined> =>
     )
   )[0];
 
-/** A subscriber that reads on: without one a new copy is never whole. */
+/**
+ * Waits until the nodes have a persistent copy of the slot. Advances the slot like an active subscriber,
+ * because a new copy otherwise stays temporary.
+ */
 const copied = (primary: string, nodes: readonly string[]): Promise<void> =>
   until(`${nodes.join()} have a copy`, async () => {
     await real.sql(primary, 'SELECT pg_log_standby_snapshot()');
@@ -63,8 +66,8 @@ const copied = (primary: string, nodes: readonly string[]): Promise<void> =>
     return copies.every((copy) => copy?.synced === true && !copy.temporary);
   });
 
-describe('R-PLAN-2, R-ROLL-7: slots follow to the new primary', () => {
-  it('PG_LOGICAL_SLOTS until every standby has a copy; a switchover leaves no stale one that ends the copying', async () => {
+describe('R-PLAN-2, R-ROLL-7: replication slots survive a switchover', () => {
+  it('PG_LOGICAL_SLOTS blocks until every standby syncs the slot, and syncing survives a switchover', async () => {
     await real.sql('pg-1', "SELECT pg_create_logical_replication_slot('own', 'pgoutput')");
     const lost = (await real.observe()).obstacles;
     expect(lost).toMatchObject([{ code: 'PG_LOGICAL_SLOTS', node: 'pg-1', acceptAs: 'logical-slots-lost' }]);
@@ -85,8 +88,8 @@ describe('R-PLAN-2, R-ROLL-7: slots follow to the new primary', () => {
     await copied('pg-2', ['pg-1', 'pg-3']);
   });
 
-  it('PG_SYNCHRONIZED_SLOTS: subscribers would wait for the slot of the new primary itself', async () => {
-    // The server takes only names of slots that it has.
+  it("PG_SYNCHRONIZED_SLOTS: subscribers would wait for the new primary's own slot", async () => {
+    // PostgreSQL accepts only existing slots in this setting.
     for (const name of ['pg_1', 'pg_2', 'pg_3'])
       await real.sql('pg-1', 'SELECT pg_create_physical_replication_slot($1)', [name]);
     await set('pg-1', 'synchronized_standby_slots', 'pg_1, pg_3');
@@ -98,7 +101,7 @@ describe('R-PLAN-2, R-ROLL-7: slots follow to the new primary', () => {
     await until('it is right', async () => codesOf(await real.observe()).length === 0);
   });
 
-  it('an archive finds its slot on the new primary, and the former one keeps nothing for it', async () => {
+  it("recreates a WAL archiver's slot on the new primary and releases its WAL on the old one", async () => {
     const directory = await mkdtemp(join(tmpdir(), 'rollgate-archive-'));
     const program = join(layoutOf(nodeSpec(real.cluster, 'pg-1')).current, 'bin/pg_receivewal');
     const passfile = join(real.sample.directory, 'replication.pgpass');

@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => real.dispose());
 
-/** Set it, and return when the server goes by it. */
+/** Sets `synchronous_standby_names` and waits until it takes effect. */
 async function setNames(node: string, text: string): Promise<void> {
   const literal = `'${text.replaceAll("'", "''")}'`;
   await real.sql(node, `ALTER SYSTEM SET synchronous_standby_names = ${literal}`);
@@ -34,7 +34,7 @@ const syncStates = async (): Promise<Record<string, string>> => {
   return Object.fromEntries(rows.map((r) => [r.id, r.state]));
 };
 
-/** What the server would make of the two streaming replicas by our reading of the setting. */
+/** Predicts the `sync_state` of both replicas from rollgate's parser. */
 function expectedStates(text: string): Record<string, string> {
   const rule = parseStandbyNames(text);
   if (!rule) return { 'pg-2': 'async', 'pg-3': 'async' };
@@ -49,7 +49,7 @@ function expectedStates(text: string): Record<string, string> {
   return Object.fromEntries(replicas.map((id) => [id, stateOf(id)]));
 }
 
-describe('R-ROLL-3: synchronous_standby_names is read as the server reads it', () => {
+describe('R-ROLL-3: parses synchronous_standby_names as PostgreSQL does', () => {
   it.each([
     '',
     '*',
@@ -73,7 +73,7 @@ describe('R-ROLL-3: synchronous_standby_names is read as the server reads it', (
     'ANY 1 ("pg 2", "pg,3", "pg(3)", "pg-3")',
   ])('%j', async (text) => {
     await setNames('pg-1', text);
-    // Under a wildcard all are of one priority, and which of them is taken is the server's choice.
+    // With a wildcard, all standbys have the same priority and PostgreSQL may choose any of them.
     const comparable = (states: Record<string, string>): string[] =>
       text.includes('*') ? Object.values(states).sort() : replicas.map((id) => states[id] ?? '');
     const expected = comparable(expectedStates(text));
@@ -83,7 +83,7 @@ describe('R-ROLL-3: synchronous_standby_names is read as the server reads it', (
   });
 
   it.each(['"pg-2', '"pg-2" "pg-3"', 'ANY 1 ("pg-2"', 'ANY ("pg-2")', 'ANY 1 ("pg-2") x'])(
-    'what the server refuses is no rule: %j',
+    'rejects a value that PostgreSQL rejects: %j',
     async (text) => {
       await expect(setNames('pg-1', text)).rejects.toMatchObject({ code: '42601' });
       expect(() => parseStandbyNames(text)).toThrow(SyntaxError);
@@ -92,8 +92,8 @@ describe('R-ROLL-3: synchronous_standby_names is read as the server reads it', (
 });
 
 /**
- * Whether a commit on the primary is confirmed within 300 ms. No timeout of the server covers this wait; a cancel
- * ends it with a warning, not with an error.
+ * Returns whether a commit on the primary is acknowledged within 300 ms. No server timeout applies to this
+ * wait, and canceling it produces a warning instead of an error.
  */
 async function isConfirmed(): Promise<boolean> {
   const client = new Client(real.sample.connection('pg-1'));
@@ -119,7 +119,7 @@ async function isConfirmed(): Promise<boolean> {
 const stopOf = async (node: string): Promise<StopSafety | undefined> =>
   findNode(await real.observe(), node)?.stop;
 
-describe('R-ROLL-1, R-PLAN-2: the answer whether a replica may be stopped is what then happens', () => {
+describe("R-ROLL-1, R-PLAN-2: a replica's stop verdict predicts whether commits block", () => {
   it.each([
     ['', 'pg-2', 'pass'],
     ['ANY 1 ("pg-1", "pg-2", "pg-3")', 'pg-2', 'pass'],
@@ -153,14 +153,14 @@ describe('R-ROLL-1, R-PLAN-2: the answer whether a replica may be stopped is wha
   });
 });
 
-describe('R-ROLL-1, R-PLAN-2: whether the primary may be stopped depends on what each candidate would wait for', () => {
+describe("R-ROLL-1, R-PLAN-2: the primary's stop verdict depends on each candidate's quorum", () => {
   beforeAll(() => setNames('pg-1', 'ANY 1 ("pg-1", "pg-2", "pg-3")'));
 
-  it('pass: each candidate has its quorum among the rest', async () => {
+  it("passes if the remaining nodes satisfy each candidate's quorum", async () => {
     expect((await stopOf('pg-1'))?.verdict).toBe('pass');
   });
 
-  it('hold: one candidate waits for more than there will be', async () => {
+  it('blocks if a candidate needs more standbys than would remain', async () => {
     await setNames('pg-3', 'ANY 2 ("pg-1", "pg-2", "pg-3")');
     expect(await stopOf('pg-1')).toMatchObject({
       verdict: 'hold',
@@ -173,15 +173,15 @@ describe('R-ROLL-1, R-PLAN-2: whether the primary may be stopped depends on what
     expect((await stopOf('pg-1'))?.verdict).toBe('pass');
   });
 
-  it('hold: the only candidate that is left would have nobody to confirm its commits', async () => {
+  it('blocks if the last candidate would have no standby to acknowledge commits', async () => {
     await real.stop('pg-3');
-    // Its own rule too: it goes on when that candidate dies meanwhile.
+    // The primary's setting is overridden too, because it resumes if the candidate crashes.
     const borrow = [{ node: 'pg-2' }, { node: 'pg-1' }];
     expect(await stopOf('pg-1')).toMatchObject({ verdict: 'hold', window: { borrow } });
     expect(await stopOf('pg-2')).toMatchObject({ verdict: 'hold', window: { borrow: [{ node: 'pg-1' }] } });
   });
 
-  it('hold without a window: nobody could take over', async () => {
+  it('blocks without a risk to acknowledge if there is no candidate', async () => {
     await real.stop('pg-2');
     const stop = await stopOf('pg-1');
     expect(stop?.verdict).toBe('hold');

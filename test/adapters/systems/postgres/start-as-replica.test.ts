@@ -5,7 +5,7 @@ import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { realCluster } from './fixture.js';
 
-test('a replica whose connection stands in postgresql.conf is started again, though its primary never was one', async () => {
+test('restarts a replica with primary_conninfo in postgresql.conf, although its primary has none', async () => {
   const real = await realCluster();
   try {
     const { dataDir } = layoutOf(nodeSpec(real.cluster, 'pg-2'));

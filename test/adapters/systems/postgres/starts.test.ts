@@ -11,15 +11,20 @@ beforeAll(async () => {
 });
 afterAll(() => real.dispose());
 
-const rehearse = async (
+const preflight = async (
   node: string,
   versions: readonly string[] = [],
   cluster = real.cluster,
 ): Promise<readonly Obstacle[]> =>
   (await real.system.rehearse?.(cluster, { nodes: [node], versions }, real.ctx)) ?? [];
 
-/** A file of a node's data has more lines for the time of `body`; its server is not told. */
-async function withMore(node: string, file: string, text: string, body: () => Promise<void>): Promise<void> {
+/** Appends text to a file in the node's data directory while `body` runs, without reloading the server. */
+async function withAppended(
+  node: string,
+  file: string,
+  text: string,
+  body: () => Promise<void>,
+): Promise<void> {
   const path = join(layoutOf(nodeSpec(real.cluster, node)).dataDir, file);
   const was = await readFile(path, 'utf8');
   await appendFile(path, text);
@@ -27,9 +32,9 @@ async function withMore(node: string, file: string, text: string, body: () => Pr
   await writeFile(path, was);
 }
 
-describe('R-PLAN-4: what only a start reads is read before anything is stopped', () => {
-  it('servers that would come up again have no obstacle', async () => {
-    for (const node of ['pg-1', 'pg-2']) expect(await rehearse(node, ['17.10'])).toEqual([]);
+describe('R-PLAN-4: preflight validates the startup configuration before any node is stopped', () => {
+  it('servers that would restart have no blockers', async () => {
+    for (const node of ['pg-1', 'pg-2']) expect(await preflight(node, ['17.10'])).toEqual([]);
   });
 
   it.each([
@@ -38,45 +43,45 @@ describe('R-PLAN-4: what only a start reads is read before anything is stopped',
     ['postgresql.conf', 'ssl = on', /could not load server certificate file/],
     ['postgresql.conf', 'wal_level = minimal', /"?wal_level"? to be "?replica/],
     ['pg_hba.conf', 'hots all all all trust', /pg_hba\.conf: invalid connection type "hots"/],
-  ])('%s with "%s"', async (file, line, why) => {
-    await withMore('pg-2', file, `${line}\n`, async () => {
-      const found = (await rehearse('pg-2', ['17.10'])).filter((o) => o.code !== 'PG_PENDING_RESTART');
+  ])('rejects %s with "%s"', async (file, line, why) => {
+    await withAppended('pg-2', file, `${line}\n`, async () => {
+      const found = (await preflight('pg-2', ['17.10'])).filter((o) => o.code !== 'PG_PENDING_RESTART');
       expect(found).toMatchObject([{ code: 'PG_WOULD_NOT_START', node: 'pg-2', message: why }]);
     });
-    expect(await rehearse('pg-2', ['17.10'])).toEqual([]);
+    expect(await preflight('pg-2', ['17.10'])).toEqual([]);
   });
 
-  it('the version that is to come lacks a library of the present one, or cannot be read', async () => {
+  it('rejects a target version that lacks a required library or is unreadable', async () => {
     const path = join(real.sample.directory, 'lacking');
     await mkdir(join(path, 'bin'), { recursive: true });
-    // A directory of another version cannot be made to lack one: it finds the libraries where it was built.
+    // Use a fake binary, because a real one would find the libraries at its compiled-in path.
     const says =
       '2026-12-24 04:30:37.149 UTC [7] FATAL:  could not access file "pg_cron": No such file or directory';
     await writeFile(join(path, 'bin/postgres'), `#!/bin/sh\necho '${says}' >&2\nexit 1\n`, { mode: 0o755 });
     const cluster = { ...real.cluster, artifacts: { ...real.cluster.artifacts, '17.10': { path } } };
-    expect(await rehearse('pg-3', ['17.10'], cluster)).toMatchObject([
+    expect(await preflight('pg-3', ['17.10'], cluster)).toMatchObject([
       {
         code: 'PG_WOULD_NOT_START',
         message: expect.stringMatching(/on 17\.10: could not access file "pg_cron"/) as string,
       },
     ]);
-    // Root may read everything, and the servers have a user of their own then.
+    // This also works if the tests run as root, because the servers then run as another user.
     await chmod(path, 0o600);
-    expect(await rehearse('pg-3', ['17.10'], cluster)).toMatchObject([{ code: 'PG_WOULD_NOT_START' }]);
+    expect(await preflight('pg-3', ['17.10'], cluster)).toMatchObject([{ code: 'PG_WOULD_NOT_START' }]);
   });
 
-  it('a trigger of the user forbids the schema of rollgate', async () => {
+  it('reports an event trigger that prevents creating the scratch schema', async () => {
     await real.sql(
       'pg-1',
       `CREATE FUNCTION no_ddl() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'ask the DBAs first'; END $$;
        CREATE EVENT TRIGGER no_ddl ON ddl_command_start EXECUTE FUNCTION no_ddl()`,
     );
-    const found = await rehearse('pg-1');
+    const found = await preflight('pg-1');
     expect(found).toMatchObject([
       { code: 'PG_SCRATCH', node: 'pg-1', message: expect.stringMatching(/ask the DBAs first/) as string },
     ]);
     await real.sql('pg-1', 'DROP EVENT TRIGGER no_ddl');
-    expect(await rehearse('pg-1')).toEqual([]);
+    expect(await preflight('pg-1')).toEqual([]);
     expect(await real.sql('pg-1', "SELECT FROM pg_namespace WHERE nspname LIKE 'rollgate%'")).toEqual([]);
   });
 });

@@ -19,7 +19,7 @@ const fence = (node: string, epoch: number): Promise<Fence> =>
 const resume = (node: string): Promise<void> => real.switchover.resume(real.cluster, node, limits, real.ctx);
 const rejoin = (node: string, upstream: string): Promise<void> =>
   real.switchover.rejoin(real.cluster, node, upstream, { ...limits, stopMs: 10_000 }, real.ctx);
-const standing = async (node: string): Promise<NodeState | undefined> =>
+const readState = async (node: string): Promise<NodeState | undefined> =>
   (await real.switchover.look(real.cluster, 'default', { quick: false }, real.ctx)).find(
     (n) => n.node === node,
   );
@@ -29,7 +29,7 @@ const replayed = async (node: string): Promise<string> =>
   (await real.sql<{ at: string }>(node, 'SELECT pg_last_wal_replay_lsn()::text AS at'))[0]?.at ?? '';
 const isReplica = async (node: string): Promise<boolean | undefined> =>
   (await real.sql<{ it: boolean }>(node, 'SELECT pg_is_in_recovery() AS it'))[0]?.it;
-const applies = (node: string, position: string): Promise<void> =>
+const waitForReplay = (node: string, position: string): Promise<void> =>
   until(`${node} has applied ${position}`, async () => (await replayed(node)) === position);
 const rows = async (node: string): Promise<number | undefined> =>
   (await real.sql<{ n: number }>(node, 'SELECT count(*)::int AS n FROM t'))[0]?.n;
@@ -40,7 +40,7 @@ const timeline = async (node: string): Promise<number | undefined> =>
       'SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int AS t',
     )
   )[0]?.t;
-/** What rollgate did to the node's host since `from`, by the host's own record. */
+/** Returns the actions in the host's journal, starting at index `from`. */
 async function actions(node: string, from = 0): Promise<string[]> {
   const text = await readFile(layoutOf(nodeSpec(real.cluster, node)).journal, 'utf8');
   return text
@@ -49,25 +49,25 @@ async function actions(node: string, from = 0): Promise<string[]> {
     .map((line) => (JSON.parse(line) as { action: string }).action)
     .slice(from);
 }
-const marked = async (node: string): Promise<boolean> =>
+const hasStandbySignal = async (node: string): Promise<boolean> =>
   (await real.host(nodeSpec(real.cluster, node)).files.read('standby.signal', real.ctx)) !== undefined;
 
-describe('R-ROLL-7, R-SAFE-4: what is not the primary of that epoch is not fenced', () => {
-  it.each(['pg-2', 'pg-3'])('NOT_PRIMARY: the replica %s', async (node) => {
+describe('R-ROLL-7, R-SAFE-4: only the primary of the expected epoch is fenced', () => {
+  it.each(['pg-2', 'pg-3'])('NOT_PRIMARY: rejects the replica %s', async (node) => {
     const before = (await actions(node)).length;
     await expect(fence(node, 1)).rejects.toMatchObject({ code: 'NOT_PRIMARY' });
     expect(await actions(node, before)).toEqual([]);
     expect(await isReplica(node)).toBe(true);
   });
 
-  it('PRIMARY_MOVED: the primary of another timeline', async () => {
+  it('PRIMARY_MOVED: rejects a primary on another timeline', async () => {
     const before = (await actions('pg-1')).length;
     await expect(fence('pg-1', 2)).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
     expect(await actions('pg-1', before)).toEqual([]);
     expect(await isReplica('pg-1')).toBe(false);
   });
 
-  it('FENCE_UNCLEAN: a replica that is stopped', async () => {
+  it('FENCE_UNCLEAN: rejects a stopped replica', async () => {
     await real.stop('pg-3');
     await expect(fence('pg-3', 1)).rejects.toMatchObject({ code: 'FENCE_UNCLEAN' });
     await real.start('pg-3');
@@ -76,8 +76,8 @@ describe('R-ROLL-7, R-SAFE-4: what is not the primary of that epoch is not fence
   });
 });
 
-describe('R-SAFE-4: the identity of the data is read again before the primary is stopped', () => {
-  it('IDENTITY_CHANGED: the address leads to a server whose data is not that of the host', async () => {
+describe("R-SAFE-4: the primary's identity is verified again before it is stopped", () => {
+  it("IDENTITY_CHANGED: the server at the address does not match the host's data", async () => {
     const other = await realCluster({ nodes: 1, synchronous: null });
     try {
       const cluster = {
@@ -99,20 +99,20 @@ describe('R-SAFE-4: the identity of the data is read again before the primary is
   });
 });
 
-describe('R-ROLL-7, R-SAGA-1: a fence, and the rollback', () => {
-  it('clients are held when the guard is there; where they cannot be, the primary is as it was', async () => {
+describe('R-ROLL-7, R-SAGA-1: fencing and rollback', () => {
+  it('pauses clients after writing standby.signal, and restores the primary if the pause fails', async () => {
     const beforeStop = async (): Promise<void> => {
-      throw new Error(`not held; guarded: ${await marked('pg-1')}`);
+      throw new Error(`not held; guarded: ${await hasStandbySignal('pg-1')}`);
     };
     const options = { ...limits, epoch: 1, heir: 'pg-2', beforeStop };
     await expect(real.switchover.fence(real.cluster, 'pg-1', options, real.ctx)).rejects.toThrow(
       'guarded: true',
     );
-    expect(await marked('pg-1')).toBe(false);
+    expect(await hasStandbySignal('pg-1')).toBe(false);
     expect(await isReplica('pg-1')).toBe(false);
   });
 
-  it('fenced twice: the same position, one stop', async () => {
+  it('fencing twice stops the primary once and returns the same LSN', async () => {
     const before = (await actions('pg-1')).length;
     const first = await fence('pg-1', 1);
     const second = await fence('pg-1', 1);
@@ -121,7 +121,7 @@ describe('R-ROLL-7, R-SAGA-1: a fence, and the rollback', () => {
     const done = await actions('pg-1', before);
     expect(done.filter((a) => a === 'stop')).toEqual(['stop']);
     expect([...done].sort()).toEqual(['stop', 'write']);
-    for (const node of ['pg-2', 'pg-3']) await applies(node, first.position.text);
+    for (const node of ['pg-2', 'pg-3']) await waitForReplay(node, first.position.text);
     expect(await real.switchover.look(real.cluster, 'default', { quick: false }, real.ctx)).toMatchObject([
       { node: 'pg-1', kind: 'closed', epoch: 1, position: first.position, guard: { was: 'primary' } },
       ...['pg-2', 'pg-3'].map((node) => ({
@@ -133,28 +133,28 @@ describe('R-ROLL-7, R-SAGA-1: a fence, and the rollback', () => {
     ]);
   });
 
-  it('resumed twice: the primary it was, on its timeline, one start', async () => {
+  it('resuming twice starts the primary once, on its original timeline', async () => {
     const before = (await actions('pg-1')).length;
     await resume('pg-1');
     await resume('pg-1');
     expect((await actions('pg-1', before)).filter((a) => a === 'start')).toEqual(['start']);
     expect(await isReplica('pg-1')).toBe(false);
     expect(await timeline('pg-1')).toBe(1);
-    expect(await marked('pg-1')).toBe(false);
+    expect(await hasStandbySignal('pg-1')).toBe(false);
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
-    // Synchronous: it returns when a replica has it.
+    // Replication is synchronous, so this returns only once a replica has the row.
     await real.sql('pg-1', 'INSERT INTO t VALUES (1)');
   });
 
-  it('a foreign start of a fenced primary is read-only, voids the fence, and it can still be resumed', async () => {
+  it('a fenced primary started externally is read-only, voids the fence, and can be resumed', async () => {
     const held = await fence('pg-1', 1);
     await startByOthers(real, 'pg-1');
     expect(await isReplica('pg-1')).toBe(true);
     await expect(real.sql('pg-1', 'INSERT INTO t VALUES (2)')).rejects.toMatchObject({ code: '25006' });
-    await applies('pg-2', held.position.text);
+    await waitForReplay('pg-2', held.position.text);
 
     await expect(promote('pg-2', held)).rejects.toMatchObject({ code: 'FENCE_VOID' });
-    // Stopped again it is a standby that was stopped: no proof either.
+    // The control file now shows a stopped standby, which does not prove the fence either.
     await real.stop('pg-1');
     await expect(promote('pg-2', held)).rejects.toMatchObject({ code: 'FENCE_VOID' });
     expect(await isReplica('pg-2')).toBe(true);
@@ -168,10 +168,10 @@ describe('R-ROLL-7, R-SAGA-1: a fence, and the rollback', () => {
     expect(await rows('pg-1')).toBe(2);
   });
 
-  it('a promotion that was asked for is withdrawn for good before the primary is put back', async () => {
+  it('cancels a pending promotion permanently before resuming the primary', async () => {
     const held = await fence('pg-1', 1);
-    await applies('pg-2', held.position.text);
-    // Its startup process is held up, so that the promotion it is asked for cannot happen yet.
+    await waitForReplay('pg-2', held.position.text);
+    // Freeze the startup process so that the promotion stays pending.
     const startup = await startupProcess('pg-2');
     process.kill(startup, 'SIGSTOP');
     try {
@@ -184,46 +184,46 @@ describe('R-ROLL-7, R-SAGA-1: a fence, and the rollback', () => {
           real.ctx,
         ),
       ).rejects.toMatchObject({ code: 'PROMOTION_UNVERIFIED' });
-      expect(await standing('pg-1')).toMatchObject({ guard: { was: 'primary' } });
+      expect(await readState('pg-1')).toMatchObject({ guard: { was: 'primary' } });
       const restrained = real.switchover.restrain(real.cluster, 'pg-2', limits, real.ctx);
-      await until('the host is asked to stop pg-2', async () => !(await answers('pg-2')));
+      await until('the host is asked to stop pg-2', async () => !(await isReachable('pg-2')));
       process.kill(startup, 'SIGCONT');
       await restrained;
-      expect(await standing('pg-2')).toMatchObject({ kind: 'down', was: 'replica', startsAs: 'replica' });
+      expect(await readState('pg-2')).toMatchObject({ kind: 'down', was: 'replica', startsAs: 'replica' });
     } finally {
       if (await alive(startup)) process.kill(startup, 'SIGCONT');
     }
     await resume('pg-1');
-    // The promotion had pointed pg-3 to the candidate already.
+    // The promotion attempt has already repointed pg-3 to the candidate.
     for (const node of ['pg-2', 'pg-3']) await rejoin(node, 'pg-1');
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
     expect(await isReplica('pg-2')).toBe(true);
     expect(await timeline('pg-1')).toBe(1);
   });
 
-  it('HOST_UNKNOWN: while it cannot be learned whether another node is a primary, it is not put back', async () => {
+  it('HOST_UNKNOWN: neither resumes nor promotes while another node might be a primary', async () => {
     const held = await fence('pg-1', 1);
-    await applies('pg-2', held.position.text);
-    // Its server does not answer, and its host has no control file to show.
+    await waitForReplay('pg-2', held.position.text);
+    // With the server down and the control file missing, the role of pg-3 is unknown.
     await real.kill('pg-3', 'SIGKILL');
     const directory = layoutOf(nodeSpec(real.cluster, 'pg-3')).dataDir;
     await rename(join(directory, 'global/pg_control'), join(directory, 'global/pg_control.aside'));
-    expect(await standing('pg-3')).toMatchObject({ kind: 'unknown' });
+    expect(await readState('pg-3')).toMatchObject({ kind: 'unknown' });
     await expect(resume('pg-1')).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
     await expect(promote('pg-2', held)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
-    expect(await standing('pg-1')).toMatchObject({ kind: 'closed', ours: true });
+    expect(await readState('pg-1')).toMatchObject({ kind: 'closed', ours: true });
     expect(await isReplica('pg-2')).toBe(true);
     await rename(join(directory, 'global/pg_control.aside'), join(directory, 'global/pg_control'));
-    // Its control file says that it was a standby when it died: that is enough.
+    // The control file shows that pg-3 crashed as a standby, which is sufficient.
     await resume('pg-1');
     await rejoin('pg-3', 'pg-1');
     expect(await isReplica('pg-3')).toBe(true);
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
   });
 
-  it('FENCE_VOID: the position of the fence is not where the log ends', async () => {
+  it("FENCE_VOID: the fence's LSN is not the end of the WAL", async () => {
     const held = await fence('pg-1', 1);
-    await applies('pg-2', held.position.text);
+    await waitForReplay('pg-2', held.position.text);
     const offset = held.position.offset - 8;
     const other = fenceFrom({ ...held, position: { ...held.position, offset } });
     await expect(promote('pg-2', other)).rejects.toMatchObject({ code: 'FENCE_VOID' });
@@ -233,10 +233,10 @@ describe('R-ROLL-7, R-SAGA-1: a fence, and the rollback', () => {
   });
 });
 
-describe('R-ROLL-7, R-ROLL-8: a promotion', () => {
+describe('R-ROLL-7, R-ROLL-8: promotion', () => {
   let held: Fence;
 
-  it('CANDIDATE_BEHIND: what the candidate has not applied keeps it from being promoted', async () => {
+  it('CANDIDATE_BEHIND: does not promote a candidate with unreplayed WAL', async () => {
     await real.sql('pg-2', 'SELECT pg_wal_replay_pause()');
     await real.sql('pg-1', 'INSERT INTO t VALUES (4)');
     held = await fence('pg-1', 1);
@@ -244,14 +244,14 @@ describe('R-ROLL-7, R-ROLL-8: a promotion', () => {
     await expect(promote('pg-2', held)).rejects.toMatchObject({ code: 'CANDIDATE_BEHIND' });
     expect(await isReplica('pg-2')).toBe(true);
     await real.sql('pg-2', 'SELECT pg_wal_replay_resume()');
-    await applies('pg-2', held.position.text);
+    await waitForReplay('pg-2', held.position.text);
   });
 
-  it('promoted twice: one promotion, one epoch more, no write missing', async () => {
+  it('promoting twice increments the epoch once and loses no write', async () => {
     const directory = layoutOf(nodeSpec(real.cluster, 'pg-2')).dataDir;
     const first = await promote('pg-2', held);
     expect(await readdir(directory)).not.toContain('promote');
-    // As a request leaves it that came too late.
+    // Simulate the file left by a late promotion request.
     await writeFile(join(directory, 'promote'), '');
     const second = await promote('pg-2', held);
     expect(await readdir(directory)).not.toContain('promote');
@@ -260,15 +260,15 @@ describe('R-ROLL-7, R-ROLL-8: a promotion', () => {
     expect(await timeline('pg-2')).toBe(2);
     expect(await rows('pg-2')).toBe(3);
     const history = join(directory, 'pg_wal', '00000002.history');
-    // "parent timeline, where it was left, why": exactly the position of the fence.
+    // A history line has the parent timeline, the switch LSN and a reason. The LSN must be the fence's.
     expect((await readFile(history, 'utf8')).split('\t').slice(0, 2)).toEqual(['1', held.position.text]);
     await real.streaming('pg-2', ['pg-3']);
     await real.sql('pg-2', 'INSERT INTO t VALUES (5)');
   });
 
-  it('PRIMARY_MOVED: the old primary is not put back, and a foreign start of it takes no write', async () => {
+  it('PRIMARY_MOVED: the old primary is not resumed, and is read-only if started externally', async () => {
     await expect(resume('pg-1')).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
-    expect(await standing('pg-1')).toMatchObject({ kind: 'closed', ours: true });
+    expect(await readState('pg-1')).toMatchObject({ kind: 'closed', ours: true });
     await startByOthers(real, 'pg-1');
     expect(await isReplica('pg-1')).toBe(true);
     await expect(real.sql('pg-1', 'INSERT INTO t VALUES (6)')).rejects.toMatchObject({ code: '25006' });
@@ -277,10 +277,10 @@ describe('R-ROLL-7, R-ROLL-8: a promotion', () => {
     await real.stop('pg-1');
   });
 
-  it('it comes back as a replica with every write', async () => {
+  it('the old primary rejoins as a replica with every write', async () => {
     for (let i = 0; i < 2; i++) await rejoin('pg-1', 'pg-2');
-    expect(await standing('pg-1')).toEqual(expect.objectContaining({ kind: 'replica', upstream: 'pg-2' }));
-    expect(await standing('pg-1')).not.toHaveProperty('guard');
+    expect(await readState('pg-1')).toEqual(expect.objectContaining({ kind: 'replica', upstream: 'pg-2' }));
+    expect(await readState('pg-1')).not.toHaveProperty('guard');
     await real.streaming('pg-2', ['pg-1', 'pg-3']);
     const before = await rows('pg-2');
     expect(before).toBe(4);
@@ -289,8 +289,8 @@ describe('R-ROLL-7, R-ROLL-8: a promotion', () => {
     expect((await real.observe()).obstacles).toEqual([]);
   });
 
-  it('PRIMARY_MOVED: somebody promoted another replica by hand, and behind: no second one, no adoption', async () => {
-    // It is cut off, then the last write is confirmed by the other replica alone.
+  it('PRIMARY_MOVED: neither adopts a manually promoted, lagging replica nor promotes another', async () => {
+    // Disconnect pg-3 so that only the other replica acknowledges the last write.
     await real.sql('pg-3', "ALTER SYSTEM SET primary_conninfo = 'host=127.0.0.1 port=1'");
     await real.sql('pg-3', 'SELECT pg_reload_conf()');
     await until('pg-3 is cut off', async () => {
@@ -299,11 +299,11 @@ describe('R-ROLL-7, R-ROLL-8: a promotion', () => {
     });
     await real.sql('pg-2', 'INSERT INTO t VALUES (7)');
     const second = await fence('pg-2', 2);
-    await applies('pg-1', second.position.text);
+    await waitForReplay('pg-1', second.position.text);
     await real.sql('pg-3', 'SELECT pg_promote()');
 
     await expect(resume('pg-2')).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
-    expect(await standing('pg-2')).toMatchObject({ kind: 'closed', ours: true });
+    expect(await readState('pg-2')).toMatchObject({ kind: 'closed', ours: true });
     await expect(promote('pg-1', second)).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
     expect(await isReplica('pg-1')).toBe(true);
     await expect(promote('pg-3', second)).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
@@ -313,7 +313,7 @@ describe('R-ROLL-7, R-ROLL-8: a promotion', () => {
   });
 });
 
-const answers = async (node: string): Promise<boolean> => {
+const isReachable = async (node: string): Promise<boolean> => {
   try {
     await real.sql(node, 'SELECT 1');
     return true;

@@ -1,11 +1,16 @@
 import type { Real } from './fixture.js';
 
+/* Helpers that advance a server's WAL to an exact offset, for tests at page and segment boundaries. */
+
 export const pageSize = 8192;
 export const segmentSize = 16 * 1024 * 1024;
 const perPage = pageSize - 24;
 const perSegment = (segmentSize / pageSize) * perPage - 16;
 
-/** How many bytes of records fit before `offset`: a page begins with 24 bytes of its own, a segment with 40. */
+/**
+ * Returns how many record bytes fit before `offset`. A page header takes 24 bytes, or 40 on the first page of
+ * a segment.
+ */
 function recordBytesBefore(offset: number): number {
   const segment = Math.floor(offset / segmentSize);
   const inSegment = offset % segmentSize;
@@ -26,14 +31,15 @@ export async function insertPosition(real: Real, node: string): Promise<number> 
 }
 
 /**
- * Write one message so that the next record begins at `target`, a multiple of 8. A message is 24 bytes of record
- * header, 2 of data header (5 for 256 bytes of data or more), 24 of its own, an empty prefix with its NUL, and
- * its text: https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
- * @returns whether it did; something else may have written meanwhile
+ * Emits one logical message so that the next WAL record starts at `target`, a multiple of 8. Besides its
+ * text, a message has a 24-byte record header, a 2-byte data header (5 bytes if the data is 256 bytes or
+ * longer), a 24-byte message header and the NUL of its empty prefix, which totals 51 or 54 bytes.
+ * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
+ * @returns false if the gap is too small or another process wrote WAL in the meantime
  */
 export async function fillTo(real: Real, node: string, target: number): Promise<boolean> {
-  const room = recordBytesBefore(target) - recordBytesBefore(await insertPosition(real, node));
-  const length = room <= 280 ? room - 51 : room - 54;
+  const gap = recordBytesBefore(target) - recordBytesBefore(await insertPosition(real, node));
+  const length = gap <= 280 ? gap - 51 : gap - 54;
   if (length < 0) return false;
   await real.sql(node, "SELECT pg_logical_emit_message(false, '', repeat('x', $1))", [length]);
   return (await insertPosition(real, node)) === target;

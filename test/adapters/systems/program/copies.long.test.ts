@@ -20,8 +20,8 @@ beforeAll(async () => {
 });
 afterAll(() => shelf.destroy());
 
-describe('R-OWN-1: the copies of a service behind an adapter program', () => {
-  it('are compared at one entry, while others write', async () => {
+describe('R-OWN-1: comparing nodes through a custom adapter', () => {
+  it('compares all nodes at the same log entry during concurrent writes', async () => {
     const writer = { isOver: false };
     let written = 0;
     const writing = (async () => {
@@ -36,7 +36,7 @@ describe('R-OWN-1: the copies of a service behind an adapter program', () => {
     expect(seen[0]?.observed).toMatch(/ [0-9a-f]{16} at entry \d+ on n\d, n\d, n\d$/);
   });
 
-  it('that differ are no pass', async () => {
+  it('blocks if the digests differ', async () => {
     const cluster = await adapterWith(
       shelf,
       `if [ "$verb $ROLLGATE_NODE" = "compare n2" ]; then honest "$@" | sed 's/"digest":"../"digest":"zz/'; exit; fi`,
@@ -47,7 +47,7 @@ describe('R-OWN-1: the copies of a service behind an adapter program', () => {
     });
   });
 
-  it('of which one is told at another entry are unknown', async () => {
+  it('is inconclusive if a digest is for another entry', async () => {
     const cluster = await adapterWith(
       shelf,
       `if [ "$verb $ROLLGATE_AT" != "compare " ]; then honest "$@" | sed 's/"at":/"at":1/'; exit; fi`,
@@ -58,17 +58,17 @@ describe('R-OWN-1: the copies of a service behind an adapter program', () => {
     });
   });
 
-  it('of which one cannot be asked are unknown', async () => {
+  it('is inconclusive if a node is unreachable', async () => {
     await shelf.node('n3', 'stop');
     expect((await backup.compare(shelf.cluster, ctx)).verdict).toBe('unknown');
     await shelf.node('n3', 'start');
   });
 });
 
-describe('R-OWN-1: a backup by an adapter program', () => {
+describe('R-OWN-1: backups through a custom adapter', () => {
   const at = (name: string): string => join(shelf.directory, 'backups', name);
 
-  it('is told by what lies in the file, and kept when it is asked for again', async () => {
+  it('takes the size and hash from the file, and reuses the backup on retry', async () => {
     const saved = await backup.save(shelf.cluster, at('a.db'), ctx);
     const file = await readFile(at('a.db'));
     expect(file.toString()).toContain('["color","green"]\n');
@@ -83,7 +83,7 @@ describe('R-OWN-1: a backup by an adapter program', () => {
     expect((await readdir(at('.'))).sort()).toEqual(['a.db', 'a.db.json']);
   });
 
-  it('never takes the place of a file of others', async () => {
+  it('never overwrites a foreign file', async () => {
     await writeFile(at('b.db'), 'of others');
     await expect(backup.save(shelf.cluster, at('b.db'), ctx)).rejects.toMatchObject({
       code: 'BACKUP_UNVERIFIED',
@@ -102,7 +102,7 @@ describe('R-OWN-1: a backup by an adapter program', () => {
       does: `honest "$@" | sed 's/"applied":[0-9]*/"applied":1/'`,
       seen: 'entry 1,',
     },
-  ])('of which $lie is none', async ({ does, seen }) => {
+  ])('rejects a backup if $lie', async ({ does, seen }) => {
     const cluster = await adapterWith(shelf, `if [ "$verb" = backup ]; then ${does}; exit; fi`);
     await expect(backup.save(cluster, at('c.db'), ctx)).rejects.toMatchObject({
       code: 'BACKUP_UNVERIFIED',

@@ -22,15 +22,18 @@ beforeAll(async () => {
 });
 afterAll(() => shelf.destroy());
 
-/** One that has asked no adapter yet. */
+/** Returns a new growth facet, which has no cached adapter description. */
 function facet(): GrowthFacet {
   const { growth } = createProgramSystem({ host, secrets: createSecretResolver() });
   if (!growth) throw new TypeError();
   return growth;
 }
 
-/** Its service founds a cluster on an empty directory, where no primary reaches it first. */
-async function letFound(node: string): Promise<void> {
+/**
+ * Configures the node to bootstrap its own cluster on an empty directory, at a peer address that the primary
+ * does not know.
+ */
+async function enableBootstrap(node: string): Promise<void> {
   const peer = `127.0.0.1:${await freePort()}`;
   await appendFile(
     join(shelf.directory, node, 'settings'),
@@ -38,7 +41,7 @@ async function letFound(node: string): Promise<void> {
   );
 }
 
-it.each(['add', 'promote', 'remove'])('R-FORM-5: an adapter without "%s" is refused', async (verb) => {
+it.each(['add', 'promote', 'remove'])('R-FORM-5: rejects an adapter without "%s"', async (verb) => {
   const lacking = await adapterWith(
     shelf,
     `if [ "$verb" = describe ]; then honest "$@" | sed 's/"${verb}", //'; exit; fi`,
@@ -86,9 +89,9 @@ it.each([
     `if [ "$verb" = observe ]; then honest "$@" | sed -E 's/"cluster": "[^"]+"/"cluster": "shelf"/'; exit; fi`,
   ],
 ])(
-  'R-FORM-5: a node that founds a cluster, known by its %s, is stopped and can be taken out',
+  'R-FORM-5: stops and removes a node that bootstraps its own cluster, identified by %s',
   async (suffix, lines) => {
-    await letFound('n2');
+    await enableBootstrap('n2');
     const growth = facet();
     const cluster = withOnly(await adapterWith(shelf, lines), ['n1', 'n2']);
     const joining = { node: 'n2', before: {} };
@@ -106,8 +109,8 @@ it.each([
   },
 );
 
-it('R-FORM-5: by its mode file the sample service starts no node that is being prepared, and lets none found a cluster', async () => {
-  await letFound('n3');
+it('R-FORM-5: the mode file keeps the sample service from starting early or bootstrapping', async () => {
+  await enableBootstrap('n3');
   const node = nodeSpec(shelf.cluster, 'n3');
   const record = { checkpoint: 'cleared', runId: 'r', at: new Date().toISOString(), resumeHint: '' };
   await host(node).data.writeMode({ ...record, mode: 'preparing' }, ctx);

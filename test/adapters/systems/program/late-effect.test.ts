@@ -10,7 +10,7 @@ const { membership, switchover, versionSwitch, observe } = createProgramSystem({
   host,
   secrets: createSecretResolver(),
 });
-const at = (token: number): EffectContext => ({
+const withToken = (token: number): EffectContext => ({
   signal: new AbortController().signal,
   heartbeat: () => undefined,
   runId: 'r',
@@ -23,10 +23,10 @@ beforeAll(async () => {
 });
 afterAll(() => shelf.destroy());
 
-it('R-TRUTH-3, R-OWN-1: what a worker asks for that comes back late is not asked of the service', async () => {
+it('R-TRUTH-3, R-OWN-1: requests from a superseded worker do not reach the service', async () => {
   if (versionSwitch?.kind !== 'by-command' || switchover?.kind !== 'transfer') throw new TypeError();
   const { cluster } = shelf;
-  const { groups } = await observe(cluster, at(1000));
+  const { groups } = await observe(cluster, withToken(1000));
   const [from = ''] = groups[0]?.primaries ?? [];
   const candidates = cluster.nodes.map((n) => n.id).filter((id) => id !== from);
   const [replica = ''] = candidates;
@@ -36,17 +36,18 @@ it('R-TRUTH-3, R-OWN-1: what a worker asks for that comes back late is not asked
     (await shelf.admin(from, 'status')).split('\n').filter((l) => /^(level|role|term|voters)=/.test(l));
   const before = await facts();
 
-  // A newer effect has begun on one host; of the others nobody knows.
+  // Only one host has seen the newer fencing token.
   const [, , last] = cluster.nodes;
-  if (last) await host(last).lock.claim(at(2000));
+  if (last) await host(last).lock.claim(withToken(2000));
   const late = [
-    () => versionSwitch.raise(cluster, '2', at(1000)),
-    () => membership?.removeMember(cluster, replica, limits, at(1000)),
-    () => switchover.transfer(cluster, from, { group: 'default', candidates, epoch, ...limits }, at(1000)),
+    () => versionSwitch.raise(cluster, '2', withToken(1000)),
+    () => membership?.removeMember(cluster, replica, limits, withToken(1000)),
+    () =>
+      switchover.transfer(cluster, from, { group: 'default', candidates, epoch, ...limits }, withToken(1000)),
   ];
   for (const ask of late) await expect(ask()).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
   expect(await facts()).toEqual(before);
 
-  await versionSwitch.raise(cluster, '2', at(3000));
+  await versionSwitch.raise(cluster, '2', withToken(3000));
   expect(await facts()).toContain('level=2');
 });

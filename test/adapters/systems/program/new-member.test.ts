@@ -23,7 +23,7 @@ beforeAll(async () => {
 });
 afterAll(() => shelf.destroy());
 
-it('R-PLAN-2, R-TRUTH-4: a new node whose host runs another one is refused', async () => {
+it('R-PLAN-2, R-TRUTH-4: rejects a new node whose host settings refer to another node', async () => {
   const upgrade = RollingUpgradeSpec.parse({
     name: 'u',
     cluster: 'shelf',
@@ -34,7 +34,7 @@ it('R-PLAN-2, R-TRUTH-4: a new node whose host runs another one is refused', asy
   const plan = (cluster: ClusterSpec) => makePlan(deps, { cluster, upgrade, runId: 'r' }, ctx);
   expect(await plan(shelf.cluster)).toMatchObject({ kind: 'possible', refusals: [] });
 
-  // Copied from n1, with a data directory of its own.
+  // Give n4 the host settings of n1, except for the data directory.
   const [first] = shelf.cluster.nodes;
   const nodes = shelf.cluster.nodes.map((n) =>
     n.id === 'n4' ? { ...n, host: { ...n.host, ...first?.host, dataDir: `${shelf.directory}/n4/data` } } : n,

@@ -14,8 +14,8 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const deps = { host: createHosts(), secrets: createSecretResolver({ TOKEN: 'a-secret-word' }) };
 let scripts = 0;
 
-/** Ask a shell script that is the whole adapter. */
-async function ask(script: string, { verb = 'erase' as const, runs = 'worker' } = {}): Promise<string> {
+/** Calls an adapter that consists of the given shell script, and returns its response as JSON. */
+async function runScript(script: string, { verb = 'erase' as const, runs = 'worker' } = {}): Promise<string> {
   const path = join(directory, `adapter-${++scripts}`);
   writeFileSync(path, `#!/bin/bash\n${script}\n`);
   chmodSync(path, 0o755);
@@ -51,65 +51,67 @@ async function ask(script: string, { verb = 'erase' as const, runs = 'worker' } 
   return JSON.stringify(answer);
 }
 
-describe.each(['worker', 'node'])('R-OWN-1: an adapter program on the host of the %s', (runs) => {
-  const told = (script: string) => ask(script, { runs });
+describe.each(['worker', 'node'])("R-OWN-1: an adapter that runs on the %s's host", (runs) => {
+  const runOnHost = (script: string) => runScript(script, { runs });
 
-  it('is given its question as JSON and in its environment, and secrets there alone', async () => {
+  it('receives the request as JSON and in its environment, but secrets only in the environment', async () => {
     const script = `
       read -r request
       [ "$1 $ROLLGATE_NODE $ROLLGATE_ADDRESS $ROLLGATE_PREFIX" = "erase n1 127.0.0.1:7001 rollgate/" ] || exit 7
       [ "$API_TOKEN" = a-secret-word ] && [[ $request != *secret* ]] || exit 8
       [[ $request == *'"verb":"erase"'*'"node":{"id":"n1"'*'"zone":"a"'*'"prefix":"rollgate/"'* ]] || exit 9
       echo '{}'`;
-    expect(await told(script)).toBe('{}');
+    expect(await runOnHost(script)).toBe('{}');
   });
 
-  it('its last words are shown without a secret, wherever they are cut off', async () => {
+  it('has secrets redacted from its stderr, even where the output is truncated', async () => {
     const script = `printf 'token=%s %0490d' "$API_TOKEN" 0 >&2; exit 3`;
-    await expect(told(script)).rejects.toMatchObject({
+    await expect(runOnHost(script)).rejects.toMatchObject({
       message: expect.not.stringMatching(/-word/) as string,
     });
   });
 
-  it('may refuse: then nothing was changed, and nobody has to find out', async () => {
-    await expect(told(`echo '{"refused":"it is Sunday"}'`)).rejects.toMatchObject({
+  it('can reject a request, which is a definite failure', async () => {
+    await expect(runOnHost(`echo '{"refused":"it is Sunday"}'`)).rejects.toMatchObject({
       code: 'SYSTEM_REFUSED',
       message: expect.stringContaining('it is Sunday') as string,
     });
   });
 
   it.each([
-    ['never answers', 'sleep 30', /700 ms|did not|exit code 124/],
-    ['answers without end', `yes '{"a":1}'`, /more than|exit code|bytes|one JSON/],
-    ['prints noise beside its answer', `echo 'WARNING: old config'; echo '{}'`, /one JSON object.*"WARNING/],
+    ['never responds', 'sleep 30', /700 ms|did not|exit code 124/],
+    ['prints endless output', `yes '{"a":1}'`, /more than|exit code|bytes|one JSON/],
+    ['prints extra text', `echo 'WARNING: old config'; echo '{}'`, /one JSON object.*"WARNING/],
     ['prints nothing', 'true', /one JSON object.*nothing/],
-    ['answers what was not asked', `echo '{"role":"primary"}'`, /protocol 1.*role/],
+    ['returns unexpected fields', `echo '{"role":"primary"}'`, /protocol 1.*role/],
     [
-      'ends with an error after its answer',
+      'exits with an error after responding',
       `echo '{}'; echo 'disk full' >&2; exit 1`,
       /exit code 1.*disk full/,
     ],
     ['is killed', 'kill -9 $$', /SIGKILL|exit code 137/],
-  ])('one that %s has not told what came of it', async (_what, script, message) => {
-    await expect(told(script)).rejects.toMatchObject({
+  ])('has an unknown outcome if it %s', async (_what, script, message) => {
+    await expect(runOnHost(script)).rejects.toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
       message: expect.stringMatching(message) as string,
     });
   });
 });
 
-it('an answer counts although a child of the adapter goes on and holds its output open', async () => {
+it('accepts a response although a child of the adapter keeps its output open', async () => {
   // The child outlives the test's time limit.
-  expect(await ask(`sleep 3600 & echo '{}'`)).toBe('{}');
+  expect(await runScript(`sleep 3600 & echo '{}'`)).toBe('{}');
 });
 
-it('what an adapter has started ends with it when its time is over', async () => {
+it("terminates an adapter's child processes on timeout", async () => {
   const mark = `31.${process.pid}`;
-  await expect(ask(`sleep ${mark} & sleep ${mark}`)).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
+  await expect(runScript(`sleep ${mark} & sleep ${mark}`)).rejects.toMatchObject({
+    code: 'SYSTEM_UNREACHABLE',
+  });
   expect(execFileSync('bash', ['-c', `pgrep -f '^sleep ${mark}' || true`]).toString()).toBe('');
 });
 
-it('a program that is not there is named', async () => {
+it('names a missing adapter executable', async () => {
   const cluster = ClusterSpec.parse({
     name: 'own',
     system: 'program',

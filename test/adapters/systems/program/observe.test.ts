@@ -14,11 +14,11 @@ beforeAll(async () => {
 });
 afterAll(() => shelf.destroy());
 
-describe('R-OWN-1: a service behind an adapter program', () => {
-  it('a node that votes and is not in the cluster file is against a run', async () => {
+describe('R-OWN-1: a service with a custom adapter', () => {
+  it('a voter missing from the cluster file is a blocker', async () => {
     const cluster = { ...shelf.cluster, nodes: shelf.cluster.nodes.slice(0, 2) };
     const found = async () => (await system.observe(cluster, ctx)).obstacles;
-    // The primary may be the one that is left out: then nobody says who votes, and no gate passes on that either.
+    // Only the primary reports the voters, so transfer leadership if it is the omitted node.
     const { groups } = await system.observe(cluster, ctx);
     if (groups[0]?.primaries.length === 0) await shelf.admin('n1', 'transfer', 'n1');
     expect(await found()).toMatchObject([
@@ -26,7 +26,7 @@ describe('R-OWN-1: a service behind an adapter program', () => {
     ]);
   });
 
-  it('R-TRUTH-4: hosts that were exchanged in the cluster file are found, also after a look that was right', async () => {
+  it('R-TRUTH-4: detects swapped hosts in the cluster file, even after a successful check', async () => {
     const { nodes, ...rest } = shelf.cluster;
     expect((await system.observe(shelf.cluster, ctx)).obstacles).toEqual([]);
     const [one, two, three] = nodes;
@@ -39,7 +39,7 @@ describe('R-OWN-1: a service behind an adapter program', () => {
     ]);
   });
 
-  it('a prefix may hold keys of others, which stay', async () => {
+  it('preserves application keys under the key prefix', async () => {
     const settings = { ...shelf.cluster.settings, keyPrefix: 'shop/' };
     const cluster = { ...shelf.cluster, settings };
     await shelf.admin('n1', 'put', 'shop/order-1', 'paid');
@@ -49,7 +49,7 @@ describe('R-OWN-1: a service behind an adapter program', () => {
     expect(await shelf.admin('n1', 'list', 'shop/')).toBe('["shop/order-1","paid"]\n');
   });
 
-  it('a node that is down is unknown, the others are seen, and what is asked of it is no refusal', async () => {
+  it('reports only a stopped node as unknown, and fails requests to it', async () => {
     await shelf.node('n3', 'stop');
     const { groups } = await system.observe(shelf.cluster, ctx);
     expect(groups[0]?.nodes.map((n) => n.reachable.kind)).toEqual(['known', 'known', 'unknown']);

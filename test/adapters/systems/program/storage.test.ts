@@ -11,7 +11,7 @@ import { adapterWith } from '../../../support/adapter-with.js';
 import { alterJournal } from '../../../support/shelf-journal.js';
 
 const deps = { host: createHosts(), secrets: createSecretResolver() };
-// Each test has another adapter at the same path.
+// Bypass the description cache, because each test puts a different adapter at the same path.
 const storage = createStorage(deps, (...asked) => createDescriptions(deps)(...asked));
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
 const of = { node: 'n1', to: { engine: 'journal' } };
@@ -38,15 +38,15 @@ async function make(by = cluster) {
   return at;
 }
 
-describe('R-MIG-6: the plan for an own service', () => {
-  it('has nothing against an adapter with all steps, which says how its node must be', async () => {
+describe('R-MIG-6: planning a storage change with a custom adapter', () => {
+  it('accepts a complete adapter and reports whether the node must be stopped', async () => {
     expect(await storage.inspect(cluster, [of], ctx)).toMatchObject({ obstacles: [], stopsNode: true });
     const running = await edited('describe', 's/"stopped"/"running"/');
     expect(await storage.inspect(running, [of], ctx)).toMatchObject({ obstacles: [], stopsNode: false });
   });
 
   it.each(['storages', 'wire', 'export', 'import', 'digest', 'feed', 'cutover', 'drop'])(
-    'is refused without %s',
+    'rejects an adapter without %s',
     async (verb) => {
       const lacking = await edited('describe', `/"storage":/!s/, "${verb}"//`);
       const message = expect.stringMatching(`^[^"]*"${verb}"[^"]*$`) as string;
@@ -58,16 +58,16 @@ describe('R-MIG-6: the plan for an own service', () => {
 
   it.each([
     ['names no engines', 'describe', '/"storage":/d', '"storage" field'],
-    ['has a third storage', 'storages', 's/}}/,"tape":"fed"}}/', 'tape (fed)'],
-    ['serves from two', 'storages', 's/}}/,"journal":"serving"}}/', 'at most one'],
-    ['does not say its wire', 'wire', 'd', '"wire" for n1'],
-  ])('is refused where it %s', async (_, verb, sed, words) => {
+    ['reports a third engine', 'storages', 's/}}/,"tape":"fed"}}/', 'tape (fed)'],
+    ['reports two active engines', 'storages', 's/}}/,"journal":"serving"}}/', 'at most one'],
+    ['reports no wire format', 'wire', 'd', '"wire" for n1'],
+  ])('rejects an adapter that %s', async (_, verb, sed, words) => {
     const { obstacles } = await storage.inspect(await edited(verb, sed), [of], ctx);
     expect(obstacles).toMatchObject([{ message: saying(words) }]);
   });
 
   it.each([{}, { engine: 'tape' }, { ...of.to, directory: '/disk' }, { ...of.to, checksums: true }])(
-    'is refused for %j',
+    'rejects the target storage %j',
     async (to) => {
       const { obstacles } = await storage.inspect(cluster, [{ ...of, to }], ctx);
       expect(obstacles).toMatchObject([{ code: 'STORAGE_UNSUPPORTED', remedy: saying('bolt, journal') }]);
@@ -75,8 +75,8 @@ describe('R-MIG-6: the plan for an own service', () => {
   );
 });
 
-describe('R-MIG-6: two storages of an own service', () => {
-  it('differ at both positions once a value was altered on disk', async () => {
+describe('R-MIG-6: changing storage engines with a custom adapter', () => {
+  it('both comparisons detect a value altered on disk', async () => {
     const at = await make();
     expect(await storage.compare(cluster, of, at, ctx)).toMatchObject({ verdict: 'pass', position: at });
     expect(await storage.compare(cluster, of, undefined, ctx)).toMatchObject({ verdict: 'unknown' });
@@ -86,19 +86,22 @@ describe('R-MIG-6: two storages of an own service', () => {
     expect(await storage.compare(cluster, of, undefined, ctx)).toMatchObject({ verdict: 'hold' });
   });
 
-  it.each(['bolt', 'journal'])('are not equal by a digest of %s at another entry', async (engine) => {
-    const at = await make();
-    await storage.feed(cluster, of, ctx);
-    const stale = await adapterWith(
-      shelf,
-      `[ "$verb $ROLLGATE_ENGINE" != 'digest ${engine}' ] || export ROLLGATE_AT=2`,
-    );
-    const wanted = { verdict: 'unknown', observed: saying(`${engine} is for entry 2,`) };
-    for (const asked of [at, undefined])
-      expect(await storage.compare(stale, of, asked, ctx)).toMatchObject(wanted);
-  });
+  it.each(['bolt', 'journal'])(
+    'a comparison is inconclusive if the %s digest is for another entry',
+    async (engine) => {
+      const at = await make();
+      await storage.feed(cluster, of, ctx);
+      const stale = await adapterWith(
+        shelf,
+        `[ "$verb $ROLLGATE_ENGINE" != 'digest ${engine}' ] || export ROLLGATE_AT=2`,
+      );
+      const wanted = { verdict: 'unknown', observed: saying(`${engine} is for entry 2,`) };
+      for (const asked of [at, undefined])
+        expect(await storage.compare(stale, of, asked, ctx)).toMatchObject(wanted);
+    },
+  );
 
-  it.each(['export', 'import', 'feed', 'drop'])('show a "%s" that has done nothing', async (verb) => {
+  it.each(['export', 'import', 'feed', 'drop'])('detects that "%s" had no effect', async (verb) => {
     const answer = verb === 'export' ? '{"at":1}' : '{}';
     const idle = await adapterWith(shelf, `if [ "$verb" = ${verb} ]; then echo '${answer}'; exit; fi`);
     const steps = async () => {
@@ -109,7 +112,7 @@ describe('R-MIG-6: two storages of an own service', () => {
     await expect(steps()).rejects.toMatchObject(refusal(`after "${verb}"`));
   });
 
-  it('change places only when both are fed and the node is stopped, and back when the new one is damaged', async () => {
+  it('cuts over only a stopped node with dual writes, and rolls back from corrupt storage', async () => {
     const data = join(shelf.directory, 'n1/data');
     await make();
     await expect(storage.cutOver(cluster, of, 'new', ctx)).rejects.toMatchObject(refusal('journal (made)'));
@@ -135,7 +138,7 @@ describe('R-MIG-6: two storages of an own service', () => {
     expect(await readdir(data)).toEqual(['raft.db', 'snapshots']);
   });
 
-  it('are left alone by a worker that comes late', async () => {
+  it('a superseded worker cannot drop a storage engine', async () => {
     await make();
     const node = nodeSpec(cluster, 'n1');
     await deps.host(node).lock.claim({ ...ctx, token: 2000 });

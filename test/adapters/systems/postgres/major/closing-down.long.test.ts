@@ -28,7 +28,7 @@ afterEach(() => real.sample.destroy());
 
 type Listing = Readonly<Record<string, readonly string[]>>;
 
-/** Everything that a migration could leave, as the catalogs tell it. */
+/** Lists every kind of catalog entry that a migration could leave behind. */
 async function listing(side: Side): Promise<Listing> {
   const [row] = await real.sql<Listing>(
     side,
@@ -78,7 +78,7 @@ async function cutOver(): Promise<void> {
 const accept = (without?: 'source') => createAccept(real.sessions)(real.pair, { without }, real.ctx);
 const discard = () => createDiscard(real.sessions)(real.pair, real.ctx);
 
-/** For good. */
+/** Kills the cluster's primary and leaves it down. */
 async function kill(side: Side): Promise<void> {
   const host = createLocalHost();
   const node = nodeSpec(real.pair[side], nodeOf[side]);
@@ -102,8 +102,8 @@ const fenced = (source: Listing) => ({
   ),
 });
 
-describe('R-MIG-5: discarded', () => {
-  it('both sides are as they were, also when it is called twice and from the middle of a fence', async () => {
+describe('R-MIG-5: discarding a migration', () => {
+  it('restores both clusters idempotently, even while the source is fenced', async () => {
     await copied();
     const change = createMigration(real.sessions);
     await createStream(real.sessions).startStream(real.pair, 'back', { synchronous: true }, real.ctx);
@@ -115,13 +115,13 @@ describe('R-MIG-5: discarded', () => {
     await discard();
     expect(await listing('source')).toEqual(before.source);
     expect(await listing('destination')).toEqual(before.destination);
-    // And the same again from the beginning.
+    // A new migration can start afterward and be discarded too.
     await copied();
     await discard();
     expect(await listing('destination')).toEqual(before.destination);
   });
 
-  it('after a cut-back too, which has closed B to its own roles', async () => {
+  it('restores both clusters after a failback has fenced the target', async () => {
     await copied();
     await cutOver();
     const { pair, ctx, sessions } = real;
@@ -135,14 +135,14 @@ describe('R-MIG-5: discarded', () => {
     expect(await listing('destination')).toEqual(before.destination);
   });
 
-  it('PRIMARY_MOVED: not once B takes the writes', async () => {
+  it('PRIMARY_MOVED: fails once the target accepts writes', async () => {
     await copied();
     await cutOver();
     await expect(discard()).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
     await expect(accept()).resolves.toBeUndefined();
   });
 
-  it('an A that comes back after B was accepted without it stays closed, and has nothing of ours', async () => {
+  it('cleans up a source that returns after acceptance, and keeps it fenced', async () => {
     await copied();
     await cutOver();
     const roles = (await listing('source')).roles;
@@ -162,7 +162,7 @@ describe('R-MIG-5: discarded', () => {
     expect(await listing('destination')).toEqual(accepted);
   });
 
-  it('PRIMARY_MOVED: another cluster is not the one that the writes were moved to', async () => {
+  it('PRIMARY_MOVED: fails if the given target is not the cluster that took over', async () => {
     await copied();
     await cutOver();
     const seen = await listing('source');
@@ -179,7 +179,7 @@ describe('R-MIG-5: discarded', () => {
     expect(await listing('source')).toEqual(seen);
   });
 
-  it('what somebody has made on B since the plan is refused, and still there', async () => {
+  it('rejects and preserves objects created on the target after planning', async () => {
     const { pair, ctx, sessions, steps, sql } = real;
     const refused = { code: 'SYSTEM_REFUSED', message: expect.stringContaining('theirs') as string };
     await steps.prepare(pair, ctx);
@@ -191,14 +191,14 @@ describe('R-MIG-5: discarded', () => {
     await expect(steps.createSchema(pair, ctx)).rejects.toMatchObject(refused);
     await discard();
     expect(await sql('destination', 'SELECT count(*)::int FROM theirs.kept')).toEqual([{ count: 1000 }]);
-    // Where it is there by then, nothing is begun.
+    // If the objects already exist, the migration does not start.
     await expect(createMigration(sessions).prepare(pair, ctx)).rejects.toMatchObject(refused);
     await sql('destination', 'DROP SCHEMA theirs CASCADE');
     expect(await listing('source')).toEqual(before.source);
     expect(await listing('destination')).toEqual(before.destination);
   });
 
-  it('a B that answers again in the middle is cleaned by a repetition', async () => {
+  it('a retry cleans up a target that was briefly unreachable', async () => {
     await copied();
     let asked = 0;
     const sessions: Sessions = {
@@ -217,7 +217,7 @@ describe('R-MIG-5: discarded', () => {
     expect(await listing('destination')).toEqual(before.destination);
   });
 
-  it('with B dead A is as it was, and what may be left on B is named', async () => {
+  it('restores the source if the target is down, and names possible leftovers', async () => {
     await copied();
     await kill('destination');
     await expect(discard()).rejects.toMatchObject({
@@ -228,8 +228,8 @@ describe('R-MIG-5: discarded', () => {
   });
 });
 
-describe('R-MIG-2: accepted', () => {
-  it('nothing of ours is on either side, A stays closed, B lets in whom A let in', async () => {
+describe('R-MIG-2: accepting a migration', () => {
+  it('cleans up both clusters, keeps the source fenced, and preserves logins on the target', async () => {
     await copied();
     await expect(accept()).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
     await cutOver();
@@ -255,7 +255,7 @@ describe('R-MIG-2: accepted', () => {
     expect(mayLogIn(destination.roles)).toEqual(mayLogIn(before.source.roles));
   });
 
-  it('with A dead B is clean, and what may be left on A is named; while commits wait for A it is refused', async () => {
+  it('fails while commits wait for the source, and cleans up the target if the source is down', async () => {
     await copied();
     await cutOver();
     await real.sql('destination', "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (rollgate_back)'");
@@ -274,11 +274,11 @@ describe('R-MIG-2: accepted', () => {
     const destination = await listing('destination');
     for (const kind of ['slots', 'subscriptions', 'origins', 'eventTriggers', 'held'])
       expect([kind, destination[kind]]).toEqual([kind, before.destination[kind]]);
-    // Given up, it is not asked for.
+    // An abandoned source does not have to be reachable.
     await expect(accept('source')).resolves.toBeUndefined();
   });
 
-  it('a side that answers is not given up: nothing is changed', async () => {
+  it('does not abandon a cluster that still responds', async () => {
     await copied();
     await cutOver();
     const seen = [await listing('source'), await listing('destination')];
@@ -287,7 +287,7 @@ describe('R-MIG-2: accepted', () => {
       code: 'SYSTEM_REFUSED',
     });
     expect([await listing('source'), await listing('destination')]).toEqual(seen);
-    // Nor is one that answers by a refusal: others may write to it.
+    // A cluster that rejects rollgate's login is not abandoned either, since other roles may write to it.
     await real.sql('destination', 'ALTER ROLE rollgate NOLOGIN');
     await expect(openSurvivor(real.sessions, real.pair, real.ctx)).rejects.toMatchObject({
       code: 'SYSTEM_REFUSED',

@@ -23,7 +23,7 @@ import { createSecretResolver } from '../../../../../registry/secrets.js';
 
 export const nodeOf: Readonly<Record<Side, string>> = { source: 'pg-1', destination: 'new-1' };
 
-/** A real pair with the steps of a copy, and what a test needs to look at it and to disturb it. */
+/** Running source and target clusters, the steps of the initial copy, and helpers to query both. */
 export interface CopyingPair {
   readonly sample: SamplePair;
   readonly pair: Pair;
@@ -32,11 +32,11 @@ export interface CopyingPair {
   readonly steps: ReturnType<typeof stepsOf>;
   withClient<T>(side: Side, body: (client: Client) => Promise<T>): Promise<T>;
   sql<T extends object>(side: Side, statement: string, values?: readonly unknown[]): Promise<T[]>;
-  /** Those of the export. */
+  /** Returns the tables included in the export. */
   tables(): Promise<readonly TableSize[]>;
-  /** Every range of every table of the export, of a few pages each, three at a time. */
+  /** Copies all tables in ranges of `pages` pages, three at a time, and returns the row count. */
   copyAll(cut: ExportCut, pages?: number): Promise<number>;
-  /** Every row as text by table: of the source at the export, of the destination now. */
+  /** Returns all rows as text, by table. The source is read at the exported snapshot. */
   rowsAt(side: Side, cut: ExportCut): Promise<Record<string, string[]>>;
 }
 
@@ -125,7 +125,7 @@ export function rangesOf(tables: readonly TableSize[], pages: number): TableRang
   });
 }
 
-/** The first rows that are not the same, by table; short enough to be read. */
+/** Describes the first differing row of each table, which keeps failure output short. */
 export function differences(found: Record<string, string[]>, wanted: Record<string, string[]>): string[] {
   return Object.keys({ ...found, ...wanted }).flatMap((table) => {
     const [some, others] = [found[table] ?? [], wanted[table] ?? []];
@@ -137,7 +137,7 @@ export function differences(found: Record<string, string[]>, wanted: Record<stri
   });
 }
 
-/** A schema with most of what a schema can have, and rows whose text is easily damaged. */
+/** A schema with most kinds of object, and values that are easily corrupted in text form. */
 export const richSchema = String.raw`
   CREATE ROLE owner_group NOLOGIN;
   CREATE ROLE app LOGIN PASSWORD 'app' CONNECTION LIMIT 7 VALID UNTIL '2099-01-01';

@@ -9,7 +9,7 @@ import { createSecretResolver } from '../../../../../registry/secrets.js';
 
 const ctx = { ...sampleContext, runId: "run-7'of-shop" };
 
-describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refused on %s', (version) => {
+describe.each(['17.10', '18.4'] as const)('R-MIG-4: the DDL guard on PostgreSQL %s', (version) => {
   let sample: SampleCluster;
   let client: Client;
   const sessions = createSessions(createSecretResolver());
@@ -80,7 +80,7 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     "CREATE TYPE pg_temp.e AS ENUM ('a'); ALTER TABLE kept ADD extra pg_temp.e",
     'CREATE TYPE pg_temp.r AS RANGE (SUBTYPE = int, MULTIRANGE_TYPE_NAME = public.m)',
     "CREATE FUNCTION pg_temp.f(cstring) RETURNS public.shell LANGUAGE internal AS 'int4in'",
-  ])('%s', async (statement) => {
+  ])('rejects %s', async (statement) => {
     for (const first of ['DISCARD TEMP', 'CREATE TEMP TABLE mine (id int)']) {
       await client.query(first);
       const before = await catalog();
@@ -95,7 +95,7 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     await client.query('DISCARD ALL');
   });
 
-  it('a session without temporary objects waits for no lock before it is refused', async () => {
+  it('rejects DDL without waiting for locks if the session has no temporary objects', async () => {
     const copying = new Client(sample.connection('pg-1'));
     await copying.connect();
     await copying.query('BEGIN; LOCK TABLE kept IN ACCESS SHARE MODE');
@@ -127,14 +127,14 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     'CREATE SEQUENCE pg_temp.s; ALTER SEQUENCE pg_temp.s INCREMENT 3; DROP SEQUENCE pg_temp.s',
     'SET SESSION AUTHORIZATION app; CREATE TEMP TABLE t (id int); ALTER TABLE t ADD n int; GRANT SELECT ON t TO PUBLIC; DROP TABLE t',
     "CREATE TEMP TABLE t AS SELECT 'runs concurrently' AS s",
-  ])('goes on as before: %s', async (statement) => {
+  ])('allows %s', async (statement) => {
     const before = await catalog();
     await client.query(statement);
     await client.query('DISCARD ALL');
     expect(await catalog()).toEqual(before);
   });
 
-  it('CONCURRENTLY in a string, a comment or a name is no keyword', async () => {
+  it('ignores CONCURRENTLY in a string, comment or identifier', async () => {
     await client.query('CREATE TEMP TABLE t (id int, "CONCURRENTLY" text) PARTITION BY LIST (id)');
     await client.query('CREATE TEMP TABLE t_concurrently PARTITION OF t DEFAULT');
     for (const statement of [
@@ -149,14 +149,14 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     await client.query('DISCARD ALL');
   });
 
-  it('a temporary table of a session that has gone is removed by whoever takes its place', async () => {
+  it('lets a session with a temporary table disconnect', async () => {
     const other = new Client(sample.connection('pg-1'));
     await other.connect();
     await other.query('CREATE TEMP TABLE t (id serial PRIMARY KEY)');
     await other.end();
   });
 
-  it('a permanent object that would go with a temporary one is kept', async () => {
+  it('rejects a drop that would cascade from a temporary object to a permanent one', async () => {
     await client.query(`CREATE TEMP TABLE t (id int); BEGIN; ${passGuard};
       CREATE FUNCTION public.of_t(t) RETURNS int LANGUAGE sql RETURN 1; COMMIT`);
     await expect(client.query('DROP TABLE t CASCADE')).rejects.toThrow(refused);
@@ -164,7 +164,7 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     await client.query('DROP TABLE t');
   });
 
-  it('our own sessions make what they need', async () => {
+  it("allows DDL in rollgate's sessions", async () => {
     await client.query(`BEGIN; ${passGuard}; CREATE TABLE ours (id int); DROP TABLE ours; COMMIT`);
     const ours = new Client({ ...sample.connection('pg-1'), options: '-c rollgate.migration=on' });
     await ours.connect();
@@ -173,7 +173,7 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     await expect(client.query('CREATE TABLE theirs (id int)')).rejects.toThrow(refused);
   });
 
-  it('is set twice, set by two at once, set for another run and set again when half of it is gone', async () => {
+  it('can be installed repeatedly, concurrently, for another run and after partial removal', async () => {
     await Promise.all([
       setDdlGuard(sessions, sample.cluster, ctx),
       setDdlGuard(sessions, sample.cluster, ctx),
@@ -190,7 +190,7 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: DDL in mid-migration is refu
     await client.query(`BEGIN; ${passGuard}; DROP TABLE t; COMMIT`);
   });
 
-  it('lets DDL through again when it is removed, and may be removed twice', async () => {
+  it('allows DDL after its removal, which is idempotent', async () => {
     await removeDdlGuard(sessions, sample.cluster, ctx);
     await removeDdlGuard(sessions, sample.cluster, ctx);
     await client.query('CREATE TABLE t (id int); DROP TABLE t');

@@ -8,13 +8,13 @@ beforeAll(async () => {
   copying = await createCopyingPair();
   for (const side of ['source', 'destination'] as const) await copying.withClient(side, makeTablespace);
   await copying.withClient('source', (client) => client.query(`${richSchema}; ${respelledSchema(17)}`));
-  // A preflight refuses it.
+  // A preflight check rejects user publications.
   await copying.sql('source', 'DROP PUBLICATION mine');
 });
 afterAll(() => copying.sample.destroy());
 
-describe('R-MIG-4: what pg_dump has carried from 17 to 18 has the same definitions', () => {
-  it('between rows and keys the missing is told, and nothing is at the end', async () => {
+describe('R-MIG-4: a schema copied by pg_dump from 17 to 18 compares as equal', () => {
+  it('reports missing constraints and indexes only until the schema is finished', async () => {
     const { pair, ctx, steps, sessions } = copying;
     const compare = createCompareDefinitions(sessions);
     await steps.prepare(pair, ctx);

@@ -34,14 +34,14 @@ beforeAll(async () => {
   for (const side of ['source', 'destination'] as const) {
     await withClient(side, makeTablespace);
     await run(side, richSchema);
-    // Ours, which is on one side or on both.
+    // The comparison must ignore rollgate's objects, whether they exist on one cluster or both.
     await makeBookkeeping(sessions, sample.pair[side]);
   }
   await run('source', 'CREATE PUBLICATION rollgate_forward');
 });
 afterAll(() => sample.destroy());
 
-/** What is done on the destination, a line for each transaction, what undoes it, and the lines that tell it. */
+/** Each case has a change on the target (one transaction per line), its undo, and the expected report. */
 const changes: readonly [change: string, undo: string, lines: readonly string[]][] = [
   [
     'ALTER TABLE public.links ADD extra int',
@@ -139,7 +139,7 @@ const changes: readonly [change: string, undo: string, lines: readonly string[]]
     ['sequence public.numbers, parameters, increment: 5 on source, 7 on target'],
   ],
   [
-    "SELECT setval('public.numbers', 55)", // a value is no definition
+    "SELECT setval('public.numbers', 55)", // A sequence's value is not part of the schema.
     "SELECT setval('public.numbers', 10)",
     [],
   ],
@@ -307,8 +307,8 @@ const changes: readonly [change: string, undo: string, lines: readonly string[]]
   ['ANALYZE; REINDEX TABLE public.orders; TRUNCATE public.links\nVACUUM FULL public.orders', 'SELECT', []],
 ];
 
-describe('R-MIG-4: what replication does not carry is compared, and equal definitions are equal on 17 and 18', () => {
-  it('the same definitions on both sides make no line', async () => {
+describe('R-MIG-4: schema comparison between PostgreSQL 17 and 18', () => {
+  it('reports no differences for equal schemas', async () => {
     expect(await compare(sample.pair, sampleContext)).toEqual([]);
   });
 
@@ -317,12 +317,12 @@ describe('R-MIG-4: what replication does not carry is compared, and equal defini
     try {
       expect(await compare(sample.pair, sampleContext)).toEqual(lines);
     } finally {
-      // What was not undone would be a line of the next one.
+      // A leftover change would show up in the next case.
       await run('destination', undo);
     }
   });
 
-  it('a change of the source is reported in the same words, with the sides exchanged', async () => {
+  it('reports a change on the source symmetrically', async () => {
     await run('source', 'CREATE TABLE public.late (id int)');
     await run('source', 'ALTER TABLE public.customers ALTER mail TYPE varchar(7)');
     expect(await compare(sample.pair, sampleContext)).toEqual([
@@ -331,7 +331,7 @@ describe('R-MIG-4: what replication does not carry is compared, and equal defini
     ]);
   });
 
-  it('an extension of the version that the package of the destination makes is no difference', () => {
+  it('ignores an extension version difference if the target has its default version', () => {
     const of = (version: string) => [
       { parent: null, object: 'extension x', aspects: { version, 'default version': '1.8' } },
     ];

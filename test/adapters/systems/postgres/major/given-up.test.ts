@@ -6,18 +6,18 @@ import { openSurvivor } from '../../../../../systems/postgres/major/cutover/open
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
 
-it('R-MIG-2: a side whose primary is gone is not given up while a replica of it answers', async () => {
+it('R-MIG-2: does not abandon a cluster without a primary while one of its replicas responds', async () => {
   const sessions = createSessions(createSecretResolver());
   const { pair, destination, destroy } = await createSamplePair({ destinationNodes: 2 });
   const refused = {
     code: 'SYSTEM_REFUSED',
     message: expect.stringContaining(': new-2') as string,
   };
-  const turned = { source: pair.destination, destination: pair.source };
+  const reversed = { source: pair.destination, destination: pair.source };
   try {
     await loseNode(destination, 'new-1');
     await expect(openSurvivor(sessions, pair, sampleContext)).rejects.toMatchObject(refused);
-    const accept = createAccept(sessions)(turned, { without: 'source' }, sampleContext);
+    const accept = createAccept(sessions)(reversed, { without: 'source' }, sampleContext);
     await expect(accept).rejects.toMatchObject(refused);
 
     await loseNode(destination, 'new-2');

@@ -21,7 +21,7 @@ const ctx: EffectContext = {
 };
 const sessions = createSessions(createSecretResolver());
 
-describe('R-MIG-3: a snapshot is held by the server itself', () => {
+describe('R-MIG-3: snapshots held on the server', () => {
   let sample: SampleCluster;
   let cluster: ClusterSpec;
   const children: ChildProcess[] = [];
@@ -61,7 +61,7 @@ describe('R-MIG-3: a snapshot is held by the server itself', () => {
       return rows[0]?.n ?? -1;
     });
 
-  /** The compiled product in a process of its own; its first line is the snapshot. */
+  /** Holds a snapshot from a child process, which prints the snapshot ID as its first line. */
   async function holdElsewhere(...args: string[]): Promise<{ child: ChildProcess; id: string }> {
     const child = spawn(process.execPath, [program, JSON.stringify(cluster), ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -77,7 +77,7 @@ describe('R-MIG-3: a snapshot is held by the server itself', () => {
     return { child, id };
   }
 
-  test('it outlives the process that made it, and is let go of by its name', async () => {
+  test('a snapshot outlives the process that created it and is released by name', async () => {
     const { child, id } = await holdElsewhere('export');
     const ended = once(child, 'exit');
     child.kill('SIGKILL');
@@ -95,7 +95,7 @@ describe('R-MIG-3: a snapshot is held by the server itself', () => {
     await releaseHeld(serverOf(sessions, cluster, node), 'export');
   });
 
-  test('it does not keep a process of ours from ending', async () => {
+  test('holding a snapshot does not prevent the process from exiting', async () => {
     const { child, id } = await holdElsewhere('short', 'once');
     const [code] = child.exitCode === null ? ((await once(child, 'exit')) as [number]) : [child.exitCode];
     expect(code).toBe(0);
@@ -103,7 +103,7 @@ describe('R-MIG-3: a snapshot is held by the server itself', () => {
     await releaseHeld(serverOf(sessions, cluster, node), 'short');
   });
 
-  test('an exported snapshot is held on to when its owner is gone; a lost one is refused', async () => {
+  test('an imported snapshot outlives its exporter, and an expired one is rejected', async () => {
     const before = await withClient(async (owner) => {
       await owner.query('BEGIN ISOLATION LEVEL REPEATABLE READ');
       const { rows } = await owner.query<{ id: string }>('SELECT pg_export_snapshot() AS id');
@@ -124,13 +124,13 @@ describe('R-MIG-3: a snapshot is held by the server itself', () => {
     expect(await holders()).toBe(0);
   });
 
-  test('attempts at the same time hold one snapshot between them', async () => {
+  test('concurrent attempts share one snapshot', async () => {
     const ids = await Promise.all(
       [1, 2, 3, 4].map(() => holdSnapshot(serverOf(sessions, cluster, node), 'shared', ctx)),
     );
     expect(new Set(ids).size).toBe(1);
     expect(await holders()).toBe(1);
-    // One name is no prefix of another.
+    // Names must match exactly, not by prefix.
     expect(await findHeld(serverOf(sessions, cluster, node), 'share')).toBeUndefined();
     await releaseHeld(serverOf(sessions, cluster, node), 'share');
     expect(await findHeld(serverOf(sessions, cluster, node), 'shared')).toBe(ids[0]);

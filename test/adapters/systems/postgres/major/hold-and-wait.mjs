@@ -1,4 +1,5 @@
-// Holds a snapshot with the compiled product, says its id, and waits to be killed: node hold-and-wait.mjs <cluster> <name> [once]
+// Holds a snapshot using the compiled code and prints its ID. Waits to be killed unless `once` is given.
+// Usage: node hold-and-wait.mjs <cluster JSON> <name> [once]
 import { createSessions } from '../../../../../dist/systems/postgres/server/sessions.js';
 import { serverOf } from '../../../../../dist/systems/postgres/server/primary.js';
 import { holdSnapshot } from '../../../../../dist/systems/postgres/major/held-snapshot.js';

@@ -13,8 +13,9 @@ import { type CopyingPair, createCopyingPair, nodeOf, rangesOf } from './copying
 import { validated } from './cutover/two-sides.js';
 
 /*
- * Mallory may make functions, domains, tables and triggers, and nothing else. She has put one function wherever a server
- * runs it by itself; it tells the log what it could have done there.
+ * The unprivileged role `mallory` can only create functions, domains, tables and triggers. It attaches a trap
+ * function wherever PostgreSQL runs code implicitly. The trap writes each privileged action that succeeds to
+ * the server log, then rolls it back.
  */
 let copying: CopyingPair;
 beforeAll(async () => {
@@ -88,7 +89,7 @@ const traps = `
   INSERT INTO public.bait VALUES (1, 'x', 3, 1), (2, 'x', 3, 1);
   INSERT INTO public.split VALUES (1, 'x');`;
 
-/** A server runs them as soon as it looks at the table, by the rights of whoever made it look. */
+/** PostgreSQL can run these traps as soon as it opens the table, with the calling session's privileges. */
 const early = [
   "CREATE INDEX ON public.bait (id) WHERE public.trap('a constant')",
   "CREATE INDEX ON public.bait (id) WHERE public.trap('hidden in another argument', coalesce(1, id))",
@@ -129,8 +130,8 @@ async function as(user: string, side: Side, statement: string): Promise<void> {
   }
 }
 
-/** Sessions that look like ours, and one that has taken every advisory lock whose key is known. */
-async function pretend(side: Side): Promise<Client[]> {
+/** Opens sessions that imitate rollgate's, and one that holds the advisory lock with a predictable key. */
+async function openImpostors(side: Side): Promise<Client[]> {
   const locks = await logIn('mallory', side);
   await locks.query("SELECT pg_advisory_lock(hashtext('rollgate_migration'), 0)");
   const sleeper = await logIn('mallory', side);
@@ -147,27 +148,28 @@ async function pretend(side: Side): Promise<Client[]> {
 const secrets = async (side: Side): Promise<number> =>
   (await copying.sql(side, 'TABLE victim.secrets')).length;
 
-/** Whether row security holds the owner too, whose rights are those by which rows are copied and applied. */
+/** Returns whether row security also applies to the table owner, as whom rows are copied and applied. */
 const isForced = async (side: Side): Promise<boolean> =>
   (await copying.sql(side, "SELECT FROM pg_class WHERE relname = 'secrets' AND relforcerowsecurity"))
     .length === 1;
 
-/** What was possible since the last time that somebody looked. */
-const read: Record<Side, number> = { source: 0, destination: 0 };
+/** The offset up to which each server log has been read. */
+const logOffsets: Record<Side, number> = { source: 0, destination: 0 };
+/** Returns the privileged actions that traps have logged since the previous call. */
 async function trapped(): Promise<string[]> {
   const found = new Set<string>();
   for (const side of ['source', 'destination'] as const) {
     const [node] = copying.pair[side].nodes;
     const log = node ? await readFile(layoutOf(node).log, 'utf8') : '';
-    for (const [, what] of log.slice(read[side]).matchAll(/LOG: {2}trapped in (.*)/g))
+    for (const [, what] of log.slice(logOffsets[side]).matchAll(/LOG: {2}trapped in (.*)/g))
       found.add(`${side}: ${what ?? ''}`);
-    read[side] = log.length;
+    logOffsets[side] = log.length;
   }
   return [...found].sort();
 }
 
 it.each(early)(
-  'R-SAFE-2: refused before anything runs it: %s',
+  'R-SAFE-2: rejects without executing: %s',
   async (trap) => {
     const { pair, ctx, sessions } = copying;
     await as(
@@ -190,8 +192,8 @@ it.each(early)(
   60_000,
 );
 
-it('R-SAFE-2: an automatic ANALYZE that a function never lets go keeps no side closed', async () => {
-  // So that nobody need wait for a minute; the function stays only while this is set.
+it('R-SAFE-2: an autoanalyze stuck in a user function does not keep a cluster fenced', async () => {
+  // This avoids the default one-minute wait. The function loops only while this value is set.
   await copying.sql('source', "ALTER SYSTEM SET autovacuum_naptime = '1s'");
   await copying.sql('source', 'SELECT pg_reload_conf()');
   await as(
@@ -227,7 +229,7 @@ it('R-SAFE-2: an automatic ANALYZE that a function never lets go keeps no side c
   });
 }, 120_000);
 
-it('R-SAFE-2: whoever may make functions, domains, tables and triggers gains nothing by a migration', async () => {
+it('R-SAFE-2: a migration gives no extra privileges to a role that can create objects', async () => {
   const { pair, ctx, sessions, steps } = copying;
   const facet = createMigration(sessions);
   const found: Record<string, string[]> = {};
@@ -237,11 +239,11 @@ it('R-SAFE-2: whoever may make functions, domains, tables and triggers gains not
     if (now.length > 0) found[name] = now;
     return answer;
   };
-  // A control: called by a superuser, the trap tells what it could do.
+  // As a control, the trap must log its actions when a superuser calls it.
   await copying.sql('source', "SELECT public.take('a control')");
   expect(await trapped()).toContainEqual(expect.stringContaining('a control'));
   await step('plan', () => facet.inspect(pair, ctx));
-  const pretending = await pretend('source');
+  const impostors = await openImpostors('source');
   await step('prepare', () => steps.prepare(pair, ctx));
   const cut = await step('export', () => facet.exportAt(pair, ctx));
   await step('schema', async () => {
@@ -300,9 +302,9 @@ it('R-SAFE-2: whoever may make functions, domains, tables and triggers gains not
     await as('victim', 'destination', "INSERT INTO victim.secrets VALUES (3, 'the last')");
     await until('it has come back', async () => (await secrets('source')) === 3);
   });
-  pretending.push(...(await pretend('destination')));
+  impostors.push(...(await openImpostors('destination')));
   await step('acceptance', () => facet.accept(pair, {}, ctx));
-  await Promise.all(pretending.map((client) => client.end()));
+  await Promise.all(impostors.map((client) => client.end()));
   expect(found).toEqual({});
   expect(await isForced('source')).toBe(true);
 }, 300_000);

@@ -10,11 +10,11 @@ import { twoSides, type TwoSides } from './cutover/two-sides.js';
 let two: TwoSides;
 const nodes: Record<Side, string> = { source: 'pg-1', destination: 'new-1' };
 
-const look = (direction: Direction): Promise<readonly Obstacle[]> =>
+const findBlockers = (direction: Direction): Promise<readonly Obstacle[]> =>
   createObstacles(two.sessions)(two.pair, direction, two.ctx);
 
-/** As a superuser who gets around the guard; each line by itself. */
-async function pastTheGuard(side: Side, statements: string): Promise<void> {
+/** Runs each line as a separate statement, as a superuser who bypasses the DDL guard. */
+async function runUnguarded(side: Side, statements: string): Promise<void> {
   const options = '-c rollgate.migration=on -c search_path=public -c local_preload_libraries=';
   const client = new Client({ ...two.sample[side].connection(nodes[side]), options });
   await client.connect();
@@ -42,7 +42,7 @@ beforeAll(async () => {
 });
 afterAll(() => two.destroy());
 
-interface Offence {
+interface BlockerCase {
   readonly code: string;
   readonly make: string;
   readonly undo: string;
@@ -51,8 +51,8 @@ interface Offence {
   readonly acceptAs?: string;
 }
 
-/** What may come up on whichever side sends. */
-const offences: readonly Offence[] = [
+/** These blockers can appear on whichever cluster is the publisher. */
+const blockerCases: readonly BlockerCase[] = [
   {
     code: 'PG_LARGE_OBJECTS',
     make: 'SELECT lo_create(4711)',
@@ -127,87 +127,89 @@ const offences: readonly Offence[] = [
   },
 ];
 
-describe('R-MIG-4: what comes up in mid-migration is found before the writes move, on real servers', () => {
+describe('R-MIG-4: blockers that appear during a migration are detected before the cutover', () => {
   it.each(['forward', 'back'] as const)(
-    'streams, bookkeeping, roles and guard of ours are no obstacle: %s',
+    "ignores rollgate's streams, bookkeeping, roles and DDL guard: %s",
     async (direction) => {
-      expect(await look(direction)).toEqual([]);
+      expect(await findBlockers(direction)).toEqual([]);
     },
   );
 
-  it('a role of the destination that has become a superuser since', async () => {
-    await pastTheGuard('destination', 'CREATE ROLE risen SUPERUSER');
-    expect(await look('forward')).toMatchObject([{ code: 'PG_NEW_SUPERUSERS', node: nodes.destination }]);
-    await pastTheGuard('destination', 'DROP ROLE risen');
+  it('detects a new superuser on the target', async () => {
+    await runUnguarded('destination', 'CREATE ROLE risen SUPERUSER');
+    expect(await findBlockers('forward')).toMatchObject([
+      { code: 'PG_NEW_SUPERUSERS', node: nodes.destination },
+    ]);
+    await runUnguarded('destination', 'DROP ROLE risen');
   });
 
-  it.each((['source', 'destination'] as const).flatMap((side) => offences.map((o) => ({ side, ...o }))))(
+  it.each((['source', 'destination'] as const).flatMap((side) => blockerCases.map((o) => ({ side, ...o }))))(
     '$code on the $side',
     async ({ side, code, make, undo, told, remedy, acceptAs }) => {
       const direction = side === 'source' ? 'forward' : 'back';
-      await pastTheGuard(side, make);
+      await runUnguarded(side, make);
       try {
-        const found = await look(direction);
+        const found = await findBlockers(direction);
         expect(found).toMatchObject([{ code, node: nodes[side] }]);
         expect(found[0]?.acceptAs).toBe(acceptAs);
         expect(found[0]?.message).toContain(`(${nodes[side]})`);
         expect(found[0]?.message).toContain(told);
         expect(found[0]?.remedy).toContain(remedy);
       } finally {
-        await pastTheGuard(side, undo);
+        await runUnguarded(side, undo);
       }
-      expect(await look(direction)).toEqual([]);
+      expect(await findBlockers(direction)).toEqual([]);
     },
   );
 
-  it('PG_PREPARED_TRANSACTIONS: one that was left open', async () => {
-    await pastTheGuard('source', "BEGIN\nINSERT INTO notes VALUES (99)\nPREPARE TRANSACTION 'half done'");
-    const found = await look('forward');
+  it('PG_PREPARED_TRANSACTIONS: detects a pending prepared transaction', async () => {
+    await runUnguarded('source', "BEGIN\nINSERT INTO notes VALUES (99)\nPREPARE TRANSACTION 'half done'");
+    const found = await findBlockers('forward');
     await two.sql('source', "ROLLBACK PREPARED 'half done'");
     expect(found).toMatchObject([{ code: 'PG_PREPARED_TRANSACTIONS', node: 'pg-1' }]);
     expect(found[0]?.message).toContain("'half done'");
     expect(found[0]?.remedy).toContain("ROLLBACK PREPARED 'half done';");
-    expect(await look('forward')).toEqual([]);
+    expect(await findBlockers('forward')).toEqual([]);
   });
 
-  it('PG_NOT_CARRIED: a table that was made on both sides, which the definitions cannot show, and no stream knows', async () => {
+  it('PG_NOT_CARRIED: detects an unreplicated table created on both clusters', async () => {
     const compare = createCompareDefinitions(two.sessions);
     const before = await compare(two.pair, two.ctx);
     for (const side of ['source', 'destination'] as const) {
-      await pastTheGuard(side, 'CREATE TABLE late (id int PRIMARY KEY)');
+      await runUnguarded(side, 'CREATE TABLE late (id int PRIMARY KEY)');
     }
     await two.sql('source', 'INSERT INTO late VALUES (1)');
     expect(await compare(two.pair, two.ctx)).toEqual(before);
-    expect(await look('forward')).toMatchObject([{ code: 'PG_NOT_CARRIED' }]);
-    // In the publication alone it is not applied either.
-    await pastTheGuard('source', 'ALTER PUBLICATION rollgate_forward ADD TABLE late');
-    expect(await look('forward')).toMatchObject([{ code: 'PG_NOT_CARRIED' }]);
-    for (const side of ['source', 'destination'] as const) await pastTheGuard(side, 'DROP TABLE late');
-    expect(await look('forward')).toEqual([]);
+    expect(await findBlockers('forward')).toMatchObject([{ code: 'PG_NOT_CARRIED' }]);
+    // Adding the table to the publication is not enough, because the subscription still ignores it.
+    await runUnguarded('source', 'ALTER PUBLICATION rollgate_forward ADD TABLE late');
+    expect(await findBlockers('forward')).toMatchObject([{ code: 'PG_NOT_CARRIED' }]);
+    for (const side of ['source', 'destination'] as const) await runUnguarded(side, 'DROP TABLE late');
+    expect(await findBlockers('forward')).toEqual([]);
   });
 
-  it('PG_OTHER_DATABASES: one that was made since holds tables', async () => {
+  it('PG_OTHER_DATABASES: detects a new database that has tables', async () => {
     await two.sql('source', 'CREATE DATABASE crm');
     const client = new Client(two.sample.source.connection('pg-1', 'crm'));
     await client.connect();
     await client.query('CREATE TABLE t (id int)');
     await client.end();
-    const found = await look('forward');
+    const found = await findBlockers('forward');
     await two.sql('source', 'DROP DATABASE crm WITH (FORCE)');
     expect(found).toMatchObject([{ code: 'PG_OTHER_DATABASES', acceptAs: 'other-databases' }]);
   });
 
-  it('PG_SETTINGS_DIFFER and PG_HOST_RULES: what the clients of the destination would notice', async () => {
+  it('PG_SETTINGS_DIFFER, PG_HOST_RULES: detects target changes that affect clients', async () => {
     await two.sql('destination', 'ALTER SYSTEM SET statement_timeout = 5000');
     const file = Object.values((await two.sql('destination', 'SHOW hba_file'))[0] ?? {}).join('');
     const rules = await readFile(file, 'utf8');
-    // Those of ours and for replication are not the clients'.
+    // Entries for rollgate and for replication do not affect clients.
     await writeFile(
       file,
       `${rules}host all app 10.1.2.0/24 reject\nhost all rollgate,/^rollgate_copy_ 10.1.2.0/24 scram-sha-256\nhost replication all 10.1.2.0/24 scram-sha-256\n`,
     );
     await two.sql('destination', 'SELECT pg_reload_conf()');
-    const found = await look('forward');
+    const found = await findBlockers('forward');
     await writeFile(file, rules);
     await two.sql('destination', 'ALTER SYSTEM RESET statement_timeout');
     await two.sql('destination', 'SELECT pg_reload_conf()');
@@ -219,29 +221,29 @@ describe('R-MIG-4: what comes up in mid-migration is found before the writes mov
     expect(found[1]?.message).toMatch(
       /only the target has host all app 10\.1\.2\.0 255\.255\.255\.0 reject$/,
     );
-    expect(await look('forward')).toEqual([]);
+    expect(await findBlockers('forward')).toEqual([]);
   });
 
   it.each([
     ['source', 'PG_SYNCHRONOUS_STANDBYS', '*'],
     ['destination', 'PG_SYNCHRONOUS_RULE', 'ANY 1 (a, b)'],
-  ] as const)('a rule for commits of the %s that was set since: %s', async (side, code, rule) => {
-    // `*` would be met by the stream itself here, and nothing would wait.
+  ] as const)('detects a new synchronous_standby_names on the %s: %s', async (side, code, rule) => {
+    // The migration's subscription matches `*`, so commits do not block under that rule.
     await two.sql(side, `ALTER SYSTEM SET synchronous_standby_names = '${rule}'`);
     await two.sql(side, 'SELECT pg_reload_conf()');
-    const codes = async (): Promise<string[]> => (await look('forward')).map((o) => o.code);
+    const codes = async (): Promise<string[]> => (await findBlockers('forward')).map((o) => o.code);
     await until(`${code} is seen`, async () => (await codes()).length > 0, 10_000);
     expect(await codes()).toEqual([code]);
-    // As long as the rule is in force a commit waits for standbys that are not there.
+    // While the named rule is active, commits wait for standbys that do not exist.
     await two.sql(side, 'ALTER SYSTEM RESET synchronous_standby_names');
     await two.sql(side, 'SELECT pg_reload_conf()');
     await until('it is gone', async () => (await codes()).length === 0, 10_000);
   });
 
-  it('after a cut-back, when the reverse replication has ended, what B has of its own is found still', async () => {
+  it('still detects blockers on the target after reverse replication has stopped', async () => {
     await two.stream.stopStream(two.pair, 'back', two.ctx);
-    expect(await look('back')).toEqual([]);
+    expect(await findBlockers('back')).toEqual([]);
     await two.sql('destination', 'SELECT lo_create(815)');
-    expect((await look('back')).map((o) => o.code)).toEqual(['PG_LARGE_OBJECTS']);
+    expect((await findBlockers('back')).map((o) => o.code)).toEqual(['PG_LARGE_OBJECTS']);
   });
 });

@@ -26,12 +26,12 @@ const inspect = createInspect(sessions);
 const nodes: Record<Side, string> = { source: 'pg-1', destination: 'new-1' };
 
 async function run(side: Side, statement: string, database = 'postgres'): Promise<void> {
-  // The superuser is called like the scratch schema, which would come first.
+  // The superuser has the same name as the scratch schema, which `$user` would put first in the path.
   const options = '-c search_path=public';
   const client = new Client({ ...sample[side].connection(nodes[side], database), options });
   await client.connect();
   try {
-    // One by one: some of them are not allowed together with others.
+    // Some of these statements cannot run in a multi-statement query.
     for (const one of statement.split('\n').filter((s) => s.trim() !== '')) await client.query(one);
   } finally {
     await client.end();
@@ -44,7 +44,7 @@ async function restart(side: Side): Promise<void> {
   await until(`${side} answers`, async () => run(side, 'SELECT 1').then(() => true));
 }
 
-const look = (pair: Pair = sample.pair): Promise<MigrationView> => inspect(pair, sampleContext);
+const inspectPair = (pair: Pair = sample.pair): Promise<MigrationView> => inspect(pair, sampleContext);
 const withSettings = (cluster: ClusterSpec, settings: Record<string, unknown>): ClusterSpec => ({
   ...cluster,
   settings: { ...cluster.settings, ...settings },
@@ -63,7 +63,7 @@ beforeAll(async () => {
 });
 afterAll(() => sample.destroy());
 
-/** What the clean pair has already, and what makes no obstacle: it stays while the offences come and go. */
+/** These objects must not cause a blocker. They stay in place during all the blocker cases. */
 const harmless = `
   CREATE SCHEMA rollgate; CREATE TABLE rollgate.canary (token text PRIMARY KEY)
   CREATE TABLE events (day date, id bigint GENERATED ALWAYS AS IDENTITY, n int, double int GENERATED ALWAYS AS (n * 2) STORED, PRIMARY KEY (day, id)) PARTITION BY RANGE (day)
@@ -81,24 +81,24 @@ const harmless = `
   CREATE SCHEMA rollgate_migration; CREATE TABLE rollgate_migration.anything (id int)
   INSERT INTO events (day, n) SELECT '2024-05-05', 1 FROM generate_series(1, 1000)`;
 
-interface Offence {
+interface BlockerCase {
   readonly code: string;
-  /** On which side; default: the source. */
+  /** The cluster to change. Defaults to the source. */
   readonly on?: Side;
   readonly make: string;
   readonly undo: string;
-  /** Parts of the message: the objects by name. */
+  /** Expected parts of the message, mostly object names. */
   readonly told: readonly string[];
   readonly remedy: string;
   readonly acceptAs?: string;
   readonly reload?: true;
-  /** What is found beside it. */
+  /** The code of a second expected blocker. */
   readonly also?: string;
-  /** Others would fail beside it, or it beside them. */
+  /** The case conflicts with other cases and needs its own round. */
   readonly alone?: true;
 }
 
-const offences: readonly Offence[] = [
+const blockerCases: readonly BlockerCase[] = [
   {
     code: 'PG_LOOSE_IDENTITY',
     make: 'CREATE TABLE prices (n numeric, m numeric(9, 2), t text); ALTER TABLE prices REPLICA IDENTITY FULL',
@@ -376,7 +376,7 @@ const offences: readonly Offence[] = [
     told: ["'half done' in database postgres"],
     remedy: "COMMIT PREPARED 'half done'; or ROLLBACK PREPARED 'half done';",
   },
-  ...(['source', 'destination'] as const).flatMap((on): Offence[] => [
+  ...(['source', 'destination'] as const).flatMap((on): BlockerCase[] => [
     {
       code: 'PG_FOREIGN_SLOTS',
       on,
@@ -444,7 +444,7 @@ const offences: readonly Offence[] = [
     remedy: `ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ("pg-1")';`,
     reload: true,
   },
-  ...['ANY 1 (a, b)', '*'].map((rule): Offence => ({
+  ...['ANY 1 (a, b)', '*'].map((rule): BlockerCase => ({
     code: 'PG_SYNCHRONOUS_RULE',
     on: 'destination',
     make: `ALTER SYSTEM SET synchronous_standby_names = '${rule}'\nSELECT pg_reload_conf()`,
@@ -470,7 +470,7 @@ const offences: readonly Offence[] = [
       ],
       ['SELECT lo_create(815)', 'SELECT lo_unlink(815)', 'large object 815'],
     ] as const
-  ).map(([make, undo, name]): Offence => ({
+  ).map(([make, undo, name]): BlockerCase => ({
     code: 'PG_DESTINATION_NOT_EMPTY',
     on: 'destination',
     make,
@@ -552,11 +552,11 @@ const offences: readonly Offence[] = [
   },
 ];
 
-/** Offences that are made and looked for together: at most one of a kind on a side. */
-function inRounds(all: readonly Offence[]): Offence[][] {
-  const rounds: Offence[][] = [];
+/** Groups cases into rounds that share one inspection, with at most one case per code and cluster. */
+function inRounds(all: readonly BlockerCase[]): BlockerCase[][] {
+  const rounds: BlockerCase[][] = [];
   for (const one of all) {
-    const isAlone = (o: Offence): boolean => (o.alone ?? o.reload) === true;
+    const isAlone = (o: BlockerCase): boolean => (o.alone ?? o.reload) === true;
     const round = rounds.find(
       (r) => !isAlone(one) && !r.some((o) => isAlone(o) || (o.code === one.code && o.on === one.on)),
     );
@@ -566,17 +566,17 @@ function inRounds(all: readonly Offence[]): Offence[][] {
   return rounds;
 }
 
-const nodeOf = ({ on, code }: Offence): string =>
-  // It is reported of the side that has to do something about it.
+const nodeOf = ({ on, code }: BlockerCase): string =>
+  // A blocker names the cluster on which it must be fixed.
   nodes[
     ['PG_EXTENSION_MISSING', 'PG_EXTENSION_VERSION', 'PG_TABLESPACES', 'PG_SETTINGS_UNKNOWN'].includes(code)
       ? 'destination'
       : (on ?? 'source')
   ];
 
-describe('R-MIG-4: what forbids a migration is found on real servers, by name and with its remedy', () => {
-  it('an empty pair has no obstacle, and says what it is', async () => {
-    const view = await look();
+describe('R-MIG-4: inspection reports each migration blocker with its objects and remedy', () => {
+  it('describes an empty pair without blockers', async () => {
+    const view = await inspectPair();
     expect(view).toMatchObject({
       versions: { source: '17.10', destination: '18.4' },
       obstacles: [],
@@ -590,16 +590,16 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
       expect.stringMatching(/^after the cutover/),
     ]);
     await run('destination', 'CREATE ROLE keeper SUPERUSER');
-    expect((await look()).notes).toEqual([
+    expect((await inspectPair()).notes).toEqual([
       expect.stringMatching(/superusers .*\(new-1\).*\(pg-1\): keeper$/) as string,
       ...(view.notes ?? []),
     ]);
     await run('destination', 'DROP ROLE keeper');
   });
 
-  it('what is fine makes no obstacle, and is counted', async () => {
+  it('counts supported objects without reporting blockers', async () => {
     await run('source', harmless);
-    const view = await look();
+    const view = await inspectPair();
     expect(view.obstacles).toEqual([]);
     expect(view.tables.map((t) => t.table).sort()).toEqual(
       [
@@ -615,29 +615,31 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     const events = view.tables.find((t) => t.table === '"public"."events_1"');
     expect(events?.pages).toBeGreaterThan(3);
     expect(events?.bytes).toBeGreaterThanOrEqual((events?.pages ?? 0) * 8192);
-    // parent_id_seq, events_id_seq and the unlogged one, whose value is carried like any other's.
+    // These are parent_id_seq, events_id_seq and the unlogged sequence, which is migrated too.
     expect(view.sequences).toBe(3);
     expect(view.residue).toEqual({ source: ['schema rollgate_migration'], destination: [] });
   });
 
-  describe.each(inRounds(offences))('made together: %#', (...round) => {
+  describe.each(inRounds(blockerCases))('round %#', (...round) => {
     let view: MigrationView;
     beforeAll(async () => {
       for (const { on = 'source', make } of round) await run(on, make);
-      // A reload is not in force in every session at once.
+      // A reload does not take effect in every session immediately.
       if (round.some((o) => o.reload)) {
-        await until('the setting is seen', async () => (await look()).obstacles.length > 0);
+        await until('the setting is seen', async () => (await inspectPair()).obstacles.length > 0);
       }
-      view = await look();
+      view = await inspectPair();
     });
     afterAll(async () => {
       for (const { on = 'source', undo } of round) await run(on, undo);
-      await until('nothing is left of it', async () => (await look()).obstacles.length === 0);
+      await until('nothing is left of it', async () => (await inspectPair()).obstacles.length === 0);
     });
 
-    it.each(round)('$code: $make', (offence) => {
-      const { code, told, remedy, acceptAs } = offence;
-      const [found, ...others] = view.obstacles.filter((o) => o.code === code && o.node === nodeOf(offence));
+    it.each(round)('$code: $make', (blockerCase) => {
+      const { code, told, remedy, acceptAs } = blockerCase;
+      const [found, ...others] = view.obstacles.filter(
+        (o) => o.code === code && o.node === nodeOf(blockerCase),
+      );
       expect(others).toEqual([]);
       expect(found?.acceptAs).toBe(acceptAs);
       // A part that ends with a semicolon must end the message, so that no further object is listed.
@@ -646,26 +648,26 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
       expect(found?.usesAlterSystem === true).toBe(found?.remedy.includes('ALTER SYSTEM'));
     });
 
-    it('nothing else is found', () => {
+    it('reports no other blocker', () => {
       expect(view.obstacles.map((o) => o.code).sort()).toEqual(
         round.flatMap((o) => [o.code, ...(o.also === undefined ? [] : [o.also])]).sort(),
       );
     });
   });
 
-  it('PG_EVENT_TRIGGERS: one that is disabled does nothing', async () => {
+  it('PG_EVENT_TRIGGERS: ignores a disabled event trigger', async () => {
     await run(
       'source',
       `CREATE FUNCTION watch() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'; CREATE EVENT TRIGGER w ON ddl_command_end EXECUTE FUNCTION watch(); ALTER EVENT TRIGGER w DISABLE`,
     );
-    expect((await look()).obstacles).toEqual([]);
+    expect((await inspectPair()).obstacles).toEqual([]);
     await run('source', 'DROP EVENT TRIGGER w; DROP FUNCTION watch()');
   });
 
-  it('PG_COLLATION_VERSION: a library of another version on the other side', async () => {
+  it('PG_COLLATION_VERSION: the collation version differs between the clusters', async () => {
     await run('source', "CREATE COLLATION local (provider = icu, locale = 'de')");
     await run('destination', "CREATE COLLATION local (provider = libc, locale = 'C')");
-    const view = await look();
+    const view = await inspectPair();
     await run('source', 'DROP COLLATION local');
     await run('destination', 'DROP COLLATION local');
     expect(view.obstacles.map((o) => o.code)).toEqual(['PG_COLLATION_VERSION', 'PG_DESTINATION_NOT_EMPTY']);
@@ -685,9 +687,9 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
       'locale is not set on the source and de',
       "LC_COLLATE 'C'",
     ],
-  ])('PG_LOCALE: a database made with %s', async (options, told, remedy) => {
+  ])('PG_LOCALE: the target database was created with %s', async (options, told, remedy) => {
     await run('destination', `CREATE DATABASE "Shop" TEMPLATE template0 ${options}`);
-    const view = await look({
+    const view = await inspectPair({
       source: sample.pair.source,
       destination: withSettings(sample.pair.destination, { database: 'Shop' }),
     });
@@ -700,14 +702,14 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     expect(found?.remedy).toContain(remedy);
   });
 
-  it('PG_NO_UTF8: definitions of a database that takes any bytes', async () => {
+  it('PG_NO_UTF8: the schema of an SQL_ASCII database is not valid UTF-8', async () => {
     for (const side of ['source', 'destination'] as const) {
       await run(side, "CREATE DATABASE bytes TEMPLATE template0 ENCODING 'SQL_ASCII' LOCALE 'C'");
     }
     const rows = "CREATE TABLE t (id int PRIMARY KEY, x text); INSERT INTO t VALUES (1, E'\\xe4')";
     const other = "CREATE FUNCTION f() RETURNS text LANGUAGE sql AS E'SELECT ''\\xe4''::text'";
     const asked = async (): Promise<Obstacle[]> => {
-      const view = await look({
+      const view = await inspectPair({
         source: withSettings(sample.pair.source, { database: 'bytes' }),
         destination: withSettings(sample.pair.destination, { database: 'bytes' }),
       });
@@ -726,7 +728,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
 
   it.each(['source', 'destination'] as const)('PG_DATABASE_MISSING on the %s', async (side) => {
     const pair = { ...sample.pair, [side]: withSettings(sample.pair[side], { database: 'nowhere' }) };
-    const found = only(await look(pair));
+    const found = only(await inspectPair(pair));
     expect(found).toMatchObject({ code: 'PG_DATABASE_MISSING', node: nodes[side] });
     expect(found.message).toMatch(new RegExp(`nowhere .*${nodes[side]}`));
     expect(found.remedy).toContain('CREATE DATABASE "nowhere" TEMPLATE template0;');
@@ -737,22 +739,22 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     await writeFile(file, 'a-modest-password');
     await run(side, "CREATE ROLE modest LOGIN PASSWORD 'a-modest-password' IN ROLE pg_monitor");
     const cluster = withSettings(sample.pair[side], { user: 'modest', password: `file:${file}` });
-    const found = only(await look({ ...sample.pair, [side]: cluster }));
+    const found = only(await inspectPair({ ...sample.pair, [side]: cluster }));
     await run(side, 'DROP ROLE modest');
     expect(found).toMatchObject({ code: 'PG_PRIVILEGES', node: nodes[side] });
     expect(found.message).toMatch(new RegExp(`not a superuser .*${nodes[side]}`));
     expect(found.remedy).toContain('ALTER ROLE … SUPERUSER');
   });
 
-  it('PG_DESTINATION_OLDER: source and destination exchanged', async () => {
-    const view = await look({ source: sample.pair.destination, destination: sample.pair.source });
+  it('PG_DESTINATION_OLDER: source and target are swapped', async () => {
+    const view = await inspectPair({ source: sample.pair.destination, destination: sample.pair.source });
     const found = view.obstacles.find((o) => o.code === 'PG_DESTINATION_OLDER');
     expect(found?.node).toBe('pg-1');
     expect(found?.message).toContain('target (pg-1) runs 17.10, which is older than 18.4');
     expect(found?.remedy).toContain('swapped');
   });
 
-  it('PG_SOURCE_TOO_OLD: what a server says, with another version number', () => {
+  it('PG_SOURCE_TOO_OLD: checks simulated version numbers against the supported range', () => {
     const of = (version: string, versionNumber: number, side: Side) =>
       ({ version, versionNumber, side, node: nodes[side] }) as Parameters<typeof versions>[0];
     const b = of('18.4', 180004, 'destination');
@@ -776,51 +778,48 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     [15, 13],
     [16, 9],
     [17, 5],
-  ])(
-    'PG_SOURCE_MINOR: before %i.%i, by what a server says with another version number',
-    async (major, least) => {
-      const at = (minor: number) =>
-        withLook(sessions, 'source', sample.pair.source, async (real) => {
-          const old = { ...real, version: `${major}.${minor}`, versionNumber: major * 10_000 + minor };
-          return askAll(old, oldSourceQuestions(old, real));
-        });
-      expect(await at(least)).toEqual([]);
-      const found = await at(least - 1);
-      expect(found).toMatchObject([{ code: 'PG_SOURCE_MINOR', acceptAs: 'old-minor' }]);
-      expect(found[0]?.remedy).toContain(`at least ${major}.${least}) with rollgate upgrade`);
-    },
-  );
+  ])('PG_SOURCE_MINOR: the source reports a version before %i.%i', async (major, least) => {
+    const at = (minor: number) =>
+      withLook(sessions, 'source', sample.pair.source, async (real) => {
+        const old = { ...real, version: `${major}.${minor}`, versionNumber: major * 10_000 + minor };
+        return askAll(old, oldSourceQuestions(old, real));
+      });
+    expect(await at(least)).toEqual([]);
+    const found = await at(least - 1);
+    expect(found).toMatchObject([{ code: 'PG_SOURCE_MINOR', acceptAs: 'old-minor' }]);
+    expect(found[0]?.remedy).toContain(`at least ${major}.${least}) with rollgate upgrade`);
+  });
 
-  it('PG_SAME_CLUSTER: one cluster named twice', async () => {
-    const view = await look({ source: sample.pair.source, destination: sample.pair.source });
+  it('PG_SAME_CLUSTER: source and target are the same cluster', async () => {
+    const view = await inspectPair({ source: sample.pair.source, destination: sample.pair.source });
     const found = view.obstacles.find((o) => o.code === 'PG_SAME_CLUSTER');
     expect(found?.message).toContain('the same system identifier');
     expect(found?.remedy).toContain('initdb');
   });
 
-  it('PG_OTHER_DATABASES: what another database holds, and one that is empty', async () => {
+  it('PG_OTHER_DATABASES: reports another database only if it is not empty', async () => {
     await run('source', 'CREATE DATABASE crm\nCREATE DATABASE bare');
-    expect((await look()).obstacles).toEqual([]);
+    expect((await inspectPair()).obstacles).toEqual([]);
     await run('source', 'CREATE TABLE t (id int)', 'crm');
-    const found = only(await look());
+    const found = only(await inspectPair());
     expect(found).toMatchObject({ code: 'PG_OTHER_DATABASES', node: 'pg-1', acceptAs: 'other-databases' });
     expect(found.message).toMatch(/database postgres .*: crm$/);
     expect(found.remedy).toContain('pg_dump crm');
     await run('source', 'DROP DATABASE crm WITH (FORCE)');
-    // A server refuses sessions in such a database.
+    // A limit of -2 marks the database as invalid, so PostgreSQL rejects connections to it.
     await run('source', "UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'bare'");
-    const unknown = only(await look());
+    const unknown = only(await inspectPair());
     expect(unknown).toMatchObject({ code: 'PG_UNKNOWN', node: 'pg-1' });
     expect(unknown.message).toContain('database bare on the source (pg-1)');
     expect(unknown.remedy).toContain('DROP DATABASE "bare";');
     await run('source', 'DROP DATABASE bare');
   });
 
-  it('PG_UNKNOWN: what a server does not report is no clean pair', async () => {
+  it('PG_UNKNOWN: a check that cannot complete is a blocker', async () => {
     const locking = new Client({ ...sample.source.connection('pg-1'), application_name: 'rollgate test' });
     await locking.connect();
     await locking.query('BEGIN; LOCK TABLE public.spans IN ACCESS EXCLUSIVE MODE');
-    const view = await look();
+    const view = await inspectPair();
     await locking.end();
     const found = only(view);
     expect(found).toMatchObject({ code: 'PG_UNKNOWN', node: 'pg-1' });
@@ -835,13 +834,13 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     expect(listed(names.slice(0, 10))).not.toContain('more');
   });
 
-  it('a side that does not answer is no view', async () => {
+  it('fails if a cluster is unreachable', async () => {
     const [node] = sample.pair.destination.nodes;
     const destination = {
       ...sample.pair.destination,
       nodes: [{ ...node, address: '127.0.0.1:1' }],
     } as ClusterSpec;
-    await expect(look({ source: sample.pair.source, destination })).rejects.toMatchObject({
+    await expect(inspectPair({ source: sample.pair.source, destination })).rejects.toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
     });
   });
@@ -862,7 +861,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
       set((name, to) => `SET ${name} = '${to}'`),
     );
     await restart(side);
-    const view = await look();
+    const view = await inspectPair();
     await run(
       side,
       set((name) => `RESET ${name}`),
@@ -885,10 +884,10 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
         { node: nodes[side], remedy: expect.stringContaining(`SET ${name} = ${least};`) as unknown },
       ]);
     }
-    expect((await look()).obstacles).toEqual([]);
+    expect((await inspectPair()).obstacles).toEqual([]);
   });
 
-  it('rows that refer to nothing are found before the copy', async () => {
+  it('detects foreign key violations before the copy', async () => {
     const find = (): Promise<void> => refuseOrphans(sessions, sample.pair.source, sampleContext);
     await run(
       'source',
@@ -902,7 +901,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     await run('source', 'DROP TABLE owned, owners');
   });
 
-  it('PG_NO_ROOM: more tables than the destination could lock at once', async () => {
+  it('PG_NO_ROOM: the target cannot lock all tables in one transaction', async () => {
     const locks = async (change: string): Promise<void> => {
       await run('destination', `ALTER SYSTEM ${change}`);
       await restart('destination');
@@ -913,7 +912,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
       (_, i) => `CREATE TABLE many.t_${i} (id serial PRIMARY KEY, note text)`,
     );
     await run('source', `CREATE SCHEMA many; ${tables.join(';')}`);
-    const found = only(await look());
+    const found = only(await inspectPair());
     for (let i = 0; i < 400; i += 50) {
       await run('source', `DROP TABLE ${Array.from({ length: 50 }, (_, n) => `many.t_${i + n}`).join(', ')}`);
     }
@@ -931,16 +930,16 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     for (const side of sides)
       await run(side, "SET allow_in_place_tablespaces = on\nCREATE TABLESPACE big LOCATION ''");
     await move('source', 'big');
-    expect(only(await look())).toMatchObject({ code: 'PG_DEFAULT_TABLESPACE', node: 'new-1' });
+    expect(only(await inspectPair())).toMatchObject({ code: 'PG_DEFAULT_TABLESPACE', node: 'new-1' });
     await move('destination', 'big');
-    expect((await look()).obstacles).toEqual([]);
+    expect((await inspectPair()).obstacles).toEqual([]);
     for (const side of sides) {
       await move(side, 'pg_default');
       await run(side, 'DROP TABLESPACE big');
     }
   });
 
-  it('PG_WAL_ROOM: the disk of the source has no room for the changes that it keeps', async () => {
+  it('PG_WAL_ROOM: the source lacks disk space for the retained WAL', async () => {
     const source = await primaryOf(sessions, sample.pair.source);
     const withFree = (freeBytes: number) => () =>
       ({ data: { inspect: () => Promise.resolve({ freeBytes }) } }) as never;
@@ -952,7 +951,7 @@ describe('R-MIG-4: what forbids a migration is found on real servers, by name an
     expect([obstacles, routineNotes]).toEqual([[], [expect.stringContaining('up to 1.0 GiB')]]);
   });
 
-  it('every code is made by a test', async () => {
+  it('every blocker code appears in a test', async () => {
     const at = (path: string): URL => new URL(path, import.meta.url);
     const folder = at('../../../../../systems/postgres/major/obstacles/');
     const sources = await Promise.all(

@@ -21,7 +21,7 @@ const roles = `
   CREATE ROLE aloof NOINHERIT IN ROLE elder; CREATE ROLE head; GRANT elder TO head WITH ADMIN OPTION;
   CREATE ROLE helper; SET ROLE head; GRANT elder TO helper; RESET ROLE; GRANT pg_monitor TO helper`;
 
-/** Pages full of the smallest rows, rows that have moved within their page, and holes. */
+/** Creates pages full of zero-column rows, rows updated within their page, and gaps left by deletes. */
 const rows = `
   CREATE TABLE public.tiny (); INSERT INTO public.tiny SELECT FROM generate_series(1, 3000);
   CREATE TABLE public.kinds (id int PRIMARY KEY, n numeric, f float8, at timestamptz, span interval, doc jsonb, path jsonpath,
@@ -31,15 +31,15 @@ const rows = `
     '$.a ? (@ > 1)', ARRAY['ä', NULL], 'a:1A b', '<a/>', '[2020-01-01,)', 'fine', 'a=>1', 'first' FROM generate_series(1, 1000) i;
   UPDATE public.kinds SET t = 'moved' WHERE id % 3 = 0; DELETE FROM public.kinds WHERE id % 11 = 0`;
 
-describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (version) => {
+describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a PostgreSQL %s source', (version) => {
   const major = majorOfSample(version);
   let real: CopyingPair;
   const run = (side: Side, statements: string) =>
     real.withClient(side, (client) => client.query(`BEGIN; ${passGuard}; ${statements}; COMMIT`));
   const obstacles = async (): Promise<readonly Obstacle[]> =>
     (await createInspect(real.sessions)(real.pair, real.ctx)).obstacles;
-  /** What is in the way as long as something is there. */
-  const beside = async (make: string, undo: string): Promise<readonly Obstacle[]> => {
+  /** Returns the blockers reported while the change `make` is in place on the source. */
+  const blockersWith = async (make: string, undo: string): Promise<readonly Obstacle[]> => {
     await run('source', make);
     try {
       return await obstacles();
@@ -55,15 +55,15 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (
   });
   afterAll(() => real.sample.destroy());
 
-  it('has nothing in the way, also not a role that both sides have alike', async () => {
+  it('has no blockers, even with an identical role on both clusters', async () => {
     const role = "CREATE ROLE alike VALID UNTIL '2099-01-01'";
     await run('destination', role);
-    expect(await beside(role, 'DROP ROLE alike')).toEqual([]);
+    expect(await blockersWith(role, 'DROP ROLE alike')).toEqual([]);
     await run('destination', 'DROP ROLE alike');
   });
 
-  it('PG_APPLY_AS_SUPERUSER: only where code of a lesser role would run', async () => {
-    const found = await beside(
+  it("PG_APPLY_AS_SUPERUSER: reports only tables that would run an unprivileged role's code", async () => {
+    const found = await blockersWith(
       `CREATE ROLE lesser; CREATE SCHEMA s AUTHORIZATION lesser; SET ROLE lesser;
        CREATE FUNCTION s.f(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN $1; END';
        CREATE TABLE s.computed (id int PRIMARY KEY, n int GENERATED ALWAYS AS (s.f(id)) STORED);
@@ -79,7 +79,7 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (
   });
 
   it("PG_CODE_OF_OTHERS: a generated column of a superuser's table", async () => {
-    const found = await beside(
+    const found = await blockersWith(
       `CREATE ROLE lesser; CREATE FUNCTION public.f(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN $1; END';
        ALTER FUNCTION public.f OWNER TO lesser;
        CREATE TABLE public.computed (id int PRIMARY KEY, n int GENERATED ALWAYS AS (public.f(id)) STORED)`,
@@ -88,8 +88,8 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (
     expect(found.map((o) => o.code)).toEqual(['PG_CODE_OF_OTHERS']);
   });
 
-  it('PG_FULL_IDENTITY_SCANS: large tables alone', async () => {
-    const found = await beside(
+  it('PG_FULL_IDENTITY_SCANS: reports only large tables', async () => {
+    const found = await blockersWith(
       `CREATE TABLE public.large WITH (fillfactor = 10) AS SELECT repeat('x', 500) AS t FROM generate_series(1, 1100);
        CREATE TABLE public.small (t text);
        ALTER TABLE public.large REPLICA IDENTITY FULL; ALTER TABLE public.small REPLICA IDENTITY FULL`,
@@ -101,7 +101,7 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (
 
   if (major === 13) {
     it('PG_REMOVED_FEATURES', async () => {
-      const found = await beside(
+      const found = await blockersWith(
         `CREATE OPERATOR public.!!! (leftarg = bigint, function = factorial);
          CREATE AGGREGATE public.gather(anyelement) (sfunc = array_append, stype = anyarray);
          CREATE AGGREGATE public.numbers(int) (sfunc = array_append, stype = int[])`,
@@ -114,23 +114,23 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (
     });
   }
 
-  it('answers every question about a schema with everything', async () => {
+  it('completes every check on a schema with all kinds of object', async () => {
     await run('source', [richSchemaOf(major), respelledSchema(major), roles, rows].join(';\n'));
     const again = await createObstacles(real.sessions)(real.pair, 'forward', real.ctx);
     expect([...(await obstacles()), ...again].filter((o) => o.code === 'PG_UNKNOWN')).toEqual([]);
     expect(await real.withClient('source', notUtf8)).toEqual([]);
   });
 
-  it('is copied, with the same definitions', async () => {
+  it('is copied with an equal schema', async () => {
     const { pair, ctx, steps } = real;
-    // A preflight refuses it.
+    // A preflight check rejects user publications.
     await run('source', 'DROP PUBLICATION mine');
     await steps.prepare(pair, ctx);
     const cut = await steps.exportAt(pair, ctx);
     await steps.createSchema(pair, ctx);
     expect(await real.copyAll(cut)).toBe(3000 + 910);
     await steps.finishSchema(pair, ctx);
-    // As 15.20 has it, which conda-forge does not offer.
+    // Simulate an attribute option of PostgreSQL 15.20, which conda-forge does not offer.
     await run(
       'source',
       "UPDATE pg_attribute SET attoptions = '{pg_attver=24463776}' WHERE attrelid = 'public.parent'::regclass AND attnum = 1",
@@ -179,7 +179,7 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (
     }
   });
 
-  it('has rows of the same hash, and one that differs is found', async () => {
+  it('has the same row hashes as the target, and a differing row is located', async () => {
     const { pair, ctx, sessions } = real;
     const hold = async (side: Side) => ({
       id: await holdSnapshot(await primaryOf(sessions, pair[side]), 'old', ctx),
@@ -209,7 +209,7 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a source of %s', (
     ]);
   });
 
-  it('reads no whole table for a range', () =>
+  it('reads a page range without a full table scan', () =>
     real.withClient('source', async (client) => {
       await client.query('CREATE TEMP TABLE long WITH (fillfactor = 10) AS SELECT generate_series(1, 9000)');
       const range = await rowsIn(client, { table: 'long', from: 2, below: 4 });

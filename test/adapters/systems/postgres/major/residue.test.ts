@@ -34,8 +34,8 @@ afterAll(async () => {
   await sample.destroy();
 });
 
-describe('R-MIG-5: everything of ours on a side is told, and nothing of the user', () => {
-  it("what is the user's is none of it", async () => {
+describe('R-MIG-5: the residue report lists exactly the objects left by rollgate', () => {
+  it('ignores user objects', async () => {
     await run(
       'CREATE SCHEMA rollgate; CREATE TABLE rollgate.canary (token text PRIMARY KEY); CREATE PUBLICATION theirs FOR ALL TABLES',
       "SELECT pg_create_logical_replication_slot('theirs', 'pgoutput')",
@@ -55,7 +55,7 @@ describe('R-MIG-5: everything of ours on a side is told, and nothing of the user
     await run('ALTER SYSTEM RESET synchronous_standby_names', 'SELECT pg_reload_conf()');
   });
 
-  it('all that is ours has its words, and each goes when it is removed', async () => {
+  it('lists each rollgate object until it is removed', async () => {
     await run(
       'CREATE PUBLICATION rollgate_forward; CREATE PUBLICATION rollgate_back',
       "SELECT pg_create_logical_replication_slot('rollgate_forward', 'pgoutput')",
@@ -96,7 +96,7 @@ describe('R-MIG-5: everything of ours on a side is told, and nothing of the user
     expect(await residue()).toEqual([]);
   });
 
-  it('a name of ours in synchronous_standby_names is told', async () => {
+  it('lists a rollgate entry in synchronous_standby_names', async () => {
     await run(
       `ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (standby, "rollgate_back")'`,
       'SELECT pg_reload_conf()',

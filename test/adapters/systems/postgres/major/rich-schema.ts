@@ -1,12 +1,14 @@
 import type { ClientBase } from 'pg';
 
-/** Which the schema uses. Its files lie in the data directory. */
+/* SQL fixtures for the tests that copy and compare schemas across PostgreSQL major versions. */
+
+/** Creates the tablespace that the schema needs, inside the data directory. */
 export async function makeTablespace(client: ClientBase): Promise<void> {
   await client.query('SET allow_in_place_tablespaces = on');
   await client.query("CREATE TABLESPACE fast LOCATION ''");
 }
 
-/** Something of every kind, also what both versions store in different ways, such as NOT NULL. */
+/** Returns a schema with every kind of object, including some that versions store differently (NOT NULL). */
 export const richSchemaOf = (major: number): string => `
   CREATE ROLE app LOGIN; CREATE ROLE reader NOLOGIN; GRANT reader TO app; ALTER ROLE app SET work_mem = '8MB';
   ALTER DATABASE postgres SET statement_timeout = '1min';
@@ -70,7 +72,7 @@ export const richSchemaOf = (major: number): string => `
 
 export const richSchema = richSchemaOf(17);
 
-/** What versions write in different ways, and what becomes another text when its text is read again. */
+/** Returns objects whose deparsed SQL differs between versions or changes after a dump and restore. */
 export const respelledSchema = (major: number): string => `
   CREATE DOMAIN public.letter AS varchar CHECK (VALUE IN ('a', 'b'));
   CREATE TABLE public.words (id int PRIMARY KEY, json text, "system_user" text CHECK ("system_user" <> ''), at timestamptz, day date,

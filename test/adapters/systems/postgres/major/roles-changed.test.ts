@@ -5,7 +5,7 @@ import { createObstacles } from '../../../../../systems/postgres/major/obstacles
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
 import { logIns, twoSides, type TwoSides, validated } from './cutover/two-sides.js';
 
-describe('R-MIG-4: who may log in is as it was where the writes were last, not as it was at the export', () => {
+describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the export', () => {
   let two: TwoSides;
   beforeAll(async () => {
     two = await twoSides();
@@ -14,15 +14,15 @@ describe('R-MIG-4: who may log in is as it was where the writes were last, not a
   });
   afterAll(() => two.destroy());
 
-  async function move(direction: Direction, way: Direction): Promise<void> {
-    await two.stream.startStream(two.pair, way, { synchronous: false }, two.ctx);
+  async function move(direction: Direction, reverse: Direction): Promise<void> {
+    await two.stream.startStream(two.pair, reverse, { synchronous: false }, two.ctx);
     const limits = { maxWritePauseMs: 15_000, timeoutMs: 20_000 };
     const fence = await two.change.fence(two.pair, direction, limits, two.ctx);
     await two.change.cutOver(two.pair, direction, fence, validated(direction), two.ctx);
     await two.stream.stopStream(two.pair, direction, two.ctx);
   }
 
-  it('a role that came later is reported with what to do, and one that was let in on B too early as well', async () => {
+  it('reports a new role on the source, and a role that can log in to the target too early', async () => {
     await two.sql('source', "CREATE ROLE late LOGIN PASSWORD 'late'");
     const differences = await createCompareDefinitions(two.sessions)(two.pair, two.ctx);
     expect(differences.filter((line) => line.includes('late'))).toEqual([
@@ -43,7 +43,7 @@ describe('R-MIG-4: who may log in is as it was where the writes were last, not a
     expect(left.filter((line) => line.includes('late'))).toEqual([]);
   });
 
-  it('a right to log in that was given or taken on A since counts on B once that is open', async () => {
+  it('LOGIN changes on the source apply to the target after the cutover', async () => {
     await two.sql('source', 'ALTER ROLE app NOLOGIN');
     await two.sql('source', 'ALTER ROLE locked LOGIN');
     await move('forward', 'back');
@@ -57,7 +57,7 @@ describe('R-MIG-4: who may log in is as it was where the writes were last, not a
     });
   });
 
-  it('and one that was given or taken on B counts on A after a cut-back', async () => {
+  it('LOGIN changes on the target apply to the source after a failback', async () => {
     await two.sql('destination', 'ALTER ROLE owner NOLOGIN');
     await two.sql('destination', 'ALTER ROLE app LOGIN');
     await move('back', 'forward');
@@ -72,7 +72,7 @@ describe('R-MIG-4: who may log in is as it was where the writes were last, not a
   });
 });
 
-describe('R-MIG-4: an export that is made anew has the roles of now', () => {
+describe('R-MIG-4: a repeated export uses the current roles', () => {
   let copying: CopyingPair;
   beforeAll(async () => {
     copying = await createCopyingPair();
@@ -81,7 +81,7 @@ describe('R-MIG-4: an export that is made anew has the roles of now', () => {
   });
   afterAll(() => copying.sample.destroy());
 
-  it('passwords, settings and roles that came since, and definitions that came past the guard are told', async () => {
+  it('copies new passwords, settings and roles, and reports DDL that bypassed the guard', async () => {
     const { pair, ctx, steps, sessions, sql } = copying;
     const compare = createCompareDefinitions(sessions);
     await steps.prepare(pair, ctx);
@@ -115,7 +115,7 @@ describe('R-MIG-4: an export that is made anew has the roles of now', () => {
     ).toEqual([{ open: false }]);
     await copying.copyAll(cut);
     await steps.finishSchema(pair, ctx);
-    // The schema is that of the first export: what is different now is told, and nothing else.
+    // The schema still comes from the first export, so the new column is the only difference.
     expect(await compare(pair, ctx)).toEqual(['table public.t, column note: only on source']);
   });
 });

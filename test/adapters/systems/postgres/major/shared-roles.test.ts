@@ -61,7 +61,7 @@ it('R-MIG-2: a role with more privileges, or one that serves another database, i
   await two.sql('destination', 'REVOKE pg_read_all_data FROM app');
 });
 
-it("R-MIG-2: they are fenced until the cutover, and then equal the source's", async () => {
+it("R-MIG-2: shared roles are fenced until the cutover, and then equal the source's", async () => {
   const original = await roles('source');
   await two.exported();
   await copyRoles(two.sessions, two.pair, two.ctx);
@@ -80,7 +80,7 @@ it('R-MIG-2: the source still counts as fenced after a role has regained LOGIN',
   expect((await facet().open(two.pair, two.ctx)).source).toEqual({ kind: 'known', value: false });
 });
 
-it('R-MIG-2: a rollback restores them', async () => {
+it("R-MIG-2: a rollback restores the target's roles", async () => {
   await move('back');
   await facet().discard(two.pair, two.ctx);
   expect(await roles('destination')).toEqual(provisioned);

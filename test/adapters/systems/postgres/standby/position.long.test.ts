@@ -9,10 +9,10 @@ import { createStage, ctx, type Stage } from './stage.js';
 
 let stage: Stage;
 beforeAll(async () => {
-  // With checksums a look at a page may write a record, between the position and the commit.
+  // With checksums, reading a page can write a WAL record between the slot's LSN and the commit.
   stage = await createStage({ version: '14.23', checksums: false }, 2);
   await stage.ask('pg-1', 'ALTER SYSTEM SET autovacuum = off');
-  // 15 has it no more.
+  // PostgreSQL 15 removed this setting.
   await stage.ask('pg-1', "ALTER SYSTEM SET stats_temp_directory = 'pg_stat_tmp'");
   await stage.ask('pg-1', 'SELECT pg_reload_conf(); CREATE TABLE entry (no serial PRIMARY KEY, what text)');
   // Like pgaudit's, this event trigger fails on a server that lacks the source's configuration.
@@ -30,8 +30,8 @@ const entries = (node: string) => stage.ask(node, 'SELECT what FROM entry ORDER 
 const included = { 'recovery_target_inclusive=false': 'recovery_target_inclusive=true' };
 
 /**
- * Promote a standby while one transaction commits exactly at the position of the slot, and another one runs across it. A slot
- * waits twice for those that write, and not for who begins after that.
+ * Promotes a standby while one transaction commits exactly at the slot's LSN and another spans it. Slot
+ * creation waits for running write transactions twice, but not for those that start later.
  */
 async function promoteAtCommit(standby: StandbyStart, node: string): Promise<unknown> {
   const begin = async (what: string) => {
@@ -57,7 +57,7 @@ async function promoteAtCommit(standby: StandbyStart, node: string): Promise<unk
   await first.client.query('COMMIT');
   await second.waitedFor();
   const [at, across] = [await begin('at the position'), await begin('across')];
-  // Our own record of the position comes after its commit.
+  // The lock delays rollgate's bookkeeping write of the LSN until after this commit.
   await at.client.query('LOCK TABLE rollgate_migration.fact IN SHARE MODE');
   await second.client.query('COMMIT');
   await at.waitedFor();
@@ -78,15 +78,15 @@ async function promoteAtCommit(standby: StandbyStart, node: string): Promise<unk
   return ended;
 }
 
-describe('R-MIG-8: a standby leaves the source exactly at the position of the slot', () => {
-  it('one that has gone a commit further is not used, and the next attempt takes the untouched one', async () => {
+describe("R-MIG-8: a standby is promoted exactly at the logical slot's LSN", () => {
+  it('discards a standby that replayed one commit too many, and retries with the spare', async () => {
     const { standby, pair } = stage;
     expect(await standby.follow(pair, {}, ctx)).toEqual(['new-1', 'new-2']);
     expect(await promoteAtCommit(stage.altered(included), 'new-1')).toMatchObject({
       code: 'MIGRATION_RESTART',
       message: expect.stringContaining('was promoted at LSN') as string,
     });
-    // No backup could be taken any more.
+    // Disable `pg_basebackup` to prove that the spare standby is reused.
     const without = stage.altered({ '"$bindir/pg_basebackup"': 'false' });
     expect(await without.follow(pair, {}, ctx)).toEqual(['new-2']);
     expect(readdirSync(stage.workOf('new-1'))).not.toContain('old');
@@ -95,7 +95,7 @@ describe('R-MIG-8: a standby leaves the source exactly at the position of the sl
     ]);
   });
 
-  it('it has what was committed before, and the stream brings the rest, each once', async () => {
+  it('the standby has all earlier commits, and replication delivers each later one once', async () => {
     const before = await entries('pg-1');
     expect(await promoteAtCommit(stage.standby, 'new-2')).toHaveProperty('text');
     expect(await stage.serve('new-2')).toEqual([expect.stringMatching(/on new-2 .*: stats_temp_directory$/)]);
@@ -104,7 +104,7 @@ describe('R-MIG-8: a standby leaves the source exactly at the position of the sl
     expect(await entries('new-2')).toEqual([...before, 'first', 'second', 'at the position', 'across']);
   });
 
-  it('control: with the position included the stream stops at the commit that comes twice', async () => {
+  it('control: an inclusive recovery target makes replication fail on a duplicate commit', async () => {
     const { standby, migration, pair } = stage;
     expect(await standby.follow(pair, {}, ctx)).toEqual(['new-1', 'new-2']);
     await promoteAtCommit(stage.altered({ ...included, '[ "$left" = "$1" ]': 'true' }), 'new-1');

@@ -18,22 +18,25 @@ export const ctx: EffectContext = {
   runId: 'run-under-test',
 };
 
-/** A real source of one node, `pg-1`, and nodes without data. */
+/**
+ * The fixture for a standby start, in which a major upgrade clones the source as a physical standby and runs
+ * `pg_upgrade` on it. Has a running single-node source, `pg-1`, and empty target nodes.
+ */
 export interface Stage {
   readonly pair: Pair;
   readonly source: SampleCluster;
   readonly destination: SampleCluster;
   readonly standby: StandbyStart;
   readonly migration: MigrationFacet;
-  /** The same on machines that run our programs with these words in place of others. */
-  altered(words: Readonly<Record<string, string>>): StandbyStart;
-  /** A session that ends with the stage. */
+  /** Returns `standby` with text replacements applied to its host scripts, for fault injection. */
+  altered(replacements: Readonly<Record<string, string>>): StandbyStart;
+  /** Opens a session that `dispose` closes. */
   connect(node: string, database?: string): Promise<Client>;
-  /** Each value of the last statement's rows. */
+  /** Runs SQL and returns all values from the last statement's rows. */
   ask(node: string, statements: string): Promise<unknown[]>;
-  /** Upgrade and start a standby that has been promoted. @returns the notes of that */
+  /** Upgrades and starts a promoted standby, and returns the upgrade's notes. */
   serve(node: string): Promise<readonly string[]>;
-  /** Until the destination has applied what the source has now. */
+  /** Starts logical replication and waits until the target has caught up. */
   flow(): Promise<void>;
   dataOf(node: string): string;
   workOf(node: string): string;
@@ -72,9 +75,9 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
     standby,
     migration,
     connect,
-    altered(words) {
+    altered(replacements) {
       const change = (text: string): string =>
-        Object.entries(words).reduce((changed, [from, to]) => changed.replaceAll(from, to), text);
+        Object.entries(replacements).reduce((changed, [from, to]) => changed.replaceAll(from, to), text);
       const altered = overrideHost(host, ({ exec }) => ({
         exec: { run: (tool, at) => exec.run({ ...tool, args: tool.args.map(change) }, at) },
       }));

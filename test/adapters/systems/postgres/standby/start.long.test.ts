@@ -15,7 +15,7 @@ import { layoutOf } from '../../../../../hosts/local/layout.js';
 import { query } from '../../../../random/client.js';
 import { createStage, ctx, type Stage } from './stage.js';
 
-/** A face of Unicode 16. The ICU of our 17.5 does not know it and sorts it last, that of 18 sorts it before the letters. */
+/** A Unicode 16 emoji. The ICU in the lab's 17.5 build sorts it last, and the ICU in 18 before letters. */
 const face = "U&'\\+01FAE9'";
 
 let stage: Stage;
@@ -46,14 +46,14 @@ const refusals = async (destination: Partial<ClusterSpec> = {}): Promise<string[
 };
 const line = (pattern: RegExp): string => expect.stringMatching(pattern) as string;
 
-describe('R-MIG-8: the plan of a start from a standby', () => {
-  it('is possible on machines that have both versions and nothing else, and leaves them so', async () => {
+describe('R-MIG-8: planning a standby start', () => {
+  it('accepts empty hosts that have both versions, and leaves them unchanged', async () => {
     const view = await stage.standby.inspect(stage.pair, ctx);
     expect(view).toMatchObject({ obstacles: [], versions: { source: '17.5', destination: '18.4' } });
     expect(existsSync(stage.workOf('new-1'))).toBe(false);
   });
 
-  it('refuses a node with data, one that answers, other log-ins, and a machine without the new version', async () => {
+  it('rejects existing data, a running server, wrong connection settings and missing binaries', async () => {
     const { settings, nodes } = stage.pair.destination;
     mkdirSync(stage.dataOf('new-2'));
     writeFileSync(`${stage.dataOf('new-2')}/theirs`, '');
@@ -73,7 +73,7 @@ describe('R-MIG-8: the plan of a start from a standby', () => {
     );
   });
 
-  it('refuses rules that keep out the probe, or the source when it subscribes', async () => {
+  it('rejects pg_hba.conf rules that exclude the probe or reverse replication', async () => {
     const file = `${layoutOf(nodeSpec(stage.pair.source, 'pg-1')).dataDir}/pg_hba.conf`;
     const rules = readFileSync(file, 'utf8');
     const load = async (text: string): Promise<void> => {
@@ -99,13 +99,13 @@ describe('R-MIG-8: the plan of a start from a standby', () => {
     );
   });
 
-  it('refuses a minor release that does not know what the source keeps of its columns', async () => {
+  it("rejects a target minor release that does not know the source's attribute options", async () => {
     const set = (options: string) =>
       stage.ask(
         'pg-1',
         `UPDATE pg_attribute SET attoptions = ${options} WHERE attrelid = 'word'::regclass AND attnum = 1`,
       );
-    // As 15.20 writes it.
+    // PostgreSQL 15.20 writes this option.
     await set("'{pg_attver=22158952}'");
     expect(await refusals({ nodes: stage.pair.destination.nodes.slice(0, 1) })).toEqual([
       line(/^PG_DESTINATION_OLDER new-1/),
@@ -113,7 +113,7 @@ describe('R-MIG-8: the plan of a start from a standby', () => {
     await set('NULL');
   });
 
-  it('asks about partitions by ranges of text, which no new index mends', async () => {
+  it('reports text range partitions, which reindexing cannot fix after a collation change', async () => {
     await stage.ask(
       'pg-1',
       'CREATE TABLE parted (a text COLLATE "und-x-icu" PRIMARY KEY) PARTITION BY RANGE (a)',
@@ -125,8 +125,8 @@ describe('R-MIG-8: the plan of a start from a standby', () => {
   });
 });
 
-describe('R-MIG-8: a destination that is made of a standby of a source at rest', () => {
-  it('is not begun with where pg_upgrade would refuse it', async () => {
+describe('R-MIG-8: building the target from a standby of an idle source', () => {
+  it('fails early if the pg_upgrade check fails', async () => {
     const { standby, pair } = stage;
     const other = await stage.connect('pg-1', 'other');
     await other.query('CREATE TABLE holds (what regproc)');
@@ -137,15 +137,15 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
     await other.query('ALTER TABLE holds ALTER what TYPE text');
     await other.end();
     expect(await standby.follow(pair, {}, ctx)).toEqual(['new-1', 'new-2']);
-    // A later plan finds it.
+    // A later plan reports the work directories as residue.
     expect((await standby.inspect(pair, ctx)).residue.destination).toHaveLength(3);
   });
 
-  it('is closed, has the configuration of the source without its archive and standbys, and none of the databases that stay behind', async () => {
+  it("starts fenced with the source's settings, without its archive, standbys or other databases", async () => {
     const { standby, pair } = stage;
     const position = await standby.promote(pair, 'new-1', ctx);
     expect(await standby.promote(pair, 'new-1', ctx)).toEqual(position);
-    // Cut off when the files are linked and nothing says so yet.
+    // Crash after the files are linked but before that step is recorded.
     const cutOff = stage.altered({ 'write_state upgraded yes': 'exit 137' });
     await expect(cutOff.upgrade(pair, 'new-1', { jobs: 1 }, ctx)).rejects.toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
@@ -168,7 +168,7 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
     await expect(stage.ask('new-1', 'CREATE TABLE more ()')).rejects.toThrow(/is not allowed until/);
   });
 
-  it('has the indexes built anew that its ICU sorts in another way, those of keys before the stream needs them', async () => {
+  it('rebuilds indexes affected by the ICU change, with key indexes before replication starts', async () => {
     const { standby, pair } = stage;
     const found = (column: string) =>
       stage.ask(
@@ -176,7 +176,7 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
         `SET enable_seqscan = off; SET enable_hashjoin = off; SET enable_mergejoin = off; SET enable_bitmapscan = off;
         SELECT count(*)::int FROM (SELECT ${column} AS w FROM word WHERE no > 0 OFFSET 0) x WHERE EXISTS (SELECT FROM word WHERE ${column} = x.w OFFSET 0)`,
       );
-    // What is wrong without it.
+    // As a control, the index misses rows before the rebuild.
     expect(await found('text')).not.toEqual([2000]);
     expect(await standby.checkIndexes(pair, 'keys', ctx)).toEqual({
       checked: 1,
@@ -194,7 +194,7 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
     expect(await stage.migration.compareDefinitions(pair, ctx)).toEqual([]);
   });
 
-  it('gets its replicas in place of the untouched standby', async () => {
+  it('replaces the spare standby with replicas of the target', async () => {
     const { standby, pair } = stage;
     await standby.addReplicas(pair, {}, ctx);
     await until(
@@ -212,7 +212,7 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
     ]);
   });
 
-  it('is not removed while another of its databases has rows', async () => {
+  it('does not discard a target that has rows in another database', async () => {
     await stage.ask('new-1', 'CREATE DATABASE jobs');
     await query(
       { ...stage.destination.connection('new-1'), database: 'jobs' },
@@ -225,7 +225,7 @@ describe('R-MIG-8: a destination that is made of a standby of a source at rest',
     await stage.ask('new-1', 'DROP DATABASE jobs');
   });
 
-  it('is not removed while it cannot say whether it has taken writes, nor is data that somebody else has put there', async () => {
+  it('does not discard an unreachable target, or data that rollgate did not create', async () => {
     const { standby, pair, destination } = stage;
     await destination.stop();
     await expect(standby.discard(pair, ctx)).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });

@@ -6,9 +6,14 @@ import type { SampleClusterOptions } from '../../../../../lab/postgres/cluster.j
 import { dataOf, newDisk } from '../../../../../lab/postgres/storage.js';
 import { type Real, realCluster, until } from '../fixture.js';
 
+/*
+ * Fixtures for storage change tests, which move the replica pg-2 to another directory or enable checksums on
+ * it.
+ */
+
 export const node = 'pg-2';
 
-/** Two nodes with some data, for one test; pg-2 confirms each commit. */
+/** Starts two nodes with sample data for the current test. By default, pg-2 is a synchronous replica. */
 export async function pair(options: SampleClusterOptions = {}) {
   const real = await realCluster({ nodes: 2, artifacts: [], checksums: false, ...options });
   onTestFinished(() => real.dispose());
@@ -29,24 +34,24 @@ export async function pair(options: SampleClusterOptions = {}) {
   return { real, set, ask, order, disk: await newDisk(real.sample), data: dataOf(real.sample, node) };
 }
 
-/** The verbs of the facet, for pg-2. */
+/** Returns the storage operations, bound to pg-2 and the requested storage. */
 export function changing(real: Real, to: WantedStorage) {
   const { cluster, ctx, system } = real;
   const { storage } = system;
   if (!storage) throw new Error('PostgreSQL changes no storage');
-  const of = { node, to };
+  const request = { node, to };
   const change = {
     obstacles: async () =>
-      (await storage.inspect(cluster, [of], ctx)).obstacles.map((o) => `${o.code}: ${o.message}`),
-    look: () => storage.look(cluster, of, ctx),
+      (await storage.inspect(cluster, [request], ctx)).obstacles.map((o) => `${o.code}: ${o.message}`),
+    look: () => storage.look(cluster, request, ctx),
     wire: () => storage.wire(cluster, node, ctx),
-    compare: (at?: Position) => storage.compare(cluster, of, at, ctx),
-    feed: () => storage.feed(cluster, of, ctx),
-    cutOver: (use: WhichStorage) => storage.cutOver(cluster, of, use, ctx),
-    drop: (which: WhichStorage) => storage.drop(cluster, of, which, ctx),
+    compare: (at?: Position) => storage.compare(cluster, request, at, ctx),
+    feed: () => storage.feed(cluster, request, ctx),
+    cutOver: (use: WhichStorage) => storage.cutOver(cluster, request, use, ctx),
+    drop: (which: WhichStorage) => storage.drop(cluster, request, which, ctx),
     async make() {
-      const at = await storage.export(cluster, of, ctx);
-      await storage.make(cluster, of, at, ctx);
+      const at = await storage.export(cluster, request, ctx);
+      await storage.make(cluster, request, at, ctx);
       return at;
     },
     async restartOn(use: WhichStorage) {
@@ -55,7 +60,7 @@ export function changing(real: Real, to: WantedStorage) {
       await real.start(node);
       await real.ready(node);
     },
-    /** All up to the acceptance. */
+    /** Runs every step of the change except dropping the old storage. */
     async forward() {
       expect(await change.obstacles()).toEqual([]);
       expect(await change.compare(await change.make())).toMatchObject({ verdict: 'pass' });

@@ -18,9 +18,9 @@ import { checkPages, leftOfChange } from '../../../../../lab/postgres/storage.js
 import { codesOf, until } from '../fixture.js';
 import { changing, node, pair } from './changing.js';
 
-test('R-MIG-6: a difference that was made by hand in the new copy is named, and the node keeps its storage', async () => {
+test('R-MIG-6: reports corruption in the new copy, and the node keeps its storage', async () => {
   const { real, ask, disk, data } = await pair();
-  // No page of them is in the log that the copy replays.
+  // The checkpoint keeps these tables' pages out of the WAL that the copy replays.
   await real.sql('pg-1', 'CHECKPOINT');
   await real.sql('pg-1', 'SET synchronous_commit = remote_apply; INSERT INTO orders DEFAULT VALUES');
   const change = changing(real, { directory: join(disk, node) });
@@ -40,7 +40,7 @@ test('R-MIG-6: a difference that was made by hand in the new copy is named, and 
   expect(existsSync(join(disk, node))).toBe(false);
 });
 
-test('R-MIG-6: all that the node has confirmed goes with it, also back from a storage that does not start', async () => {
+test('R-MIG-6: keeps all acknowledged commits across a cutover and a rollback from broken storage', async () => {
   const { real, ask, set, order, disk, data } = await pair();
   const change = changing(real, { directory: join(disk, node), checksums: true });
   const [wire, options] = [await change.wire(), await readFile(join(data, 'postmaster.opts'), 'utf8')];
@@ -53,7 +53,10 @@ test('R-MIG-6: all that the node has confirmed goes with it, also back from a st
   expect(codesOf(await real.observe())).toEqual([]);
   await expect(change.cutOver('new')).rejects.toThrow('node was started');
 
-  /** Orders over several segments that only the storage which serves has: the second server has died, the primary is gone. */
+  /**
+   * Writes orders across several WAL segments so that only the active storage can supply them. Kills the
+   * server on the other storage first, and stops the primary afterward.
+   */
   const orderAlone = async (): Promise<void> => {
     process.kill(parseInt(await readFile(`${data}.rollgate-other/postmaster.pid`, 'utf8')), 'SIGQUIT');
     for (let i = 0; i < 2; i++) {
@@ -94,7 +97,7 @@ test('R-MIG-6: all that the node has confirmed goes with it, also back from a st
   expect(await leftOfChange(real.sample, node)).toEqual([]);
 });
 
-test('R-MIG-6: an old storage that is half removed is known as that, and the rest can be removed', async () => {
+test('R-MIG-6: detects partially deleted old storage and finishes deleting it', async () => {
   const { real, data } = await pair();
   const change = changing(real, { checksums: true });
   await change.forward();
@@ -114,7 +117,7 @@ test('R-MIG-6: an old storage that is half removed is known as that, and the res
   expect(await leftOfChange(real.sample, node)).toEqual([]);
 });
 
-test('R-MIG-6: what a change would fail on is refused by name', async () => {
+test('R-MIG-6: reports each condition that would make a storage change fail', async () => {
   const { real, set, disk, data } = await pair();
   const refused = async (to: Parameters<typeof changing>[1]) =>
     (await changing(real, to).obstacles()).join('\n');

@@ -9,7 +9,7 @@ beforeAll(async () => {
 });
 afterAll(() => two.destroy());
 
-/** As Patroni does when the primary is gone. */
+/** Kills the target's primary and promotes its replica, like a Patroni failover. */
 async function failOver(): Promise<void> {
   const replica = new Client(two.sample.destination.connection('new-2'));
   await replica.connect();
@@ -22,8 +22,8 @@ async function failOver(): Promise<void> {
   await replica.end();
 }
 
-describe('R-MIG-2: a side whose replica has taken its primary’s place is not given the writes', () => {
-  it('GATE_HELD: also where everything that is sent from now on arrives there', async () => {
+describe('R-MIG-2: no cutover to a cluster that has failed over', () => {
+  it('GATE_HELD: blocks even if replication continues on the new primary', async () => {
     await two.exported();
     await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
     await failOver();

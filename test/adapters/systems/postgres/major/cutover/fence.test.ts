@@ -25,7 +25,7 @@ beforeAll(async () => {
 afterAll(() => two.destroy());
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
-const close = (more: Partial<typeof limits> = {}) =>
+const fenceSource = (more: Partial<typeof limits> = {}) =>
   two.change.fence(two.pair, 'forward', { ...limits, ...more }, two.ctx);
 const unfence = () => two.change.unfence(two.pair, 'forward', two.ctx);
 const open = async (side: Side) => (await two.change.open(two.pair, two.ctx))[side];
@@ -37,7 +37,7 @@ const held = async (side: Side): Promise<boolean> =>
     'fence-forward',
   )) !== undefined;
 
-/** Nothing of a fence is left. */
+/** Asserts that the source accepts writes and that no fence state remains. */
 async function expectAsBefore(): Promise<void> {
   expect(await logIns(two, 'source')).toEqual(before);
   expect(await open('source')).toEqual({ kind: 'known', value: true });
@@ -58,7 +58,7 @@ async function expectAsBefore(): Promise<void> {
   await app.end();
 }
 
-describe('R-MIG-2: a fence lets nobody write any more', () => {
+describe('R-MIG-2: a fence blocks all writes', () => {
   beforeEach(expectAsBefore);
 
   it('no client is interrupted if the WAL cannot be checked in time', async () => {
@@ -80,13 +80,13 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     expect(steps).toEqual([]);
   });
 
-  it('neither a superuser without triggers nor the owner, in sessions of before or new ones', async () => {
+  it('blocks existing and new sessions of the owner and of a superuser who bypasses triggers', async () => {
     const root = await two.login('source', 'root');
     await root.query("SET session_replication_role = 'replica'; SET default_transaction_read_only = off");
     const owner = await two.login('source', 'owner');
     await owner.query('ALTER TABLE events DISABLE TRIGGER ALL').then(
       () => undefined,
-      // The guard against DDL refuses even that.
+      // The DDL guard rejects this statement.
       (error: unknown) => expect(error).toMatchObject({ code: '55000' }),
     );
     let acknowledged = 0;
@@ -101,7 +101,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
       }
     });
     await until('they write', () => Promise.resolve(acknowledged > 20));
-    const proof = await close();
+    const proof = await fenceSource();
     const errors = await Promise.all(writing);
     expect(errors).toHaveLength(2);
     for (const role of ['root', 'owner', 'app', 'Odd Name'])
@@ -120,15 +120,15 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     expect(await held('destination')).toBe(true);
     expect(await open('source')).toEqual({ kind: 'known', value: false });
 
-    // Called again it is the same fence; the snapshots are those of the later call.
-    const again = await close();
+    // A retry returns the same fence with new snapshots.
+    const again = await fenceSource();
     expect(again).toMatchObject({ closedTo: proof.closedTo, from: proof.from });
     expect(await unfence()).toBe('pg-1');
     expect(await unfence()).toBe('pg-1');
   });
 
-  it('what is held shows both sides equal, whatever comes later', async () => {
-    const proof = await close();
+  it('the held snapshots of both clusters match despite later writes', async () => {
+    const proof = await fenceSource();
     const rows = await Promise.all(
       (['source', 'destination'] as const).map(async (side) => {
         const client = new Client(two.sample[side].connection(two.pair[side].nodes[0]?.id ?? ''));
@@ -148,10 +148,10 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     await unfence();
   });
 
-  it('FENCE_LATE: a transaction that writes for long is waited for, and is not cut off', async () => {
+  it('FENCE_LATE: waits for a long write transaction without terminating it', async () => {
     const app = await two.login('source', 'app');
     await app.query("BEGIN; INSERT INTO notes VALUES (-1, 'slow')");
-    await expect(close({ timeoutMs: 300 })).rejects.toMatchObject({
+    await expect(fenceSource({ timeoutMs: 300 })).rejects.toMatchObject({
       code: 'FENCE_LATE',
       message: expect.stringMatching(/held by app \(pid \d+\)/) as string,
     });
@@ -159,20 +159,20 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     await app.end();
   });
 
-  it('a session that only sits in a transaction is ended', async () => {
+  it('terminates a session that is idle in a read transaction', async () => {
     const app = await two.login('source', 'app');
     await app.query('BEGIN; SELECT count(*) FROM notes');
-    await close();
+    await fenceSource();
     await expect(app.query('SELECT 1')).rejects.toThrow();
     await unfence();
   });
 
-  it('FENCE_LATE: a receiver that is far behind keeps it from being made', async () => {
+  it('FENCE_LATE: fails if the subscriber is lagging', async () => {
     await stalled('orders', async () => {
       const app = await two.login('source', 'app');
       await app.query("INSERT INTO orders (writer, seq, ticket) VALUES (99, 0, nextval('tickets'))");
       await app.end();
-      await expect(close({ timeoutMs: 300 })).rejects.toMatchObject({
+      await expect(fenceSource({ timeoutMs: 300 })).rejects.toMatchObject({
         code: 'FENCE_LATE',
         message: expect.stringContaining('did not reach new-1') as string,
       });
@@ -180,7 +180,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
   });
 
   it.each(['locked', 'closed', 'gone', 'applied', 'permitted'] satisfies FenceStep[])(
-    'FENCE_LATE: too slow after "%s", everything is as before',
+    'FENCE_LATE: rolls back after a timeout at step "%s"',
     async (at) => {
       const slow = async (step: FenceStep): Promise<void> => {
         if (step === at) await new Promise((resolve) => setTimeout(resolve, 350));
@@ -198,7 +198,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
   );
 
   it.each(['closed', 'applied'] satisfies FenceStep[])(
-    'FENCE_LATE: after "%s" the server has opened by itself meanwhile, and nothing is held any more',
+    'FENCE_LATE: releases everything if the server has unfenced itself after step "%s"',
     async (at) => {
       const onStep = (step: FenceStep): Promise<void> =>
         step === at
@@ -210,7 +210,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     },
   );
 
-  it('a receiver that stops applying in the middle: the side is open again', async () => {
+  it('unfences the source if the subscriber stalls during fencing', async () => {
     let blocked: Promise<void> | undefined;
     let release: () => void = () => undefined;
     const onStep = async (step: FenceStep): Promise<void> => {
@@ -232,18 +232,18 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
   });
 
   it.each(['locked', 'closed', 'gone', 'applied', 'permitted'] satisfies FenceStep[])(
-    'R-SAGA-1: broken off after "%s", called again it is made, and undone it is as before',
+    'R-SAGA-1: can be retried and undone after a crash at step "%s"',
     async (at) => {
       await brokenOff(two, at, (onStep) =>
         fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
       );
-      const proof = await close();
+      const proof = await fenceSource();
       expect(proof.closedTo).toEqual(['Odd Name', 'app', 'owner', 'replicator', 'root']);
       await unfence();
     },
   );
 
-  it('R-ROUTE-2: clients that a router holds wait before anybody else does; where they do not nothing is closed', async () => {
+  it('R-ROUTE-2: pauses pooled clients first, and does not fence if the pause fails', async () => {
     const seen: unknown[] = [];
     const hold = async (primary: string): Promise<void> => {
       seen.push(primary);
@@ -256,13 +256,13 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     await expect(held()).rejects.toMatchObject({ code: 'CLIENTS_NOT_HELD' });
     await expectAsBefore();
     expect((await held()).closedTo).toContain('app');
-    // What is closed already has nobody to hold.
+    // A cluster that is already fenced has no clients to pause.
     await held();
     expect(seen).toEqual(['pg-1', 'pg-1']);
     await unfence();
   });
 
-  it('under Patroni its own sessions go on, and replicas can be made; none of these roles can write', async () => {
+  it("spares Patroni's sessions, and replication and rewind roles that cannot write", async () => {
     await two.sql(
       'source',
       `CREATE ROLE rewind LOGIN; CREATE ROLE changes LOGIN REPLICATION; SET rollgate.migration = 'on';
@@ -288,7 +288,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     );
   });
 
-  it('FENCE_LATE: under Patroni a standby that does not stream could lead later, and would not be closed', async () => {
+  it('FENCE_LATE: fails if a Patroni standby, which could be promoted, misses the fence', async () => {
     const { source } = two.pair;
     const [first] = source.nodes;
     if (!first) throw new Error('no node');
@@ -308,7 +308,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
   });
 
   it.each(['opens its sessions', 'locks'])(
-    'R-SAGA-1: a worker that was frozen before it %s, and wakes up when another one has gone on, closes nothing',
+    'R-SAGA-1: a worker that is frozen before it %s and then superseded fences nothing',
     async (before) => {
       const host = createLocalHost();
       const effectOf = (token: number) => {
@@ -344,14 +344,14 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
     },
   );
 
-  it('FENCE_LATE: who comes to lock after the time has ended locks nothing, though nobody is in the way', async () => {
+  it('FENCE_LATE: takes no locks after the deadline, even if they are available', async () => {
     const client = await two.login('source', 'owner');
     const over = { pauseMs: 300, deadline: Date.now() - 1 };
     await expect(lockOut(client, ['notes'], over, two.ctx)).rejects.toMatchObject({ code: 'FENCE_LATE' });
     await client.end();
   });
 
-  it('R-SAGA-1: broken off and undone without having been made', async () => {
+  it('R-SAGA-1: undoes a fence that a crash left incomplete', async () => {
     await brokenOff(two, 'closed', (onStep) =>
       fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
     );
@@ -360,7 +360,7 @@ describe('R-MIG-2: a fence lets nobody write any more', () => {
   });
 });
 
-/** While `body` runs, nothing is applied to that table of B. */
+/** Locks a table on the target while `body` runs, which stalls replication into it. */
 async function stalled(table: string, body: () => Promise<void>): Promise<void> {
   const client = new Client({
     ...two.sample.destination.connection('new-1'),
@@ -375,25 +375,25 @@ async function stalled(table: string, body: () => Promise<void>): Promise<void> 
   }
 }
 
-describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
+describe('R-SAFE-4: cutover with an invalid fence', () => {
   beforeEach(expectAsBefore);
   const passed = validated('forward');
-  const tryOver = (proof: Awaited<ReturnType<typeof close>>) =>
+  const tryCutover = (proof: Awaited<ReturnType<typeof fenceSource>>) =>
     two.change.cutOver(two.pair, 'forward', proof, passed, two.ctx);
 
-  it('FENCE_VOID: undone since, and made again since', async () => {
-    const proof = await close();
+  it('FENCE_VOID: the fence was lifted or replaced', async () => {
+    const proof = await fenceSource();
     await unfence();
-    await expect(tryOver(proof)).rejects.toMatchObject({ code: 'FENCE_VOID' });
-    await close();
-    await expect(tryOver(proof)).rejects.toMatchObject({ code: 'FENCE_VOID' });
+    await expect(tryCutover(proof)).rejects.toMatchObject({ code: 'FENCE_VOID' });
+    await fenceSource();
+    await expect(tryCutover(proof)).rejects.toMatchObject({ code: 'FENCE_VOID' });
     await unfence();
   });
 
-  it('FENCE_VOID: a role was let in', async () => {
-    const proof = await close();
+  it('FENCE_VOID: a role was allowed to log in again', async () => {
+    const proof = await fenceSource();
     await two.sql('source', 'ALTER ROLE app LOGIN');
-    await expect(tryOver(proof)).rejects.toMatchObject({
+    await expect(tryCutover(proof)).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringMatching(/log in .*\(app\b/) as string,
     });
@@ -404,25 +404,25 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
     await unfence();
   });
 
-  it('FENCE_VOID: rollgate’s own role wrote past it; a transaction that writes no row does not matter', async () => {
-    const first = await close();
+  it("FENCE_VOID: rollgate's role bypassed the fence (empty transactions do not count)", async () => {
+    const first = await fenceSource();
     await two.sql('source', 'SELECT pg_current_xact_id()');
     await two.sql('source', "INSERT INTO events VALUES ('past the fence')");
-    await expect(tryOver(first)).rejects.toMatchObject({
+    await expect(tryCutover(first)).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringContaining('1 change bypassed') as string,
     });
     await unfence();
   });
 
-  it('FENCE_VOID: whether somebody wrote past it cannot be seen in time, because an idle transaction kept WAL', async () => {
+  it('FENCE_VOID: the bypass check times out on WAL retained by an idle transaction', async () => {
     const idle = await two.login('source', 'app');
     await idle.query('BEGIN; SELECT FROM orders FOR UPDATE; SELECT pg_current_xact_id()');
     await two.sql(
       'source',
       "SELECT count(pg_logical_emit_message(false, 'filler', repeat('x', 1000000))) FROM generate_series(1, 50)",
     );
-    const proof = await close();
+    const proof = await fenceSource();
     await two.sql('source', 'SELECT pg_current_xact_id()');
     await expect(
       cutOver(two.sessions, two.pair, 'forward', proof, passed, two.ctx, { decodeMs: 1 }),
@@ -434,11 +434,11 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
   });
 
   it('FENCE_VOID: a session that bypasses the fence has an open write', async () => {
-    const proof = await close();
+    const proof = await fenceSource();
     const there = new Client({ ...two.sample.source.connection('pg-1'), application_name: 'psql' });
     await there.connect();
     await there.query("BEGIN; INSERT INTO events VALUES ('open')");
-    await expect(tryOver(proof)).rejects.toMatchObject({
+    await expect(tryCutover(proof)).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringContaining('psql') as string,
     });
@@ -446,10 +446,10 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
     await unfence();
   });
 
-  it('SYSTEM_REFUSED: a sequence that is not there opens nothing', async () => {
+  it('SYSTEM_REFUSED: the target stays fenced if a sequence is missing', async () => {
     await two.sql('destination', 'ALTER SEQUENCE "Never Used" RENAME TO gone');
-    const proof = await close();
-    await expect(tryOver(proof)).rejects.toMatchObject({
+    const proof = await fenceSource();
+    await expect(tryCutover(proof)).rejects.toMatchObject({
       code: 'SYSTEM_REFUSED',
       message: expect.stringContaining('"Never Used"') as string,
     });
@@ -458,21 +458,21 @@ describe('R-SAFE-4: a cutover through a fence that does not hold', () => {
     await unfence();
   });
 
-  it('R-SAGA-1: broken off before it opened, undone and called again: FENCE_VOID', async () => {
-    const proof = await close();
+  it('R-SAGA-1: a crashed cutover fails with FENCE_VOID if retried after unfencing', async () => {
+    const proof = await fenceSource();
     await brokenOff(two, 'verified', (onStep) =>
       cutOver(two.sessions, two.pair, 'forward', proof, passed, two.ctx, { onStep }),
     );
     await unfence();
-    await expect(tryOver(proof)).rejects.toMatchObject({ code: 'FENCE_VOID' });
+    await expect(tryCutover(proof)).rejects.toMatchObject({ code: 'FENCE_VOID' });
   });
 });
 
-describe('R-MIG-2: never are both sides open', () => {
+describe('R-MIG-2: the two clusters never accept writes at the same time', () => {
   beforeEach(expectAsBefore);
 
-  it('FENCE_VOID: an opening that is still under way when the fence is undone opens nothing', async () => {
-    const proof = await close();
+  it('FENCE_VOID: a cutover in progress fails if the source is unfenced', async () => {
+    const proof = await fenceSource();
     await expect(
       cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, {
         onStep: async (step) => {
@@ -487,12 +487,12 @@ describe('R-MIG-2: never are both sides open', () => {
   });
 });
 
-describe('R-MIG-4: a cutover carries the sequences over and opens once', () => {
-  it('with the values that were next, and headroom where there is room', async () => {
+describe('R-MIG-4: a cutover migrates sequences and unfences the target once', () => {
+  it('sequences continue after the last value, with headroom if their range allows', async () => {
     await two.sql('source', "SELECT setval('tickets', 100); SELECT nextval('tickets')");
     await two.sql('source', "SELECT setval('downwards', 40); SELECT setval('nearly_out', 9)");
-    const proof = await close();
-    // A transaction of the server's own, such as that of ANALYZE, is no write.
+    const proof = await fenceSource();
+    // An internal transaction, such as that of ANALYZE, does not count as a write.
     await two.sql('source', 'SELECT pg_current_xact_id()');
     await brokenOff(two, 'verified', (onStep) =>
       cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, { onStep }),
@@ -515,9 +515,9 @@ describe('R-MIG-4: a cutover carries the sequences over and opens once', () => {
     expect(await logIns(two, 'destination')).toEqual(before);
   });
 
-  it('PRIMARY_MOVED: once the other side is open, this one is neither opened nor fenced', async () => {
+  it('PRIMARY_MOVED: the source cannot be fenced or unfenced after the cutover', async () => {
     await expect(unfence()).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
-    await expect(close()).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
+    await expect(fenceSource()).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
     expect(await open('source')).toEqual({ kind: 'known', value: false });
     await expect(two.login('source', 'app')).rejects.toMatchObject({ code: '28000' });
   });

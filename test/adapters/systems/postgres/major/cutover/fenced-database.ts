@@ -16,7 +16,10 @@ import { createProbe } from '../../../../../../systems/postgres/server/probe.js'
 import { twoSides, type TwoSides, validated } from './two-sides.js';
 import { drained } from './under-load.js';
 
-/** The tests share one pair of clusters and run in order. `two.sql` bypasses the fence. */
+/**
+ * Registers the tests of one database fence method and its audit for a source version. The tests share one
+ * pair of clusters and run in order. `two.sql` bypasses the fence.
+ */
 export const describeFencedDatabase = (version: string, method: FenceMethod) =>
   describe(`R-MIG-2: the ${method} fence and its audit, from ${version}`, () => {
     let two: TwoSides;

@@ -13,17 +13,20 @@ import { drained, switchUnderLoad } from './under-load.js';
 
 let two: TwoSides;
 let released: MigrationFacet;
-let itsBookkeeping: { makeBookkeeping: typeof makeBookkeeping };
-let today: MigrationFacet;
+let releasedBookkeeping: { makeBookkeeping: typeof makeBookkeeping };
+let current: MigrationFacet;
 beforeAll(async () => {
   const directory = await prepareRelease('4537821', (line) => console.error(line));
-  const its = (path: string): Promise<unknown> => import(join(directory, 'dist/systems/postgres', path));
-  const migration = (await its('migration/migration.js')) as { createMigration: typeof createMigration };
-  const server = (await its('sessions.js')) as { createSessions: typeof createSessions };
+  const importReleased = (path: string): Promise<unknown> =>
+    import(join(directory, 'dist/systems/postgres', path));
+  const migration = (await importReleased('migration/migration.js')) as {
+    createMigration: typeof createMigration;
+  };
+  const server = (await importReleased('sessions.js')) as { createSessions: typeof createSessions };
   released = migration.createMigration(server.createSessions(createSecretResolver()));
-  itsBookkeeping = (await its('migration/bookkeeping.js')) as typeof itsBookkeeping;
+  releasedBookkeeping = (await importReleased('migration/bookkeeping.js')) as typeof releasedBookkeeping;
   two = await twoSides();
-  today = createMigration(two.sessions);
+  current = createMigration(two.sessions);
 });
 afterAll(() => two.destroy());
 
@@ -32,29 +35,29 @@ const asynchronous = { synchronous: false };
 const publications = async (side: Side): Promise<string[]> =>
   (await two.sql<{ name: string }>(side, 'SELECT pubname AS name FROM pg_publication')).map((p) => p.name);
 
-describe('R-KEEP-2: a migration that 4537821 has begun ends as it began: by origins, and nothing is mute', () => {
-  it('also one whose worker died when only the source had its bookkeeping', async () => {
+describe('R-KEEP-2: a migration started by release 4537821 keeps origin filtering instead of muting', () => {
+  it('resumes after a worker crash that left bookkeeping only on the source', async () => {
     const { pair, ctx } = two;
-    // As its `prepare` begins.
-    await itsBookkeeping.makeBookkeeping(two.sessions, pair.source);
+    // This is the first step of that release's `prepare`.
+    await releasedBookkeeping.makeBookkeeping(two.sessions, pair.source);
     await two.exported();
     // The release does not fence the destination's database, and cannot connect to a fenced one.
     await two.sessions.on(pair.destination, 'new-1', unfenceDatabase);
     await released.startStream(pair, 'forward', asynchronous, ctx);
-    await today.startStream(pair, 'forward', asynchronous, ctx);
+    await current.startStream(pair, 'forward', asynchronous, ctx);
     expect(await publications('source')).toEqual(['rollgate_forward']);
-    await today.releaseCut(
+    await current.releaseCut(
       pair,
-      await today.cut(pair, { name: 'one', direction: 'forward', ...limits }, ctx),
+      await current.cut(pair, { name: 'one', direction: 'forward', ...limits }, ctx),
       ctx,
     );
   });
 
-  it('FENCE_VOID: a write past a fence of the release is found', async () => {
+  it("FENCE_VOID: detects a write that bypassed the old release's fence", async () => {
     const { pair, ctx } = two;
     await released.startStream(pair, 'back', asynchronous, ctx);
     const proof = await released.fence(pair, 'forward', limits, ctx);
-    // It is seen only as long as it is not confirmed.
+    // The write is detectable only until the subscriber acknowledges it.
     await two.sql(
       'destination',
       "SET rollgate.migration = 'on'; ALTER SUBSCRIPTION rollgate_forward DISABLE",
@@ -64,18 +67,18 @@ describe('R-KEEP-2: a migration that 4537821 has begun ends as it began: by orig
       async () => (await two.sql('source', 'SELECT FROM pg_replication_slots WHERE active')).length === 0,
     );
     await two.sql('source', "INSERT INTO events VALUES ('past the fence')");
-    await expect(today.cutOver(pair, 'forward', proof, validated('forward'), ctx)).rejects.toMatchObject({
+    await expect(current.cutOver(pair, 'forward', proof, validated('forward'), ctx)).rejects.toMatchObject({
       code: 'FENCE_VOID',
       message: expect.stringContaining('1 change bypassed') as string,
     });
-    await today.unfence(pair, 'forward', ctx);
-    await today.startStream(pair, 'forward', asynchronous, ctx);
+    await current.unfence(pair, 'forward', ctx);
+    await current.startStream(pair, 'forward', asynchronous, ctx);
   });
 
-  it('a fence of the release is gone on with', async () => {
+  it("cuts over using the old release's fence", async () => {
     const { pair, ctx } = two;
     const proof = await released.fence(pair, 'forward', limits, ctx);
-    await today.cutOver(pair, 'forward', proof, validated('forward'), ctx);
+    await current.cutOver(pair, 'forward', proof, validated('forward'), ctx);
     expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([[], []]);
     await two.sql('destination', "INSERT INTO events VALUES ('back')");
     for (const direction of ['back', 'forward'] as const) await drained(two, direction);
@@ -85,18 +88,18 @@ describe('R-KEEP-2: a migration that 4537821 has begun ends as it began: by orig
         { word: 'past the fence' },
       ]);
     }
-    await today.stopStream(pair, 'forward', ctx);
+    await current.stopStream(pair, 'forward', ctx);
   });
 
-  it('cut-back and cutover under load, and the acceptance', async () => {
+  it('fails back and cuts over under load, then accepts the migration', async () => {
     const { pair, ctx } = two;
     await switchUnderLoad(two, ['back', 'forward']);
     expect(await publications('destination')).toEqual(['rollgate_back']);
     // That release has no slot for the audit of the fence, so the workflow compares both clusters first.
-    await expect(today.accept(pair, {}, ctx)).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
-    const cut = await today.cut(pair, { name: 'before-accept', direction: 'back', ...limits }, ctx);
-    await today.releaseCut(pair, cut, ctx);
-    await today.accept(pair, { compared: true }, ctx);
+    await expect(current.accept(pair, {}, ctx)).rejects.toMatchObject({ code: 'FENCE_UNVERIFIED' });
+    const cut = await current.cut(pair, { name: 'before-accept', direction: 'back', ...limits }, ctx);
+    await current.releaseCut(pair, cut, ctx);
+    await current.accept(pair, { compared: true }, ctx);
     expect([await publications('source'), await publications('destination')]).toEqual([[], []]);
   });
 });

@@ -14,11 +14,14 @@ import { brokenOff } from './broken-off.js';
 import { logIns, muteOn, twoSides, type TwoSides, unmuteByHand, validated } from './two-sides.js';
 import { drained, switchUnderLoad } from './under-load.js';
 
-/* On 13, where nothing but the muting keeps rows from coming back. Each test goes on where the one before has ended. */
+/*
+ * The source runs PostgreSQL 13, which has no origin filter. Only muting the receiving cluster's publication
+ * (`publish = ''`) prevents a replication loop. The tests share state and run in order.
+ */
 
 let two: TwoSides;
-/** By which the destination was opened. */
-let opener: SideFence;
+/** The fence used by the successful cutover. */
+let cutoverFence: SideFence;
 beforeAll(async () => {
   two = await twoSides({ version: '13.23', nodes: 2 });
   await two.sql('source', "ALTER SYSTEM SET synchronous_standby_names = ''");
@@ -32,14 +35,15 @@ afterAll(() => two.destroy());
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
 const start = (direction: Direction) =>
   two.stream.startStream(two.pair, direction, { synchronous: false }, two.ctx);
-const close = (direction: Direction = 'forward') => two.change.fence(two.pair, direction, limits, two.ctx);
+const fenceSender = (direction: Direction = 'forward') =>
+  two.change.fence(two.pair, direction, limits, two.ctx);
 const unfence = () => two.change.unfence(two.pair, 'forward', two.ctx);
 const add = (side: Side, word: string) => two.sql(side, 'INSERT INTO events VALUES ($1)', [word]);
 const copies = async (side: Side, word: string): Promise<number> =>
   (await two.sql(side, 'SELECT FROM events WHERE word = $1', [word])).length;
 
 type Options = NonNullable<Parameters<typeof cutOver>[6]>;
-const open = (proof: SideFence, options: Options = {}, pair: Pair = two.pair) => {
+const runCutover = (proof: SideFence, options: Options = {}, pair: Pair = two.pair) => {
   const direction = proof.side === 'source' ? 'forward' : 'back';
   return cutOver(two.sessions, pair, direction, proof, validated(direction), two.ctx, options);
 };
@@ -53,8 +57,8 @@ const refused = (code: string, words: string) => ({
   message: expect.stringContaining(words) as string,
 });
 
-/** A session that no fence ends: as that of a background worker. */
-async function pastTheFence(): Promise<Client> {
+/** Opens a session that the fence does not terminate, like that of a background worker. */
+async function connectBypassingFence(): Promise<Client> {
   const client = new Client({
     ...two.sample.source.connection('pg-1'),
     application_name: 'rollgate test',
@@ -65,7 +69,7 @@ async function pastTheFence(): Promise<Client> {
   return client;
 }
 
-/** The source takes writes, and they arrive. */
+/** Asserts that only the source accepts writes and that they reach the target. */
 async function expectSending(word: string): Promise<void> {
   expect(await two.change.open(two.pair, two.ctx)).toMatchObject({
     source: { value: true },
@@ -76,40 +80,42 @@ async function expectSending(word: string): Promise<void> {
   expect(await copies('destination', word)).toBe(1);
 }
 
-/** What the refusal of a fence tells an operator to do. */
-async function mend(word: string): Promise<void> {
-  await expect(close()).rejects.toMatchObject(refused('GATE_HELD', '1 change bypassed the fence on pg-1'));
+/** Asserts that an unreplicated write blocks fencing, then applies the error's remedy. */
+async function expectBlockedAndRepair(word: string): Promise<void> {
+  await expect(fenceSender()).rejects.toMatchObject(
+    refused('GATE_HELD', '1 change bypassed the fence on pg-1'),
+  );
   expect(await copies('destination', word)).toBe(0);
   await add('destination', word);
   await two.sql('source', "DELETE FROM rollgate_migration.fact WHERE name = 'unsent/forward'");
 }
 
-describe('R-MIG-2: while both sides subscribe to each other', () => {
-  it('the one that receives is mute, and sends nothing back', async () => {
+describe('R-MIG-2: bidirectional subscriptions', () => {
+  it('the receiving cluster is muted and sends nothing back', async () => {
     expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([[], ['rollgate_back']]);
     await expectSending('there');
     await drained(two, 'back');
     expect(await copies('source', 'there')).toBe(1);
   });
 
-  it('tables are named: markers go each their own way, also from a side that is mute', async () => {
+  it('each marker table replicates in one direction, even from a muted cluster', async () => {
     const mark = (side: Side, table: string) =>
       two.sql(side, `INSERT INTO rollgate_migration.${table} (name) VALUES ('one')`);
     await mark('source', 'marker_forward');
     await mark('destination', 'marker_back');
-    // One that came back would stop its stream, by the key.
+    // A marker that looped back would stop replication with a duplicate key error.
     for (const direction of ['forward', 'back', 'forward'] as const) await drained(two, direction);
     const both = `SELECT name FROM rollgate_migration.marker_forward UNION ALL SELECT name FROM rollgate_migration.marker_back`;
     for (const side of ['source', 'destination'] as const) expect(await two.sql(side, both)).toHaveLength(2);
   });
 
-  it('no subscription says origin = none, which 13 does not honour', async () => {
+  it('does not use origin = none, which PostgreSQL 13 ignores', async () => {
     expect(await two.sql('destination', 'SELECT suborigin FROM pg_subscription')).toEqual([
       { suborigin: 'any' },
     ]);
   });
 
-  it('GATE_HELD: a side that takes writes and was muted by somebody does not count as sending', async () => {
+  it('GATE_HELD: a manually muted source does not count as replicating', async () => {
     await two.sql(
       'source',
       "SET rollgate.migration = 'on'; ALTER PUBLICATION rollgate_forward SET (publish = '')",
@@ -118,15 +124,15 @@ describe('R-MIG-2: while both sides subscribe to each other', () => {
       flowing: { value: false },
       error: expect.stringContaining('was altered') as string,
     });
-    await expect(close()).rejects.toMatchObject(refused('GATE_HELD', 'was altered'));
+    await expect(fenceSender()).rejects.toMatchObject(refused('GATE_HELD', 'was altered'));
     await unmuteByHand(two, 'forward');
   });
 });
 
-describe('R-SAFE-4: a cutover that is given up leaves the source sending', () => {
-  it('FENCE_VOID: the commit that opens does not see the marker', async () => {
+describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () => {
+  it('FENCE_VOID: the marker is missing when the target is about to be unfenced', async () => {
     const lost = () => two.sql('destination', 'DELETE FROM rollgate_migration.marker_forward');
-    await expect(open(await close(), at('verified', lost))).rejects.toMatchObject(
+    await expect(runCutover(await fenceSender(), at('verified', lost))).rejects.toMatchObject(
       refused('FENCE_VOID', 'missing the last write'),
     );
     expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([
@@ -137,42 +143,42 @@ describe('R-SAFE-4: a cutover that is given up leaves the source sending', () =>
     await expectSending('after a lost marker');
   });
 
-  it('FENCE_VOID: a write before the muting is found, also when it has been confirmed, and is sent', async () => {
-    const proof = await close();
+  it('FENCE_VOID: a write before muting is replicated, and detected even if acknowledged', async () => {
+    const proof = await fenceSender();
     await add('source', 'before the muting');
     await drained(two, 'forward');
-    await expect(open(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
+    await expect(runCutover(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
     expect(await muteOn(two, 'source')).toEqual([]);
     await unfence();
     expect(await copies('destination', 'before the muting')).toBe(1);
   });
 
-  it('FENCE_VOID, GATE_HELD: a write that the muting hides is found, and no fence is made until it is mended', async () => {
+  it('FENCE_VOID, GATE_HELD: a write hidden by muting blocks fencing until it is repaired', async () => {
     const hidden = async () => {
       await add('source', 'hidden');
       await drained(two, 'forward');
     };
-    await expect(open(await close(), at('muted', hidden))).rejects.toMatchObject(
+    await expect(runCutover(await fenceSender(), at('muted', hidden))).rejects.toMatchObject(
       refused('FENCE_VOID', '1 change bypassed'),
     );
     await unfence();
-    await mend('hidden');
+    await expectBlockedAndRepair('hidden');
     await expectSending('after a hidden write');
   });
 
-  it('R-SAGA-1: so is one that comes while no worker is there, by a cutover and by a fence that are made again', async () => {
-    const proof = await close();
-    await brokenOff(two, 'verified', (onStep) => open(proof, { onStep }));
+  it('R-SAGA-1: a retried cutover or fence detects a write made while no worker was running', async () => {
+    const proof = await fenceSender();
+    await brokenOff(two, 'verified', (onStep) => runCutover(proof, { onStep }));
     await two.sql('source', "SET synchronous_commit = off; INSERT INTO events VALUES ('unwatched')");
-    await expect(open(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
-    await mend('unwatched');
+    await expect(runCutover(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
+    await expectBlockedAndRepair('unwatched');
     await expectSending('after an unwatched write');
   });
 
-  it('FENCE_VOID: a transaction that is open across the muting; it is ended before the side sends again', async () => {
-    const stray = await pastTheFence();
+  it('FENCE_VOID: a transaction that spans muting is terminated before replication resumes', async () => {
+    const stray = await connectBypassingFence();
     const begin = () => stray.query("BEGIN; INSERT INTO events VALUES ('across')");
-    await expect(open(await close(), at('closed', begin))).rejects.toMatchObject(
+    await expect(runCutover(await fenceSender(), at('closed', begin))).rejects.toMatchObject(
       refused('FENCE_VOID', 'transactions: rollgate test'),
     );
     await stray.query("INSERT INTO events VALUES ('across')");
@@ -182,26 +188,26 @@ describe('R-SAFE-4: a cutover that is given up leaves the source sending', () =>
     await expectSending('after an open transaction');
   });
 
-  it('FENCE_VOID: a transaction that is older than the fence and writes past it', async () => {
-    const stray = await pastTheFence();
+  it('FENCE_VOID: a transaction that predates the fence bypasses it', async () => {
+    const stray = await connectBypassingFence();
     await stray.query('BEGIN; SELECT pg_current_xact_id()');
-    const proof = await close();
+    const proof = await fenceSender();
     await stray.query("INSERT INTO events VALUES ('older'); COMMIT");
     await stray.end();
-    await expect(open(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
+    await expect(runCutover(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
     await unfence();
   });
 
-  it('FENCE_VOID: a cutover that comes to mute when the fence has been undone mutes nothing', async () => {
-    await expect(open(await close(), at('closed', unfence))).rejects.toMatchObject(
+  it('FENCE_VOID: does not mute the source if its fence was lifted', async () => {
+    await expect(runCutover(await fenceSender(), at('closed', unfence))).rejects.toMatchObject(
       refused('FENCE_VOID', 'lifted or replaced'),
     );
     await expectSending('after a late muting');
   });
 
-  it('R-SAGA-1: a mute side that is closed anew, and then opens by itself, sends', async () => {
-    const proof = await close();
-    await brokenOff(two, 'verified', (onStep) => open(proof, { onStep }));
+  it('R-SAGA-1: a muted source that is fenced again resumes replication when the fence expires', async () => {
+    const proof = await fenceSender();
+    await brokenOff(two, 'verified', (onStep) => runCutover(proof, { onStep }));
     const onStep = async (step: string): Promise<void> => {
       if (step !== 'closed') return;
       await until('it is open', async () => (await logIns(two, 'source')).app === true);
@@ -213,7 +219,7 @@ describe('R-SAFE-4: a cutover that is given up leaves the source sending', () =>
     expect(await copies('destination', 'opened by itself')).toBe(1);
   });
 
-  it('FENCE_VOID: under Patroni a standby that lacks the muting could lead later, and would send rows back', async () => {
+  it('FENCE_VOID: a Patroni standby that missed the muting could cause a loop if promoted', async () => {
     const { source } = two.pair;
     const pair = { ...two.pair, source: { ...source, settings: { ...source.settings, manager: 'patroni' } } };
     const standby = new Client(two.sample.source.connection('pg-2'));
@@ -224,21 +230,22 @@ describe('R-SAFE-4: a cutover that is given up leaves the source sending', () =>
     const proof = await two.change.fence(pair, 'forward', limits, two.ctx);
     process.kill(receiver.pid, 'SIGSTOP');
     try {
-      await expect(open(proof, { standbysMs: 200 }, pair)).rejects.toMatchObject(
+      await expect(runCutover(proof, { standbysMs: 200 }, pair)).rejects.toMatchObject(
         refused('FENCE_VOID', 'pg-2 did not receive'),
       );
     } finally {
       process.kill(receiver.pid, 'SIGCONT');
     }
-    // Once it has, the same cutover goes on; a transaction of the server's own, such as that of ANALYZE, is no write.
+    // The same cutover succeeds once the standby catches up. An internal transaction, such as that of
+    // ANALYZE, does not count as a write.
     await two.sql('source', 'SELECT pg_current_xact_id()');
-    await open(proof, {}, pair);
-    opener = proof;
+    await runCutover(proof, {}, pair);
+    cutoverFence = proof;
   });
 });
 
-describe('R-MIG-2: while the destination takes the writes', () => {
-  it('the source is mute, and a cutover that is called again finds it done', async () => {
+describe('R-MIG-2: while the target accepts writes', () => {
+  it('the source is muted, and the cutover is idempotent', async () => {
     expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([
       ['rollgate_forward'],
       [],
@@ -247,11 +254,11 @@ describe('R-MIG-2: while the destination takes the writes', () => {
     await add('destination', 'back');
     for (const direction of ['back', 'forward'] as const) await drained(two, direction);
     expect([await copies('source', 'back'), await copies('destination', 'back')]).toEqual([1, 1]);
-    // What the source has applied since is no write past its fence.
-    expect(await open(opener)).toMatchObject({ direction: 'forward', node: 'new-1' });
+    // Changes applied by reverse replication do not count as bypassing the fence.
+    expect(await runCutover(cutoverFence)).toMatchObject({ direction: 'forward', node: 'new-1' });
   });
 
-  it('control: with neither side mute one row goes round for ever', async () => {
+  it('control: a row loops forever if neither cluster is muted', async () => {
     await unmuteByHand(two, 'forward');
     await add('destination', 'round');
     await until('there are ten of it', async () => (await copies('destination', 'round')) >= 10);
@@ -259,7 +266,7 @@ describe('R-MIG-2: while the destination takes the writes', () => {
     await two.sql('destination', 'TRUNCATE events');
   });
 
-  it('what 13 cannot apply is reported, though it counts no errors, until it is out of the way', async () => {
+  it('reports an apply error until it is resolved, although 13 has no error counters', async () => {
     await two.sql('source', "INSERT INTO notes VALUES (1, 'in the way')");
     await two.sql('source', "ALTER SYSTEM SET wal_retrieve_retry_interval = '1s'");
     await two.sql('source', 'SELECT pg_reload_conf()');
@@ -276,7 +283,7 @@ describe('R-MIG-2: while the destination takes the writes', () => {
     expect(await view()).not.toHaveProperty('error');
   });
 
-  it('R-MIG-3: 13 stands at a cut, and lets go of the lock for it when we fall silent', async () => {
+  it('R-MIG-3: takes a cut on 13, which terminates an idle lock session', async () => {
     const { cut, releaseCut } = createCut({ sessions: two.sessions });
     await releaseCut(
       two.pair,
@@ -287,11 +294,11 @@ describe('R-MIG-2: while the destination takes the writes', () => {
     await until('the server has ended it', () => Promise.resolve(forgotten.lost() !== undefined));
   });
 
-  it('no transaction is open across the opening of 13, which would not send what it writes afterwards', async () => {
+  it('no transaction spans the unfencing of 13, which would not publish its later writes', async () => {
     await start('forward');
-    const stray = await pastTheFence();
+    const stray = await connectBypassingFence();
     await stray.query("BEGIN; INSERT INTO rollgate_migration.fact VALUES ('not published', '1')");
-    await open(await close('back'));
+    await runCutover(await fenceSender('back'));
     await stray.query("INSERT INTO events VALUES ('never sent'); COMMIT").catch(() => undefined);
     await stray.end();
     await expectSending('after the cut-back');
@@ -300,12 +307,12 @@ describe('R-MIG-2: while the destination takes the writes', () => {
   });
 });
 
-describe('R-MIG-2: from 13 and back to it', () => {
-  it('cutover, cut-back and cutover under load: nothing lost, nothing twice, both sides equal', async () => {
+describe('R-MIG-2: cutover from PostgreSQL 13 and failback to it', () => {
+  it('cutover, failback and cutover under load lose and duplicate no rows', async () => {
     expect(await switchUnderLoad(two, ['forward', 'back', 'forward'])).toHaveLength(3);
   });
 
-  it('R-MIG-5: a source that goes on alone is not mute from the moment it is open, and keeps no publication', async () => {
+  it('R-MIG-5: a surviving source is never muted while writable, and keeps no publication', async () => {
     await start('forward');
     await loseNode(two.sample.destination, 'new-1');
     const muteWhileOpen: string[] = [];

@@ -12,8 +12,8 @@ afterAll(() => two.destroy());
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
 
-describe('R-MIG-2: forth and back under load', () => {
-  it('six switches: nothing lost, nothing twice, no value of a sequence given twice, the same log-ins', async () => {
+describe('R-MIG-2: cutover and failback under load', () => {
+  it('six switches lose no rows, repeat no rows or sequence values, and preserve logins', async () => {
     await two.exported();
     const before = await logIns(two, 'source');
     await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
@@ -21,7 +21,7 @@ describe('R-MIG-2: forth and back under load', () => {
     expect(await logIns(two, 'source')).toEqual(before);
   });
 
-  it('a large object that was made since the plan: nothing is opened', async () => {
+  it('does not cut over if a large object was created after planning', async () => {
     const { stream, change, pair, ctx } = two;
     await two.sql('source', 'SELECT lo_create(4711)');
     await stream.startStream(pair, 'back', { synchronous: false }, ctx);
@@ -36,7 +36,7 @@ describe('R-MIG-2: forth and back under load', () => {
     await stream.stopStream(pair, 'back', ctx);
   });
 
-  it('synchronous: what B acknowledges is on A by then, and the reverse replication is the same', async () => {
+  it('synchronous reverse replication delivers each commit before it is acknowledged', async () => {
     const { stream, change, pair, ctx } = two;
     await stream.startStream(pair, 'back', { synchronous: true }, ctx);
     const there = await change.fence(pair, 'forward', limits, ctx);
@@ -73,11 +73,11 @@ describe('R-MIG-2: forth and back under load', () => {
     });
   });
 
-  it('the closed side has failed over and been written to: nothing is opened, and nobody waits for another answer', async () => {
+  it('fails promptly if the fenced cluster has failed over and had a write transaction', async () => {
     const { stream, change, pair, ctx } = two;
     await stream.startStream(pair, 'back', { synchronous: false }, ctx);
     const fence = await change.fence(pair, 'forward', limits, ctx);
-    // As on a new primary.
+    // Drop the slots, which a newly promoted primary would not have.
     await two.sql('destination', 'ALTER SUBSCRIPTION rollgate_forward DISABLE');
     await until('its slot is gone', async () => {
       await two.sql(

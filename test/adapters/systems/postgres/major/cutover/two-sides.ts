@@ -18,7 +18,10 @@ import { fenceBypass } from '../../../../../../systems/postgres/server/objects.j
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../registry/secrets.js';
 
-/** A pair whose A has tables, sequences, roles and no rows yet, and whose B has the same; nothing flows. */
+/**
+ * Running source and target clusters for cutover tests. Both have the same empty tables and sequences. Only
+ * the source has the application's roles, and replication has not started.
+ */
 export interface TwoSides {
   readonly sample: SamplePair;
   readonly pair: Pair;
@@ -26,11 +29,11 @@ export interface TwoSides {
   readonly stream: StreamFacet;
   readonly change: MigrationFacet;
   readonly ctx: EffectContext;
-  /** As rollgate's superuser. */
+  /** Runs a statement as rollgate's superuser, bypassing the fence. */
   sql<T extends object>(side: Side, statement: string, values?: readonly unknown[]): Promise<T[]>;
-  /** A session as a role of the user's. */
+  /** Opens a session as an application role, to which the fence applies. */
   login(side: Side, role: string): Promise<Client>;
-  /** Bookkeeping, guard, roles and the export; the schema is there already. */
+  /** Creates the bookkeeping tables and the DDL guard, exports a snapshot, and copies the roles. */
   exported(): Promise<void>;
   destroy(): Promise<void>;
 }
@@ -47,7 +50,7 @@ const schema = `
   CREATE SEQUENCE "Never Used" START 7;
   CREATE SEQUENCE nearly_out MAXVALUE 10`;
 
-const owned = `
+const ownershipAndGrants = `
   ALTER TABLE orders OWNER TO owner; ALTER TABLE notes OWNER TO owner; ALTER TABLE events OWNER TO owner; ALTER SEQUENCE tickets OWNER TO owner;
   GRANT SELECT, INSERT, UPDATE, DELETE ON orders, notes TO app; GRANT USAGE ON SEQUENCE tickets TO app`;
 
@@ -93,11 +96,11 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
   }
   for (const side of ['source', 'destination'] as const) {
     await sql(side, schema);
-    // The default of 5 s between attempts to connect again would be most of the time of these tests.
+    // The default reconnect interval of 5 seconds would dominate the test duration.
     await sql(side, "ALTER SYSTEM SET wal_retrieve_retry_interval = '50ms'");
     await sql(side, 'SELECT pg_reload_conf()');
   }
-  await sql('source', owned);
+  await sql('source', ownershipAndGrants);
 
   return {
     sample,
@@ -117,13 +120,13 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
       await prepareClusters(sessions, pair, ctx);
       await createExport({ sessions })(pair, ctx);
       await copyRoles(sessions, pair, ctx);
-      await sql('destination', owned);
+      await sql('destination', ownershipAndGrants);
     },
     destroy: () => sample.destroy(),
   };
 }
 
-/** A validation that passed, as the caller of a cutover must have one. */
+/** Returns a fake passed validation, which `cutOver` requires as an argument. */
 export function validated(direction: Direction): PassedValidation {
   const passed = passedFrom({
     id: `test-${direction}`,
@@ -141,29 +144,29 @@ export function validated(direction: Direction): PassedValidation {
   return passed;
 }
 
-/** Roles and whether they may log in; ours is the same on both sides and left out. */
-export const logIns = async (two: TwoSides, side: Side): Promise<Record<string, boolean>> =>
+/** Returns whether each application role has `LOGIN`, by role name. */
+export const logIns = async (clusters: TwoSides, side: Side): Promise<Record<string, boolean>> =>
   Object.fromEntries(
     (
-      await two.sql<{ name: string; login: boolean }>(
+      await clusters.sql<{ name: string; login: boolean }>(
         side,
         "SELECT rolname AS name, rolcanlogin AS login FROM pg_roles WHERE rolname !~ '^pg_' AND rolname NOT IN ('rollgate', 'replicator')",
       )
     ).map((row) => [row.name, row.login]),
   );
 
-/** The publications of a side that send nothing. */
-export const muteOn = async (two: TwoSides, side: Side): Promise<string[]> =>
+/** Returns the cluster's muted publications, which publish no operations. */
+export const muteOn = async (clusters: TwoSides, side: Side): Promise<string[]> =>
   (
-    await two.sql<{ name: string }>(
+    await clusters.sql<{ name: string }>(
       side,
       'SELECT pubname AS name FROM pg_publication WHERE NOT (pubinsert OR pubupdate OR pubdelete OR pubtruncate)',
     )
   ).map((row) => row.name);
 
-/** Give the publication of a direction its operations, as only the opening of its sender does otherwise. */
-export const unmuteByHand = (two: TwoSides, direction: Direction): Promise<unknown> =>
-  two.sql(
+/** Makes a direction's publication publish all operations. Normally only unfencing the publisher does so. */
+export const unmuteByHand = (clusters: TwoSides, direction: Direction): Promise<unknown> =>
+  clusters.sql(
     senderOf(direction),
     `SET rollgate.migration = 'on';
      ALTER PUBLICATION rollgate_${direction} SET (publish = 'insert, update, delete, truncate')`,

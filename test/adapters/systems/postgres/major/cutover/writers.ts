@@ -13,17 +13,20 @@ interface Write {
 }
 
 export interface Writers {
-  /** Everything that was acknowledged, with the values of sequences that came with it. */
+  /** All acknowledged writes, with the sequence values assigned to them. */
   readonly acknowledged: readonly Write[];
-  /** Codes of errors by which the server itself refused a write, as often as they came. */
+  /** The error code of each write that failed in an established session. */
   readonly refused: readonly string[];
   stop(): Promise<void>;
 }
 
 const order: readonly Side[] = ['source', 'destination'];
 
-/** Clients as an application has them: each goes to whichever side lets it in, and writes down what was confirmed. */
-export function startWriters(two: TwoSides, count: number): Writers {
+/**
+ * Starts simulated application clients for cutover tests. Each one connects to whichever cluster accepts its
+ * login and records its acknowledged writes.
+ */
+export function startWriters(clusters: TwoSides, count: number): Writers {
   const acknowledged: Write[] = [];
   const refused: string[] = [];
   let ended = false;
@@ -31,7 +34,7 @@ export function startWriters(two: TwoSides, count: number): Writers {
     let session: { client: Client; side: Side } | undefined;
     for (let seq = 0; !ended; seq++) {
       try {
-        session ??= await anySide(two);
+        session ??= await connectToActive(clusters);
         const { client, side } = session;
         const { rows } = await client.query<{ id: string; ticket: string }>(
           "INSERT INTO orders (writer, seq, ticket) VALUES ($1, $2, nextval('tickets')) RETURNING id::text, ticket::text",
@@ -42,7 +45,7 @@ export function startWriters(two: TwoSides, count: number): Writers {
       } catch (error) {
         const { code } = error as { code?: string };
         if (session && code !== undefined) refused.push(code);
-        // What becomes of such a write is not known; the next one has another number.
+        // The outcome of this write is unknown, so the next write uses a new `seq`.
         await session?.client.end();
         session = undefined;
         await delay(2);
@@ -62,11 +65,11 @@ export function startWriters(two: TwoSides, count: number): Writers {
   };
 }
 
-async function anySide(two: TwoSides): Promise<{ client: Client; side: Side }> {
+async function connectToActive(clusters: TwoSides): Promise<{ client: Client; side: Side }> {
   const failures: unknown[] = [];
   for (const side of order) {
     try {
-      return { client: await two.login(side, 'app'), side };
+      return { client: await clusters.login(side, 'app'), side };
     } catch (error) {
       failures.push(error);
     }

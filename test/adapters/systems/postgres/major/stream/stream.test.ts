@@ -42,8 +42,8 @@ const walWriter = async (): Promise<string[]> =>
 const ofStreams = async (side: Side): Promise<string[]> =>
   (await readResidue(two.sessions, two.pair[side])).filter((name) => name.includes('rollgate_forward'));
 
-describe('R-MIG-1: changes flow from the export on', () => {
-  it('what was written after the export and before the stream arrives; started twice it is the same stream', async () => {
+describe('R-MIG-1: logical replication starts at the export', () => {
+  it('delivers writes made since the export, and starts idempotently', async () => {
     await add('source', 'early');
     await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
     await arrives('destination', 'early');
@@ -62,16 +62,16 @@ describe('R-MIG-1: changes flow from the export on', () => {
     });
   });
 
-  it('the reverse replication is synchronous when asked for, and no change comes back to where it was made', async () => {
+  it('reverse replication is synchronous on request, and changes do not loop back', async () => {
     const before = await walWriter();
     await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
     expect(await subscriptions('source')).toMatchObject([{ name: 'rollgate_back', level: 'off' }]);
     expect(await walWriter()).toEqual(['1ms', '0']);
-    // Neither is mute now: between servers of 16 and later origins are a second bolt.
+    // Neither cluster is muted now. From PostgreSQL 16 on, origin filtering is a second safeguard.
     await unmuteByHand(two, 'back');
     await add('source', 'there');
     await arrives('destination', 'there');
-    // Whatever B had sent before this one has been applied on A when it is there.
+    // Once this row arrives, the source has applied everything that the target sent earlier.
     await add('destination', 'back');
     await arrives('source', 'back');
     await add('source', 'last');
@@ -85,7 +85,7 @@ describe('R-MIG-1: changes flow from the export on', () => {
     expect(await walWriter()).toEqual(before);
   });
 
-  it('with flushEachCommit the worker flushes by itself, and the WAL writer is as it was', async () => {
+  it('flushEachCommit makes the apply worker flush and restores the WAL writer settings', async () => {
     const before = await walWriter();
     await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
     const source = { ...two.pair.source, settings: { ...two.pair.source.settings, flushEachCommit: true } };
@@ -94,7 +94,7 @@ describe('R-MIG-1: changes flow from the export on', () => {
     expect(await walWriter()).toEqual(before);
   });
 
-  it('what B has confirmed is on the disk of A, whose server ends without a flush', async () => {
+  it('commits acknowledged by the target survive an immediate shutdown of the source', async () => {
     await two.stream.startStream(two.pair, 'back', { synchronous: true }, two.ctx);
     await two.sql('destination', "ALTER SYSTEM SET synchronous_standby_names = 'FIRST 1 (rollgate_back)'");
     await two.sql('destination', 'SELECT pg_reload_conf()');
@@ -102,13 +102,13 @@ describe('R-MIG-1: changes flow from the export on', () => {
     const host = createLocalHost();
     const confirmed: number[] = [];
     let over = false;
-    const goOn = (): boolean => !over;
+    const isRunning = (): boolean => !over;
     const writing = Array.from({ length: 8 }, async (_, writer) => {
       const client = new Client(two.sample.destination.connection('new-1'));
       await client.connect();
-      for (let id = 1000 + writer; goOn(); id += 8) {
+      for (let id = 1000 + writer; isRunning(); id += 8) {
         await client.query("INSERT INTO notes VALUES ($1, 'confirmed')", [id]);
-        if (goOn()) confirmed.push(id);
+        if (isRunning()) confirmed.push(id);
       }
       await client.end();
     });
@@ -124,7 +124,7 @@ describe('R-MIG-1: changes flow from the export on', () => {
     await two.sql('destination', 'ALTER SYSTEM RESET synchronous_standby_names');
     await two.sql('destination', 'SELECT pg_reload_conf()');
     await Promise.all(writing);
-    // So that B cannot send it again what it had not on its disk.
+    // Drop the slot so that the target cannot resend changes that the source failed to flush.
     await until('nobody reads the slot', async () => {
       const slot = "SELECT FROM pg_replication_slots WHERE slot_name = 'rollgate_back' AND NOT active";
       return (await two.sql('destination', slot)).length === 1;
@@ -142,7 +142,7 @@ describe('R-MIG-1: changes flow from the export on', () => {
     expect(confirmed.filter((id) => !ids.has(id))).toEqual([]);
   });
 
-  it('no password is in the log of the receiver', async () => {
+  it("no password appears in the subscriber's server log", async () => {
     await two.sql('source', "ALTER SYSTEM SET log_statement = 'all'");
     await two.sql('source', 'SELECT pg_reload_conf()');
     await two.stream.stopStream(two.pair, 'back', two.ctx);
@@ -157,8 +157,8 @@ describe('R-MIG-1: changes flow from the export on', () => {
   });
 });
 
-describe('R-SAGA-1: a stream that fails or ends', () => {
-  it('what cannot be applied is an error that names the conflict, until it is out of the way', async () => {
+describe('R-SAGA-1: a stream that fails or stops', () => {
+  it('reports an apply conflict until it is resolved', async () => {
     await two.stream.stopStream(two.pair, 'back', two.ctx);
     await two.sql('destination', "INSERT INTO notes VALUES (1, 'in the way')");
     await two.sql('source', "INSERT INTO notes VALUES (1, 'right')");
@@ -176,7 +176,7 @@ describe('R-SAGA-1: a stream that fails or ends', () => {
     expect(await two.sql('destination', 'SELECT text FROM notes WHERE id = 1')).toEqual([{ text: 'right' }]);
   });
 
-  it('with the sender dead the receiver is freed of it, and the sender when it is back', async () => {
+  it('cleans up the subscriber while the publisher is down, and the publisher when it returns', async () => {
     const host = createLocalHost();
     const node = nodeSpec(two.pair.source, 'pg-1');
     const now = await host(node).lifecycle.status(sampleLaunch(node), two.ctx);
@@ -201,7 +201,7 @@ describe('R-SAGA-1: a stream that fails or ends', () => {
       'publication rollgate_forward_marker',
       'slot rollgate_forward',
     ]);
-    // Its slot has been read before: nobody knows how far the receiver had come.
+    // The slot has been consumed, and the subscriber's progress was dropped with the subscription.
     await expect(
       two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx),
     ).rejects.toMatchObject({ code: 'MIGRATION_RESTART' });
@@ -213,7 +213,7 @@ describe('R-SAGA-1: a stream that fails or ends', () => {
     ).rejects.toMatchObject({ code: 'MIGRATION_RESTART' });
   });
 
-  it('a stream that flows is ended on both sides', async () => {
+  it('removes an active stream from both clusters', async () => {
     await two.stream.startStream(two.pair, 'back', { synchronous: false }, two.ctx);
     await two.stream.stopStream(two.pair, 'back', two.ctx);
     expect(await subscriptions('source')).toEqual([]);
@@ -228,7 +228,7 @@ describe('R-SAGA-1: a stream that fails or ends', () => {
   });
 });
 
-describe('R-MIG-5: a sender whose other side stays behind', () => {
+describe('R-MIG-5: a publisher with a stalled subscriber', () => {
   const slots = async (): Promise<number> =>
     (await two.sql('destination', "SELECT FROM pg_replication_slots WHERE slot_name = 'rollgate_back'"))
       .length;
@@ -237,7 +237,7 @@ describe('R-MIG-5: a sender whose other side stays behind', () => {
     await two.sql('destination', 'SELECT pg_reload_conf()');
   };
 
-  it('drops what it keeps for it before its disk is full, by itself, and says so; never while commits wait for it', async () => {
+  it('drops the slot at the WAL limit and reports it, unless commits wait for the subscriber', async () => {
     await two.stream.startStream(two.pair, 'back', { synchronous: false }, two.ctx);
     await two.sql('source', `BEGIN; ${passGuard}; ALTER SUBSCRIPTION rollgate_back DISABLE; COMMIT`);
     await standbys("SET synchronous_standby_names = 'FIRST 1 (rollgate_back)'");

@@ -14,13 +14,13 @@ import { startLoad, tables } from './load.js';
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
 
-describe('R-MIG-3: both copies at exactly the same cut', () => {
+describe('R-MIG-3: a cut holds snapshots of both clusters at the same logical point', () => {
   let real: FlowingPair;
   beforeAll(async () => {
     real = await flowingPair();
     await real.both(tables);
     await real.sql('source', "ALTER SYSTEM SET logical_decoding_work_mem = '64kB'");
-    // What the load leaves behind would make every scan longer than the one before.
+    // Dead rows from the workload would otherwise make each scan slower than the last.
     await real.both("ALTER SYSTEM SET autovacuum_naptime = '1s'");
     await real.both('SELECT pg_reload_conf()');
   });
@@ -36,8 +36,8 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
     expect(error).toBeInstanceOf(RollgateError);
     return error as RollgateError;
   };
-  /** Sessions of ours on both sides that hold or wait for a lock, or keep a transaction open. */
-  const ours = async (): Promise<string[]> => {
+  /** Lists rollgate's locking and snapshot sessions on both clusters. */
+  const cutSessions = async (): Promise<string[]> => {
     const of = async (side: 'source' | 'destination') =>
       (
         await real.sql<{ name: string }>(
@@ -48,8 +48,8 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
     return [...(await of('source')), ...(await of('destination'))];
   };
 
-  describe('before the stream flows', () => {
-    test('the source as it was exported, whatever is written since', async () => {
+  describe('before replication starts', () => {
+    test('compares the source as of the export, ignoring later writes', async () => {
       const rows = `INSERT INTO orders SELECT i, 'row', 1.1, 0, '2024-01-01', 'new' FROM generate_series(1, 5000) AS i`;
       await real.both(rows);
       const id = await holdSnapshot(serverOf(real.sessions, real.pair.source, 'pg-1'), 'export', real.ctx);
@@ -62,7 +62,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       const made = await real.facet.cut(real.pair, { name: 'first', export: exported, ...limits }, real.ctx);
       expect(made).toMatchObject({ name: 'first', position: exported.position, writePauseMs: 0 });
       expect(await real.compare(made, 7)).toEqual({ unequal: [], compared: 6, rows: 5000 });
-      // A control: the same comparison finds a row that is there on one side alone.
+      // As a control, the same comparison must detect a row changed on only one cluster.
       await real.sql('destination', "UPDATE orders SET note = 'other' WHERE id = 4711");
       await real.facet.releaseCut(real.pair, made, real.ctx);
       expect(await findHeld(serverOf(real.sessions, real.pair.source, 'pg-1'), 'export')).toBe(id);
@@ -74,21 +74,21 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       const lost = real.facet.cut(real.pair, { name: 'third', export: exported, ...limits }, real.ctx);
       expect((await failure(lost)).code).toBe('CUT_LOST');
       await real.both('TRUNCATE orders');
-      expect(await ours()).toEqual([]);
+      expect(await cutSessions()).toEqual([]);
     });
 
-    test('CUT_REFUSED with a direction: nothing is applied', async () => {
+    test('CUT_REFUSED: a cut with a direction needs a running subscription', async () => {
       const error = await failure(cut('early', 'forward', { ...limits, timeoutMs: 200 }));
       expect(error.code).toBe('CUT_REFUSED');
       expect(error.message).toContain('rollgate_forward');
-      expect(await ours()).toEqual([]);
+      expect(await cutSessions()).toEqual([]);
     });
   });
 
-  describe('while it flows', () => {
+  describe('during replication', () => {
     beforeAll(() => real.flow('forward'));
 
-    test('40 cuts under load: no table differs at its own cut, and does between two cuts', async () => {
+    test('40 cuts under load each match, while snapshots from different cuts differ', async () => {
       const load = await startLoad(real, 'source');
       let [compared, previous]: [number, Cut | undefined] = [0, undefined];
       let different = 0;
@@ -96,7 +96,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
         for (let i = 0; i < 40; i++) {
           const before = load.done();
           const made = await cut(`cut-${i}`);
-          // In small ranges now and then: each is a session and a question.
+          // Use small ranges only occasionally, because each range costs a session and a query.
           const result = await real.compare(made, i % 8 === 0 ? 40 : 10_000);
           expect(result.unequal).toEqual([]);
           compared += result.compared;
@@ -117,12 +117,12 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       }
       if (previous) await real.facet.releaseCut(real.pair, previous, real.ctx);
       expect(different).toBe(4);
-      // Five tables that are never emptied, and the emptied one when it was lucky.
+      // Five tables are always compared. The sixth is skipped if it was truncated after the cut.
       expect(compared).toBeGreaterThanOrEqual(40 * 5);
-      expect(await ours()).toEqual([]);
+      expect(await cutSessions()).toEqual([]);
     });
 
-    test('a cut that was made is returned as it is; released twice, it is made anew', async () => {
+    test('reuses an existing cut, releases it idempotently, and then takes a new one', async () => {
       const made = await cut('same');
       await real.sql('source', "INSERT INTO orders (id, note) VALUES (-1, 'between')");
       expect(await cut('same')).toEqual(made);
@@ -132,10 +132,10 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       expect(again.position.offset).toBeGreaterThan(made.position.offset);
       expect(again.snapshots.source.id).not.toBe(made.snapshots.source.id);
       await real.facet.releaseCut(real.pair, again, real.ctx);
-      expect(await ours()).toEqual([]);
+      expect(await cutSessions()).toEqual([]);
     });
 
-    test('attempts at the same time make one cut', async () => {
+    test('concurrent attempts share one cut', async () => {
       const load = await startLoad(real, 'source', 2);
       try {
         for (let i = 0; i < 5; i++) {
@@ -147,10 +147,10 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       } finally {
         await load.stop();
       }
-      expect(await ours()).toEqual([]);
+      expect(await cutSessions()).toEqual([]);
     });
 
-    test('CUT_REFUSED: what another attempt of that name holds is not taken for the cut', async () => {
+    test('CUT_REFUSED: does not use a snapshot held by another attempt with the same name', async () => {
       const long = await real.connect('source');
       try {
         await long.query("BEGIN; INSERT INTO orders (id, note) VALUES (-5, 'long')");
@@ -172,10 +172,10 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       const made = await cut('taken');
       expect((await real.compare(made)).unequal).toEqual([]);
       await real.facet.releaseCut(real.pair, made, real.ctx);
-      expect(await ours()).toEqual([]);
+      expect(await cutSessions()).toEqual([]);
     });
 
-    test('snapshots of a name that nobody has a record of are not taken for a cut', async () => {
+    test('does not reuse unrecorded snapshots with the same name', async () => {
       for (const side of ['source', 'destination'] as const) {
         await holdSnapshot(serverOf(real.sessions, real.pair[side], firstNode[side]), 'broken-off', real.ctx);
       }
@@ -193,7 +193,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       await real.facet.releaseCut(real.pair, made, real.ctx);
     });
 
-    test('CUT_REFUSED: a writer that does not end is named, and no other writer is kept waiting for it', async () => {
+    test('CUT_REFUSED: names a long-running writer without blocking other writers', async () => {
       const long = await real.connect('source');
       const load = await startLoad(real, 'source', 2);
       try {
@@ -207,9 +207,9 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
         expect(error.code).toBe('CUT_REFUSED');
         expect(error.message).toContain(`pid ${pid} (nightly report)`);
         expect(error.message).toMatch(/for \d+\.\d s/);
-        // It was looked for during 3 s; one lock in that time would have been one write in that time.
+        // The attempt took 3 seconds. A lock request queued for that long would have stalled the workload.
         expect(load.done() - before).toBeGreaterThan(20);
-        expect(await ours()).toEqual([]);
+        expect(await cutSessions()).toEqual([]);
         await long.query('COMMIT');
         const made = await cut('unblocked');
         expect((await real.compare(made)).unequal).toEqual([]);
@@ -220,7 +220,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       }
     });
 
-    test('CUT_REFUSED: a receiver that does not come to the marker; afterwards it goes on, and so do cuts', async () => {
+    test('CUT_REFUSED: fails while the subscriber is stalled, and succeeds after it resumes', async () => {
       const blocker = await real.connect('destination');
       try {
         await blocker.query('BEGIN; LOCK TABLE orders IN EXCLUSIVE MODE');
@@ -228,7 +228,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
         const error = await failure(cut('stuck', 'forward', { maxWritePauseMs: 400, timeoutMs: 700 }));
         expect(error.code).toBe('CUT_REFUSED');
         expect(error.message).toContain('new-1');
-        expect(await ours()).toEqual([]);
+        expect(await cutSessions()).toEqual([]);
       } finally {
         await blocker.end();
       }
@@ -238,7 +238,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       await real.facet.releaseCut(real.pair, made, real.ctx);
     });
 
-    test('CUT_LOST: the session that held the snapshot is gone', async () => {
+    test('CUT_LOST: the session that held the snapshot was terminated', async () => {
       const made = await cut('lost');
       await real.sql(
         'destination',
@@ -253,13 +253,13 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       );
       const located = real.facet.locate(real.pair, made, range.table, { limit: 5, values: true }, real.ctx);
       expect((await failure(located)).code).toBe('CUT_LOST');
-      // A cut of that name is not there any more: it is made anew.
+      // The lost cut is recreated under the same name.
       const again = await cut('lost');
       expect((await real.compare(again)).unequal).toEqual([]);
       await real.facet.releaseCut(real.pair, again, real.ctx);
     });
 
-    test('CUT_LOST: an exported snapshot of somebody else is not read in its place', async () => {
+    test('CUT_LOST: does not read a snapshot exported by a foreign session', async () => {
       const made = await cut('foreign');
       const foreign = await real.connect('source');
       try {
@@ -279,7 +279,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       }
     });
 
-    test('nothing is known of a table that was emptied, rewritten or made anew since the cut', async () => {
+    test('voids the hash of a table that was truncated, rewritten or recreated after the cut', async () => {
       await real.both('CREATE TABLE dropped (id int)');
       await real.sql('source', "INSERT INTO cleared VALUES (-1, 'x'); INSERT INTO journal VALUES ('x', 1)");
       const made = await cut('void');
@@ -304,7 +304,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       await real.facet.releaseCut(real.pair, made, real.ctx);
     });
 
-    test('a cut does not keep the application from emptying a table', async () => {
+    test('a cut does not block TRUNCATE', async () => {
       const made = await cut('truncate');
       await real.facet.hashRange(
         real.pair,
@@ -317,7 +317,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       await real.facet.releaseCut(real.pair, made, real.ctx);
     });
 
-    test('a reader that nobody waits for any more ends by itself', async () => {
+    test('the hash query stops when its activity is canceled', async () => {
       const made = await cut('aborted');
       await real.sql(
         'source',
@@ -348,8 +348,8 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
     });
   });
 
-  describe('back, once the destination takes writes', () => {
-    test('cuts under load on the destination, while the source is guarded against DDL', async () => {
+  describe('during reverse replication', () => {
+    test('takes cuts under load on the target while the source has a DDL guard', async () => {
       await real.flow('back');
       await setDdlGuard(real.sessions, real.pair.source, real.ctx);
       await real.sql('destination', "SELECT setval('number', 100000000)");
@@ -365,7 +365,7 @@ describe('R-MIG-3: both copies at exactly the same cut', () => {
       } finally {
         await load.stop();
       }
-      expect(await ours()).toEqual([]);
+      expect(await cutSessions()).toEqual([]);
     });
   });
 });

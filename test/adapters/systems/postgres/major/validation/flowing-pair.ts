@@ -21,7 +21,10 @@ import { streamName } from '../../../../../../systems/postgres/server/objects.js
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../registry/secrets.js';
 
-/** Both sides of a migration, the facet's methods under test, and plain SQL on either side. */
+/**
+ * Running source and target clusters for validation tests, with the operations under test and SQL helpers. A
+ * cut is a pair of snapshots, one per cluster, taken at the same logical point.
+ */
 export interface FlowingPair {
   readonly pair: Pair;
   readonly sessions: Sessions;
@@ -32,17 +35,19 @@ export interface FlowingPair {
   };
   connect(side: Side): Promise<Client>;
   sql<T extends object>(side: Side, statement: string, values?: readonly unknown[]): Promise<T[]>;
-  /** The same statements on both sides. */
+  /** Runs the same statements on both clusters. */
   both(statement: string): Promise<void>;
-  /** Publication, slot and subscription with plain SQL, flowing when it returns. */
+  /**
+   * Creates the publication, slot and subscription with plain SQL, and waits until the subscriber connects.
+   */
   flow(direction: Direction): Promise<void>;
-  /** As long as it takes until the receiver has what was committed before the call. */
+  /** Waits until the subscriber has acknowledged everything committed before the call. */
   caughtUp(direction: Direction): Promise<void>;
-  /** As they are now. */
+  /** Returns the replicated tables with their current sizes. */
   tables(side: Side): Promise<readonly TableSize[]>;
-  /** A table of a cut on one side, hashed in ranges of so many pages. */
+  /** Hashes one cluster's table at a cut, in ranges of `pages` pages. */
   hash(cut: Cut, side: Side, table: string, pages?: number): Promise<RangeHash>;
-  /** Tables of a cut that are not equal; those that cannot be read are left out, and counted. */
+  /** Returns the tables that differ at a cut. Tables with a void hash are skipped and not counted. */
   compare(cut: Cut, pages?: number): Promise<{ unequal: string[]; compared: number; rows: number }>;
   destroy(): Promise<void>;
 }

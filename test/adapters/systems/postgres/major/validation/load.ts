@@ -2,7 +2,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Side } from '../../../../../../core/index.js';
 import type { FlowingPair } from './flowing-pair.js';
 
-/** What the tests compare: keys of several kinds, none, partitions, a table that is emptied, names that need quotes. */
+/* The schema and write workload for the tests that compare clusters during logical replication. */
+
+/** The tables cover several kinds of key, no key, partitions, truncation and quoted identifiers. */
 export const tables = `
   CREATE TYPE state AS ENUM ('new', 'paid');
   CREATE TABLE orders (id bigint PRIMARY KEY, note text, amount numeric, ratio float8, at timestamptz, state state);
@@ -19,22 +21,22 @@ export const tables = `
   CREATE SEQUENCE number;`;
 
 export interface Load {
-  /** Transactions that were committed. */
+  /** Returns the number of transactions completed so far. */
   readonly done: () => number;
   stop(): Promise<void>;
 }
 
-const some = '(SELECT (random() * 2000)::int)';
+const randomId = '(SELECT (random() * 2000)::int)';
 
 /**
- * Of writer `$w`, which never waits for another one's row. The tables stay small: the receiver has to look through the
- * whole of one that has no key.
+ * `$w` stands for the writer's number, which keeps writers from waiting for each other's rows. The tables
+ * stay small, because the subscriber must scan a table without a key for every change.
  */
-const kinds: readonly string[] = [
+const transactions: readonly string[] = [
   `INSERT INTO orders SELECT (random() * 2000)::int, md5(i::text), i / 7.0, sqrt(i), clock_timestamp(), 'new'
      FROM generate_series(1, 2) AS i ORDER BY 1 ON CONFLICT DO NOTHING`,
-  `UPDATE orders SET note = note || '.', state = 'paid' WHERE id = ${some}`,
-  `DELETE FROM orders WHERE id = ${some}`,
+  `UPDATE orders SET note = note || '.', state = 'paid' WHERE id = ${randomId}`,
+  `DELETE FROM orders WHERE id = ${randomId}`,
   `INSERT INTO journal SELECT 'line ' || i % 3, i % 2 FROM generate_series(1, 4) AS i`,
   `DELETE FROM journal WHERE ctid = ANY (ARRAY(SELECT ctid FROM journal LIMIT 4 FOR UPDATE SKIP LOCKED))`,
   `UPDATE journal SET n = n + 1 WHERE ctid = (SELECT ctid FROM journal WHERE n < 9 LIMIT 1 FOR UPDATE SKIP LOCKED)`,
@@ -44,20 +46,20 @@ const kinds: readonly string[] = [
      INSERT INTO event VALUES (nextval('number'), 3, 'both $w'), (nextval('number'), 7, 'both $w'); COMMIT`,
   `INSERT INTO "Odd one"."we""ird" VALUES ('k' || nextval('number'), 'new', '{"a": 1.10}')`,
   `UPDATE event SET day = 9 - day WHERE id = (SELECT max(id) FROM event WHERE what = 'both $w')`,
-  // Larger than logical_decoding_work_mem: it is applied before it is committed.
+  // This transaction exceeds `logical_decoding_work_mem`, so it is streamed before it commits.
   `INSERT INTO event SELECT nextval('number'), 1, repeat('x', 90) || $w FROM generate_series(1, 600)`,
   `DELETE FROM event WHERE day = 1 AND what LIKE 'x%$w'`,
   `BEGIN; INSERT INTO orders (id) VALUES (nextval('number') + 10000); ROLLBACK`,
 ];
 
-/** Several writers, each with everything that changes rows, until they are stopped. */
+/** Starts writers that cycle through all the transactions until they are stopped. */
 export async function startLoad(real: FlowingPair, side: Side, writers = 4): Promise<Load> {
   let stopping = false;
   let done = 0;
   const clients = await Promise.all(Array.from({ length: writers }, () => real.connect(side)));
   const running = clients.map(async (client, w) => {
     for (let i = w * 3; !stopping; i++) {
-      await client.query(kinds[i % kinds.length]?.replaceAll('$w', String(w)) ?? '');
+      await client.query(transactions[i % transactions.length]?.replaceAll('$w', String(w)) ?? '');
       done += 1;
       await delay(30);
     }

@@ -7,7 +7,7 @@ const orders = '"public"."orders"';
 const journal = '"public"."journal"';
 const weird = '"Odd one"."we""ird"';
 
-describe('R-MIG-3: a difference is found, and located to row and column', () => {
+describe('R-MIG-3: locating differences by row and column', () => {
   let real: FlowingPair;
   let number = 0;
 
@@ -48,20 +48,20 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
   };
 
   /**
-   * What is found after the destination was changed behind the stream's back; undone afterwards. Whatever stayed changed
-   * would be found with the next one.
+   * Changes the target directly and returns the located mismatches. Undoes the change afterward, because it
+   * would otherwise show up in the next test.
    */
-  async function found(
+  async function mismatchesAfter(
     change: string,
     undo: string,
     table = orders,
     limit = 20,
   ): Promise<readonly Mismatch[]> {
-    // Replicated changes fire no trigger of the user's, and neither does this.
+    // Skip user triggers, as replicated changes do.
     await real.sql('destination', `SET session_replication_role = replica; ${change}`);
     try {
       return await atCut(async (cut) => {
-        // The comparison of all rows finds it in that table and in no other.
+        // The full comparison must flag only this table.
         expect((await real.compare(cut, 50)).unequal).toEqual([table]);
         return real.facet.locate(real.pair, cut, table, { limit, values: true }, real.ctx);
       });
@@ -77,7 +77,7 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     columns: [{ name, source, destination }],
   });
 
-  test('nothing, when nothing was changed', async () => {
+  test('finds nothing if the clusters are equal', async () => {
     await atCut(async (cut) => {
       for (const { table } of await real.tables('source')) {
         expect(await real.facet.locate(real.pair, cut, table, { limit: 5, values: true }, real.ctx)).toEqual(
@@ -93,7 +93,7 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
 
   test.each([
     ['a changed value', 'note', "'other'", "'row 77'", 77, 'row 77', 'other'],
-    ['a value that is not there any more', 'note', 'NULL', "'row 77'", 77, 'row 77', null],
+    ['a value that became NULL', 'note', 'NULL', "'row 77'", 77, 'row 77', null],
     ['a value that is empty', 'note', "''", "'row 77'", 77, 'row 77', ''],
     [
       'a timestamp 1 µs later',
@@ -106,18 +106,18 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     ],
     ['1.10 that became 1.100', 'amount', '1.100', '1.10', 77, '1.10', '1.100'],
     ['-0 that became 0', 'ratio', '0', "'-0'", 500, '-0', '0'],
-    ['the last digit of a float', 'ratio', '5e-324', '0', 77, '0', '5e-324'],
-    ['a value of a type of the user', 'state', "'paid'", "'new'", 77, 'new', 'paid'],
-  ])('%s', async (_, column, changed, back, id, source, destination) => {
-    const seen = await found(
+    ['the smallest float difference', 'ratio', '5e-324', '0', 77, '0', '5e-324'],
+    ['a changed enum value', 'state', "'paid'", "'new'", 77, 'new', 'paid'],
+  ])('finds %s', async (_, column, changed, back, id, source, destination) => {
+    const seen = await mismatchesAfter(
       `UPDATE orders SET ${column} = ${changed} WHERE id = ${id}`,
       `UPDATE orders SET ${column} = ${back} WHERE id = ${id}`,
     );
     expect(seen).toEqual([differs(id, column, source, destination)]);
   });
 
-  test('a long value that differs behind what is shown of it', async () => {
-    const [row] = await found(
+  test('finds a difference beyond the displayed part of a long value', async () => {
+    const [row] = await mismatchesAfter(
       "UPDATE orders SET note = overlay(note placing 'y' from 3000) WHERE id = 600",
       "UPDATE orders SET note = repeat('x', 5000) WHERE id = 600",
     );
@@ -129,14 +129,14 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     expect(column?.source?.length).toBe(200);
   });
 
-  test('a missing row, and one too many', async () => {
-    const missing = await found(
+  test('finds a missing row and an extra row', async () => {
+    const missing = await mismatchesAfter(
       'DELETE FROM orders WHERE id = 88',
       "INSERT INTO orders VALUES (88, 'row 88', 1.10, 0, '2024-01-01', 'new')",
     );
     expect(missing).toMatchObject([{ kind: 'missing', key: { id: '88' } }]);
     expect(missing[0]?.columns).toContainEqual({ name: 'note', source: 'row 88', destination: null });
-    const extra = await found(
+    const extra = await mismatchesAfter(
       "INSERT INTO orders (id, note) VALUES (0, 'more')",
       'DELETE FROM orders WHERE id = 0',
     );
@@ -144,24 +144,24 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     expect(extra[0]?.columns).toContainEqual({ name: 'note', source: null, destination: 'more' });
   });
 
-  test('values swapped between two rows', async () => {
+  test('finds values swapped between two rows', async () => {
     const swap = `UPDATE orders SET note = CASE id WHEN 1 THEN (SELECT note FROM orders WHERE id = 2)
       ELSE (SELECT note FROM orders WHERE id = 1) END WHERE id IN (1, 2)`;
-    const seen = await found(swap, swap);
+    const seen = await mismatchesAfter(swap, swap);
     expect(seen).toHaveLength(2);
     expect(seen).toEqual(
       expect.arrayContaining([differs(1, 'note', 'row 1', 'row 2'), differs(2, 'note', 'row 2', 'row 1')]),
     );
   });
 
-  test('one duplicate more, or less, in a table without key', async () => {
-    const more = await found(
+  test('finds an extra or missing duplicate in a table without a key', async () => {
+    const more = await mismatchesAfter(
       "INSERT INTO journal VALUES ('line 7', 2)",
       "DELETE FROM journal WHERE ctid = (SELECT max(ctid) FROM journal WHERE line = 'line 7' AND n = 2)",
       journal,
     );
     expect(more).toEqual([{ table: journal, kind: 'extra', key: { line: 'line 7', n: '2' }, columns: [] }]);
-    const less = await found(
+    const less = await mismatchesAfter(
       "DELETE FROM journal WHERE ctid = (SELECT max(ctid) FROM journal WHERE line = 'line 7' AND n = 2)",
       "INSERT INTO journal VALUES ('line 7', 2)",
       journal,
@@ -169,8 +169,8 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     expect(less).toEqual([{ table: journal, kind: 'missing', key: { line: 'line 7', n: '2' }, columns: [] }]);
   });
 
-  test('two equal rows more, which an exclusive or would not see', async () => {
-    const seen = await found(
+  test('finds two identical extra rows, which an XOR of hashes would miss', async () => {
+    const seen = await mismatchesAfter(
       "INSERT INTO journal VALUES ('twice', 1), ('twice', 1)",
       "DELETE FROM journal WHERE line = 'twice'",
       journal,
@@ -179,7 +179,7 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
       ['extra', 'twice'],
       ['extra', 'twice'],
     ]);
-    const rows = await found(
+    const rows = await mismatchesAfter(
       'INSERT INTO bare DEFAULT VALUES',
       'DELETE FROM bare WHERE ctid = (SELECT max(ctid) FROM bare)',
       '"public"."bare"',
@@ -187,8 +187,8 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     expect(rows).toEqual([{ table: '"public"."bare"', kind: 'extra', key: {}, columns: [] }]);
   });
 
-  test('a key of several columns, of types of the user, in a table whose names need quotes', async () => {
-    const seen = await found(
+  test('handles composite keys, user-defined types and quoted identifiers', async () => {
+    const seen = await mismatchesAfter(
       `UPDATE "Odd one"."we""ird" SET v = '{"a": 1.100}' WHERE "Key" = 'k9'`,
       `UPDATE "Odd one"."we""ird" SET v = '{"a": 1.10}' WHERE "Key" = 'k9'`,
       weird,
@@ -201,7 +201,7 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
         columns: [{ name: 'v', source: '{"a": 1.10}', destination: '{"a": 1.100}' }],
       },
     ]);
-    const stated = await found(
+    const stated = await mismatchesAfter(
       `UPDATE stated SET "when" = "when" + '1 us' WHERE state = 'paid'`,
       `UPDATE stated SET "when" = '2024-01-01' WHERE state = 'paid'`,
       '"public"."stated"',
@@ -212,8 +212,8 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     ]);
   });
 
-  test('a key that is equal and not the same', async () => {
-    const seen = await found(
+  test('finds keys that compare as equal but differ in representation', async () => {
+    const seen = await mismatchesAfter(
       'UPDATE priced SET price = 1.100 WHERE price = 1.1',
       'UPDATE priced SET price = 1.10 WHERE price = 1.1',
       '"public"."priced"',
@@ -228,29 +228,29 @@ describe('R-MIG-3: a difference is found, and located to row and column', () => 
     ]);
   });
 
-  test('no more than were asked for, each of them once, and all of them when there is room', async () => {
+  test('reports each mismatch once, up to the limit', async () => {
     const change =
       "UPDATE orders SET note = note || '!' WHERE id <= 3000; DELETE FROM orders WHERE id > 19990";
     const undo = `UPDATE orders SET note = 'row ' || id WHERE id <= 3000 AND id <> 600;
       UPDATE orders SET note = repeat('x', 5000) WHERE id = 600;
       INSERT INTO orders SELECT i, 'row ' || i, 1.10, 0, '2024-01-01', 'new' FROM generate_series(19991, 20000) AS i`;
-    expect(await found(change, undo, orders, 7)).toHaveLength(7);
-    const all = await found(change, undo, orders, 5000);
+    expect(await mismatchesAfter(change, undo, orders, 7)).toHaveLength(7);
+    const all = await mismatchesAfter(change, undo, orders, 5000);
     expect(all).toHaveLength(3010);
     expect(new Set(all.map((m) => m.key['id'])).size).toBe(3010);
     expect(all.filter((m) => m.kind === 'missing')).toHaveLength(10);
     expect(all.filter((m) => m.kind === 'differs')).toHaveLength(3000);
   });
 
-  test('a value that was changed between two cuts is found by the later one', async () => {
+  test('finds a change made between two cuts only at the later cut', async () => {
     await atCut(async (before) => {
       expect((await real.compare(before)).unequal).toEqual([]);
-      const seen = await found(
+      const seen = await mismatchesAfter(
         "UPDATE orders SET note = 'between' WHERE id = 5",
         "UPDATE orders SET note = 'row 5' WHERE id = 5",
       );
       expect(seen).toEqual([differs(5, 'note', 'row 5', 'between')]);
-      // The earlier one is what it was.
+      // The earlier cut is unaffected.
       expect(
         await real.facet.locate(real.pair, before, orders, { limit: 5, values: true }, real.ctx),
       ).toEqual([]);

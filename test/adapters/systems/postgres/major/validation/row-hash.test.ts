@@ -9,7 +9,7 @@ import {
 import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
 import { firstNode, flowingPair, type FlowingPair } from './flowing-pair.js';
 
-/** A type and values of it that are all different, some of them so that they compare as equal or print alike. */
+/** Distinct values for each type. Some of them compare as equal or print identically. */
 const values: Readonly<Record<string, readonly string[]>> = {
   bool: ['true', 'false'],
   int2: ['1', '-1'],
@@ -91,13 +91,13 @@ const types = `
   CREATE FUNCTION public.vague(public.pair) RETURNS text LANGUAGE sql IMMUTABLE AS $$ SELECT 'a pair' $$;
   CREATE CAST (public.pair AS text) WITH FUNCTION public.vague(public.pair);`;
 
-describe('R-MIG-3: the hash of a row', () => {
+describe('R-MIG-3: the row hash', () => {
   let real: FlowingPair;
   const snapshots: Record<Side, string> = { source: '', destination: '' };
 
   beforeAll(async () => {
     real = await flowingPair();
-    // The same types have other oids on the destination, and its sessions print values in another way.
+    // Give the target different type OIDs and different output settings.
     await real.sql(
       'destination',
       'CREATE TABLE early (); CREATE TYPE other AS ENUM (); CREATE TYPE more AS ENUM ()',
@@ -162,13 +162,13 @@ describe('R-MIG-3: the hash of a row', () => {
       },
     );
 
-  test('is the same on both versions, whatever the order of columns, oids and settings', async () => {
+  test('is equal on both versions, regardless of column order, OIDs and settings', async () => {
     const [source, destination] = [await hashes('source'), await hashes('destination')];
     expect(Object.keys(source).length).toBe(1 + Object.values(values).flat().length);
     expect(destination).toEqual(source);
   });
 
-  test('is that of earlier releases, whose workers may hash other ranges of the same table', async () => {
+  test('matches earlier releases, whose workers may hash other ranges of the same table', async () => {
     const column = { name: 'id', type: 'integer', byText: false };
     const other = await real.sql(
       'source',
@@ -177,14 +177,14 @@ describe('R-MIG-3: the hash of a row', () => {
     expect(other).toEqual([]);
   });
 
-  test('is another one for every two values that are not the same', async () => {
-    // Without what makes rows different besides the value.
+  test('differs for every two distinct values', async () => {
+    // Exclude the columns that are unique per row anyway.
     const all = await hashes('source', ['id', 'made']);
     const distinct = new Set(Object.values(all));
     expect(distinct.size).toBe(Object.keys(all).length);
   });
 
-  test('covers every type of the catalog that a column can have and that has a value of its own', async () => {
+  test('is tested with every built-in column type, apart from the listed exceptions', async () => {
     const rows = await real.sql<{ name: string }>(
       'destination',
       `SELECT typname AS name FROM pg_type
@@ -201,7 +201,7 @@ describe('R-MIG-3: the hash of a row', () => {
     );
     const untried = rows.map((r) => r.name).filter((name) => !tried.has(name));
     expect(untried.sort()).toEqual(
-      // Internals of the catalog, transaction numbers of one server, and others of the ranges and reg* types above.
+      // These are catalog internals, server-local IDs, and variants of the range and reg* types above.
       [
         'cid',
         'gtsvector',
