@@ -25,15 +25,16 @@ const run = async (
     ...options,
   });
 
-const ended = (tried: readonly Tried[], kind: Tried['kind']): string[] =>
+const namesWith = (tried: readonly Tried[], kind: Tried['kind']): string[] =>
   tried.filter((t) => t.kind === kind).map((t) => t.name);
 
-const calm = ['answers', 'steady', 'one-cluster', 'same-process', 'writes', 'ledger'];
-const breaking = ['frozen-node', 'dead-node', 'switchover', 'dead-primary', 'level'];
+const nondisruptive = ['answers', 'steady', 'one-cluster', 'same-process', 'writes', 'ledger'];
+const disruptive = ['frozen-node', 'dead-node', 'switchover', 'dead-primary', 'level'];
 
-const isAs = (service: SmallService, state: string): boolean => service.nodes.some((n) => n.state === state);
-/** Everything that a node says when it runs. */
-const wellKnown = (service: SmallService): Partial<NodeView> => ({
+const hasNodeIn = (service: SmallService, state: string): boolean =>
+  service.nodes.some((n) => n.state === state);
+/** Returns the values that a healthy replica reports. */
+const healthyValues = (service: SmallService): Partial<NodeView> => ({
   reachable: known(true),
   role: known('replica'),
   serving: known(true),
@@ -42,49 +43,49 @@ const wellKnown = (service: SmallService): Partial<NodeView> => ({
 });
 let looks = 0;
 
-describe('R-OWN-2: each check finds what it is for, and nothing else does', () => {
+describe('R-OWN-2: each defect fails exactly the check that covers it', () => {
   it.each<[check: string, flaw: string, Flaws]>([
     [
       'answers',
-      'a fact is not told',
+      'a value is missing',
       { says: ({ id }) => (id === 'b' ? { lag: { kind: 'unknown', reason: 'no' } } : {}) },
     ],
-    ['answers', 'a look takes too long', { looksTake: () => 80 }],
+    ['answers', 'an observation takes too long', { looksTake: () => 80 }],
     [
       'steady',
-      'the epoch of a replica is made up',
+      'a replica reports a fabricated epoch',
       { says: ({ id }) => (id === 'b' ? { epoch: known(++looks) } : {}) },
     ],
     [
       'one-cluster',
-      'a node names another cluster',
+      'a node reports another cluster ID',
       { says: ({ id }) => (id === 'c' ? { identity: known('two') } : {}) },
     ],
     [
       'one-cluster',
-      'a replica follows nobody',
+      'a replica has no upstream',
       { says: ({ id }) => (id === 'c' ? { upstream: known(undefined) } : {}) },
     ],
-    ['same-process', 'another process answers', { otherProcess: 'b' }],
-    ['writes', 'a replica acknowledges and forgets', { forgets: (by) => by === 'b' }],
-    ['ledger', 'a client is told a write that was not done', { forgets: (by) => by === 'client 2' }],
+    ['same-process', 'another process responds', { otherProcess: 'b' }],
+    ['writes', 'a replica drops an acknowledged write', { forgets: (by) => by === 'b' }],
+    ['ledger', 'an acknowledged write is not stored', { forgets: (by) => by === 'client 2' }],
     [
       'frozen-node',
-      'a frozen node is shown as it was',
-      { says: ({ id }, s) => (s.node(id).state === 'frozen' ? wellKnown(s) : {}) },
+      'a frozen node is reported as healthy',
+      { says: ({ id }, s) => (s.node(id).state === 'frozen' ? healthyValues(s) : {}) },
     ],
-    ['frozen-node', 'a look waits for a frozen node', { looksTake: (s) => (isAs(s, 'frozen') ? 80 : 0) }],
+    ['frozen-node', 'observing blocks on the node', { looksTake: (s) => (hasNodeIn(s, 'frozen') ? 80 : 0) }],
     [
       'frozen-node',
-      'a node that has missed writes says lag 0',
+      'a lagging node reports no lag',
       { says: ({ id }, s) => (s.node(id).behindFor > 0 ? { lag: known(0) } : {}) },
     ],
     [
       'dead-node',
-      'a dead node is shown as it was',
-      { says: ({ id }, s) => (s.node(id).state === 'dead' && s.primary === 'a' ? wellKnown(s) : {}) },
+      'a dead node is reported as healthy',
+      { says: ({ id }, s) => (s.node(id).state === 'dead' && s.primary === 'a' ? healthyValues(s) : {}) },
     ],
-    ['dead-primary', 'a write is on the primary alone', { keepsToItself: (s) => s.epoch === 3 }],
+    ['dead-primary', 'a write is not replicated', { keepsToItself: (s) => s.epoch === 3 }],
     [
       'level',
       'nodes change at different entries',
@@ -95,13 +96,14 @@ describe('R-OWN-2: each check finds what it is for, and nothing else does', () =
     ],
   ])('%s: %s', async (check, _flaw, flaws) => {
     const tried = await run(new SmallService(flaws));
-    expect(ended(tried, 'fails'), JSON.stringify(tried, undefined, 1)).toEqual([check]);
-    // No node is broken by the word of an adapter that is wrong about whole ones.
-    if (calm.includes(check)) expect(ended(tried, 'blocked')).toEqual(expect.arrayContaining(breaking));
-    else expect(ended(tried, 'blocked')).toEqual([]);
+    expect(namesWith(tried, 'fails'), JSON.stringify(tried, undefined, 1)).toEqual([check]);
+    // Disruptive checks must not rely on an adapter that misreports healthy nodes.
+    if (nondisruptive.includes(check))
+      expect(namesWith(tried, 'blocked')).toEqual(expect.arrayContaining(disruptive));
+    else expect(namesWith(tried, 'blocked')).toEqual([]);
   });
 
-  it('switchover: a replica does not follow, which is said so, and that it stays so', async () => {
+  it('switchover: reports a replica that does not follow the new primary', async () => {
     const says: Flaws['says'] = ({ id }, s) => (id === 'b' && s.epoch > 1 ? { upstream: known('a') } : {});
     const tried = await run(new SmallService({ says }));
     expect(tried.find((t) => t.name === 'switchover')).toMatchObject({
@@ -111,39 +113,46 @@ describe('R-OWN-2: each check finds what it is for, and nothing else does', () =
     });
   });
 
-  it('switchover: the epoch stays', async () => {
+  it('switchover: fails if the epoch does not increase', async () => {
     const tried = await run(new SmallService({ epochStays: true }));
-    expect(ended(tried, 'fails')).toEqual(['switchover']);
+    expect(namesWith(tried, 'fails')).toEqual(['switchover']);
   });
 });
 
-describe('R-OWN-2: what a test may do', () => {
-  it('every check holds for a service that has no flaw, and nothing is left', async () => {
+describe('R-OWN-2: side effects and cleanup', () => {
+  it('passes a correct service and cleans up', async () => {
     const service = new SmallService();
     const tried = await run(service);
-    expect(ended(tried, 'holds'), JSON.stringify(tried, undefined, 1)).toEqual([...calm, ...breaking]);
+    expect(namesWith(tried, 'holds'), JSON.stringify(tried, undefined, 1)).toEqual([
+      ...nondisruptive,
+      ...disruptive,
+    ]);
     expect(service.nodes.map((n) => n.state)).toEqual(['running', 'running', 'running']);
     expect(service.level.active).toBe('1');
     expect(service.holders.size).toBe(0);
   });
 
-  it('no node is touched unless it was allowed', async () => {
+  it('disrupts no node without --break-nodes', async () => {
     const service = new SmallService();
     const tried = await run(service, { breakNodes: false });
-    expect(ended(tried, 'holds')).toEqual(calm);
-    expect(ended(tried, 'not-tried')).toEqual([...breaking.toSpliced(2, 0, 'drain'), 'members', 'storage']);
+    expect(namesWith(tried, 'holds')).toEqual(nondisruptive);
+    expect(namesWith(tried, 'not-tried')).toEqual([
+      ...disruptive.toSpliced(2, 0, 'drain'),
+      'members',
+      'storage',
+    ]);
     expect(service).toMatchObject({ epoch: 1, level: { since: 0 } });
     expect(service.nodes.map((n) => n.pid)).toEqual([1, 2, 3]);
   });
 
-  it('a cluster that a run works on is refused', async () => {
+  it('rejects a cluster that a run has locked', async () => {
     const service = new SmallService();
     service.holders.set('b', { cluster: 'small', temporal: 'of a team', runId: 'run-1', since: 'noon' });
     await expect(run(service)).rejects.toMatchObject({ code: 'DATA_HELD' });
     expect(service.holders.size).toBe(1);
   });
 
-  it('who interrupts it gets everything back', async () => {
+  it('restores the cluster when interrupted', async () => {
     const service = new SmallService();
     const interrupt = new AbortController();
     const announce = (line: string): void => {
@@ -161,25 +170,25 @@ describe('R-OWN-2: what a test may do', () => {
       service.holders.set(id, { cluster: 'small', temporal, runId: 'adapter-test-1', since: 'noon' });
   };
 
-  it('what one that was killed has left broken is put back by the next one that may touch nodes', async () => {
+  it('recovers from a killed test, but only with --break-nodes', async () => {
     const service = new SmallService();
-    // More than any kernel gives out.
+    // This PID exceeds the kernel's maximum, so the process cannot exist.
     heldBy(service, 2 ** 30);
     service.node('b').state = 'frozen';
     service.node('c').state = 'dead';
     await expect(run(service, { breakNodes: false })).rejects.toMatchObject({ code: 'DATA_HELD' });
     expect(service.nodes.map((n) => n.state)).toEqual(['running', 'frozen', 'dead']);
-    expect(ended(await run(service), 'holds')).toEqual([...calm, ...breaking]);
+    expect(namesWith(await run(service), 'holds')).toEqual([...nondisruptive, ...disruptive]);
   });
 
-  it('two at once would break two nodes: the second is refused', async () => {
+  it('rejects a concurrent test, which could take down a second node', async () => {
     const service = new SmallService();
     heldBy(service, process.pid);
     await expect(run(service)).rejects.toMatchObject({ code: 'DATA_HELD' });
     expect(service.holders.size).toBe(3);
   });
 
-  it('a primary that is another one afterwards is told, and fails nothing', async () => {
+  it('reports a changed primary without failing', async () => {
     const tried = await run(new SmallService());
     expect(tried.at(-1)).toMatchObject({
       kind: 'not-put-back',
@@ -187,7 +196,7 @@ describe('R-OWN-2: what a test may do', () => {
     });
   });
 
-  it('what cannot be put back is told', async () => {
+  it('reports a node that cannot be restored', async () => {
     const tried = await run(new SmallService({ doesNotStart: 'c' }));
     expect(tried.find((t) => t.name === 'as-before')).toMatchObject({
       kind: 'fails',
@@ -206,6 +215,6 @@ it('R-OWN-2: a service that reports no process ID fails until the risk is acknow
     remedy: /--accept process-unproven/,
   });
   const tried = await run(service, { breakNodes: false, accept: ['process-unproven'] });
-  expect(ended(tried, 'fails')).toEqual([]);
-  expect(ended(tried, 'not-tried')).toContain('same-process');
+  expect(namesWith(tried, 'fails')).toEqual([]);
+  expect(namesWith(tried, 'not-tried')).toContain('same-process');
 });

@@ -3,7 +3,10 @@ import type { Step } from '../../../probe/journal.js';
 import { createBuckets, createLongest } from '../../../probe/pauses.js';
 import { ledgerOf, seeded, start } from '../../support/probe/simulated-probe.js';
 
-/** Steps of one client from short lines: `i 100`, `a 103` (ms after the start), `| 2` begins session 2. */
+/**
+ * Builds a client's journal from shorthand: `i 100` is an intent at 100 ms, `a 103` is its acknowledgment,
+ * and `| 2` starts session 2.
+ */
 function client(...lines: string[]): Step[] {
   const kinds = { i: 'intent', a: 'acknowledged', r: 'refused', u: 'unknown', e: 'end' } as const;
   let [session, seq] = [1, 0];
@@ -33,8 +36,8 @@ const ledger = (writers: Step[][], rest: Parameters<typeof ledgerOf>[1] = {}) =>
 
 const at = (ms: number): string => new Date(start + ms).toISOString();
 
-describe('R-PROOF-2: the longest gap over all clients, the longest wait of any one', () => {
-  test('a gap is the pause between two acknowledgements of any clients; a wait is that of one', async () => {
+describe('R-PROOF-2: write gaps and client waits', () => {
+  test('measures gaps across all clients and waits per client', async () => {
     const result = await ledger([
       client('i 0', 'a 5', 'i 10', 'r 20', 'i 30', 'u 300', 'i 310', 'a 320'),
       client('i 0', 'a 8', 'i 100', 'a 110', 'i 200', 'a 210'),
@@ -44,26 +47,26 @@ describe('R-PROOF-2: the longest gap over all clients, the longest wait of any o
     expect(result.longestWait).toEqual({ ms: 310, from: at(10), to: at(320), client: 'writer-0' });
   });
 
-  test('one client may hang while the others go on: a wait, and no gap', async () => {
+  test('records a wait but no gap if only one client hangs', async () => {
     const busy = Array.from({ length: 100 }, (_, n) => [`i ${n * 10}`, `a ${n * 10 + 2}`]).flat();
     const result = await ledger([client(...busy), client('i 0', 'a 900')]);
     expect(result.longestWait).toMatchObject({ ms: 900, client: 'writer-1' });
     expect(result.writeGaps[0]?.ms).toBe(10);
   });
 
-  test('an outage that was there from the start counts from the first attempt', async () => {
+  test('measures an initial outage from the first attempt', async () => {
     const result = await ledger([client('i 0', 'r 5', 'i 500', 'a 510')]);
     expect(result.writeGaps[0]).toEqual({ ms: 510, from: at(0), to: at(510) });
   });
 
-  test('an outage that outlasts the probe counts up to the last sign of life', async () => {
+  test("measures an ongoing outage up to the probe's last heartbeat", async () => {
     const writers = [client('i 0', 'a 5', 'i 10', 'u 3000')];
     const result = await ledger(writers, { seenAlive: new Map([[1, start + 4000]]) });
     expect(result.writeGaps[0]).toEqual({ ms: 3995, from: at(5), to: at(4000) });
     expect(result.longestWait?.ms).toBe(3990);
   });
 
-  test('clients that end one after the other when told to stop make no gap', async () => {
+  test('records no gap when clients shut down at different times', async () => {
     const result = await ledger([
       client('i 0', 'a 5', 'i 10', 'a 4900', 'e 4901'),
       client('i 0', 'a 6', 'i 12', 'a 15', 'e 16'),
@@ -72,7 +75,7 @@ describe('R-PROOF-2: the longest gap over all clients, the longest wait of any o
     expect(result.longestWait?.ms).toBe(4890);
   });
 
-  test('reads have gaps of their own', async () => {
+  test('measures read gaps separately', async () => {
     const reading = client('i 0', 'a 1', 'i 10', 'r 11', 'i 700', 'a 701');
     const result = await ledger([client('i 0', 'a 5')], { reading });
     expect(result.reads).toBe(2);
@@ -80,7 +83,7 @@ describe('R-PROOF-2: the longest gap over all clients, the longest wait of any o
     expect(result.writeGaps[0]?.ms).toBe(696);
   });
 
-  test('the twenty longest are kept, the longest first', () => {
+  test('keeps the 20 longest gaps in descending order', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const random = seeded(seed);
       const longest = createLongest();
@@ -94,7 +97,7 @@ describe('R-PROOF-2: the longest gap over all clients, the longest wait of any o
     }
   });
 
-  test('for any interleaving the gaps are those of all acknowledgements in order', async () => {
+  test('derives gaps from the sorted acknowledgments for any interleaving', async () => {
     for (let seed = 1; seed <= 40; seed++) {
       const random = seeded(seed);
       const writers = Array.from({ length: 1 + Math.floor(random() * 6) }, () => {
@@ -123,10 +126,10 @@ describe('R-PROOF-2: the longest gap over all clients, the longest wait of any o
   });
 });
 
-describe('R-SAGA-1: a probe that died and was started again', () => {
+describe('R-SAGA-1: a probe that crashed and was restarted', () => {
   const writers = [client('i 0', 'a 5', 'i 10', '| 2', 'i 9000', 'a 9005', 'e 9010')];
 
-  test('the time without it is reported as not observed, and is no gap', async () => {
+  test('reports its downtime as unobserved instead of as a gap', async () => {
     const result = await ledger(writers, {
       seenAlive: new Map([
         [1, start + 200],
@@ -147,12 +150,12 @@ describe('R-SAGA-1: a probe that died and was started again', () => {
     expect(seconds).toEqual([at(0), at(9000)]);
   });
 
-  test('a wait does not reach over it', async () => {
+  test('does not extend a wait across the restart', async () => {
     const hung = [client('i 0', 'r 5', '| 2', 'i 9000', 'a 9005')];
     expect((await ledger(hung)).longestWait?.ms).toBe(5);
   });
 
-  test('when it died for good, the rest up to its stop is not observed', async () => {
+  test('reports the remaining time as unobserved if it never restarts', async () => {
     const died = [client('i 0', 'a 5', 'i 10')];
     const result = await ledger(died, { seenAlive: new Map([[1, start + 250]]), until: start + 60_000 });
     expect(result.unobserved).toEqual([{ ms: 59_750, from: at(250), to: at(60_000) }]);
@@ -160,7 +163,7 @@ describe('R-SAGA-1: a probe that died and was started again', () => {
     expect((await ledger(died, { until: start + 60_000, running: true })).unobserved).toEqual([]);
   });
 
-  test('a wall clock that went back in between changes no gap', async () => {
+  test('is not affected by the clock moving backward between sessions', async () => {
     const result = await ledger([client('i 5000', 'a 5005', '| 2', 'i 100', 'a 104', 'i 110', 'a 112')], {
       until: start + 112,
     });
@@ -169,8 +172,8 @@ describe('R-SAGA-1: a probe that died and was started again', () => {
   });
 });
 
-describe('R-PROOF-2: the record by seconds', () => {
-  test('seconds in which nothing was answered are there, with zeros', async () => {
+describe('R-PROOF-2: per-second buckets', () => {
+  test('includes empty buckets for seconds without responses', async () => {
     const result = await ledger([client('i 100', 'a 110', 'i 120', 'u 2500', 'i 3200', 'a 3300')]);
     expect(result.buckets).toEqual([
       { at: at(0), acknowledged: 1, failed: 0, longestGapMs: 10 },
@@ -180,7 +183,7 @@ describe('R-PROOF-2: the record by seconds', () => {
     ]);
   });
 
-  test('a day is at most a thousand buckets, and none of its events is missing', () => {
+  test('merges a day into at most 1,000 buckets without losing events', () => {
     const buckets = createBuckets();
     for (let second = 0; second < 86_400; second++) {
       buckets.acknowledged(start + second * 1000);

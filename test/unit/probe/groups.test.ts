@@ -4,7 +4,7 @@ import { ledgerOf, seeded, start } from '../../support/probe/simulated-probe.js'
 
 const every = 10;
 
-/** A client that tries every 10 ms, and is refused after `from` and before `to`. */
+/** Builds the journal of a client that writes every 10 ms and is refused between `from` and `to`. */
 const client = (until: number, { from, to } = { from: 0, to: 0 }): Step[] =>
   Array.from({ length: until / every + 1 }, (_, i): Step[] => {
     const step = { session: 1, seq: i + 1, at: start + i * every };
@@ -15,9 +15,9 @@ const client = (until: number, { from, to } = { from: 0, to: 0 }): Step[] =>
     ];
   }).flat();
 
-describe('R-OWN-3: a shard that is dark for five seconds is five seconds, not an average', () => {
+describe('R-OWN-3: outages are measured per shard instead of averaged', () => {
   test.each(Array.from({ length: 20 }, (_, i) => i + 1))(
-    'seed %i: each has its own outage, and no other',
+    'seed %i: each shard reports only its own outage',
     async (seed) => {
       const random = seeded(seed);
       const below = (n: number): number => Math.floor(random() * n);
@@ -49,13 +49,13 @@ describe('R-OWN-3: a shard that is dark for five seconds is five seconds, not an
       for (const [i, group] of (ledger.groups ?? []).entries()) {
         const own = writers.filter((_, w) => w % groups.length === i);
         const acknowledged = own.flat().filter((s) => s.kind === 'acknowledged').length;
-        // Nothing is read back here: all of them are lost.
+        // This test reads nothing back, so every write counts as lost.
         expect(group).toMatchObject({ writers: own.length, acknowledged, lost: acknowledged });
       }
     },
   );
 
-  test('a hundred shards fit into the state of a run', async () => {
+  test('keeps the results of 100 shards small enough for the run state', async () => {
     const groups = Array.from({ length: 100 }, (_, i) => `shard-${i}`);
     const clients = groups.map(() => client(300));
     const ledger = await ledgerOf(clients, { groups, readings: clients });

@@ -22,15 +22,15 @@ async function operations(writers: Step[][], reading: Step[] = [], registers = 3
   return found;
 }
 
-describe('R-PROOF-2: the history of the writes and reads of the probe', () => {
-  test('a write lasts from its intent to its acknowledgement, on the register of its writer, in µs', async () => {
+describe("R-PROOF-2: the probe's operation history", () => {
+  test("records a write on its writer's register, from intent to acknowledgment, in µs", async () => {
     const write = [step('intent', 1, 10.125), step('acknowledged', 1, 12.5), step('end', 0, 13)];
     expect(await operations([[], [], [], [], write])).toEqual([
       { client: 4, register: 1, kind: 'write', value: '4:1', call: 10_125, return: 12_500 },
     ]);
   });
 
-  test('without an answer or an outcome it is open-ended, refused it is not in it', async () => {
+  test('leaves writes with unknown outcomes open-ended and omits refused writes', async () => {
     const writes = [
       step('intent', 1, 1),
       step('unknown', 1, 2),
@@ -50,7 +50,7 @@ describe('R-PROOF-2: the history of the writes and reads of the probe', () => {
     ]);
   });
 
-  test('reads go round the registers; one that failed, or was not written down, is not in it', async () => {
+  test('rotates reads across registers and omits failed or unrecorded reads', async () => {
     const reading = [
       step('intent', 1, 1),
       step('acknowledged', 1, 2, { saw: '4:9' }),
@@ -70,19 +70,19 @@ describe('R-PROOF-2: the history of the writes and reads of the probe', () => {
   });
 });
 
-describe('R-SAGA-1: one clock for all sessions of the probe', () => {
+describe('R-SAGA-1: a monotonic clock across probe sessions', () => {
   const times = (steps: Step[]): number[] => {
     const clock = createSessionClock();
     for (const s of steps) clock.addStep(s);
     return steps.map(clock.timeOf);
   };
 
-  test('as they are when the wall clock went on', () => {
+  test('keeps timestamps if the wall clock only advanced', () => {
     const steps = [step('intent', 1, 10), step('intent', 2, 900, { session: 2 })];
     expect(times(steps)).toEqual([10, 900]);
   });
 
-  test('a wall clock that was put back makes no session earlier than the one before, nor shorter', () => {
+  test('preserves session order and duration if the wall clock moved backward', () => {
     const steps = [
       step('intent', 1, 5000),
       step('acknowledged', 1, 5010),

@@ -27,7 +27,10 @@ async function steps(size?: number): Promise<Step[]> {
 
 const short = (read: Step[]): string[] => read.map((s) => `${s.session} ${s.kind} ${s.seq}`);
 
-/** Two acknowledged writes and one whose answer did not come before the process died. */
+/**
+ * Writes the journal of a probe that crashed during its third write, after one acknowledgment and one
+ * refusal.
+ */
 function diedInThird(): void {
   const journal = openJournal(path, 1, 1000);
   for (const kind of ['acknowledged', 'refused'] as const) {
@@ -38,7 +41,7 @@ function diedInThird(): void {
 }
 const beforeThird = ['1 intent 1', '1 acknowledged 1', '1 intent 2', '1 refused 2'];
 
-test('a line is read as it was written, and never when its end is missing', () => {
+test('parses every formatted line and rejects truncated lines', () => {
   const entries: JournalEntry[] = [
     { kind: 'session', session: 3, next: 18, at: 1763700000000.125 },
     { kind: 'intent', seq: 1, at: 1763700000000.125 },
@@ -56,15 +59,15 @@ test('a line is read as it was written, and never when its end is missing', () =
   }
 });
 
-describe('R-PROOF-2: every attempt is in the journal before its outcome is known', () => {
-  test('an intent is in the file as soon as it has a number', async () => {
+describe('R-PROOF-2: attempts are journaled before their outcome is known', () => {
+  test('writes an intent to the file before returning its sequence number', async () => {
     const journal = openJournal(path, 1, 1000);
     expect(journal.intent(1001)).toBe(1);
     expect(short(await steps())).toEqual(['1 intent 1']);
     journal.close();
   });
 
-  test('the next process goes on with the next number, also when the last write has no outcome', async () => {
+  test('continues the sequence after a restart, even if the last write has no outcome', async () => {
     diedInThird();
     const journal = openJournal(path, 2, 2000);
     expect(journal.intent(2001)).toBe(4);
@@ -80,7 +83,7 @@ describe('R-PROOF-2: every attempt is in the journal before its outcome is known
     ]);
   });
 
-  test('a journal longer than what is read of its end goes on with the right number', () => {
+  test('continues the sequence of a journal that is longer than the scanned tail', () => {
     const first = openJournal(path, 1, 1000);
     for (let i = 0; i < 1000; i++) first.outcome('acknowledged', first.intent(1001), 1002);
     first.close();
@@ -90,8 +93,8 @@ describe('R-PROOF-2: every attempt is in the journal before its outcome is known
   });
 });
 
-describe('R-PROOF-2: what a read of a register saw is kept with it', () => {
-  /** Reads of three registers, the last of which the process did not live to write down. */
+describe('R-PROOF-2: register reads are journaled with their values', () => {
+  /** Writes a journal of four reads, three of which returned a value. */
   function diedInRead(): void {
     const journal = openJournal(path, 1, 1000);
     journal.outcome('acknowledged', journal.intent(1001), 1002, '3:17');
@@ -102,7 +105,7 @@ describe('R-PROOF-2: what a read of a register saw is kept with it', () => {
   }
   const saws = (read: Step[]) => read.filter((s) => s.kind === 'acknowledged').map((s) => s.saw);
 
-  test('beside lines without it', async () => {
+  test('mixes lines with and without values', async () => {
     diedInThird();
     const journal = openJournal(path, 2, 2000);
     journal.outcome('acknowledged', journal.intent(2001), 2002, '0:1');
@@ -111,7 +114,7 @@ describe('R-PROOF-2: what a read of a register saw is kept with it', () => {
     expect(await readFile(path, 'utf8')).toContain('\na 4 2002.000 0:1;\n');
   });
 
-  test('wherever it is cut off, nothing is seen that was not', async () => {
+  test('never returns a partial value from a truncated journal', async () => {
     diedInRead();
     const whole = await readFile(path, 'utf8');
     const lines = ['a 1 1002.000 3:17;', 'a 2 1004.000 -;', 'a 4 1008.000 12:345;'];
@@ -126,15 +129,15 @@ describe('R-PROOF-2: what a read of a register saw is kept with it', () => {
       const journal = openJournal(path, 2, 2000);
       journal.outcome('acknowledged', journal.intent(2001), 2002, '0:9');
       journal.close();
-      // Only the line end was missing, and the next session has set it.
+      // If only the newline was missing, the next session added it and completed the line.
       expect(saws(await steps())).toEqual([...kept(''), '0:9']);
       await rm(path);
     }
   });
 });
 
-describe('R-SAGA-1: a probe killed in the middle of a line', () => {
-  test('wherever it is cut off: no acknowledgement is made up, no number is used twice, it can be read', async () => {
+describe('R-SAGA-1: a probe killed while writing a line', () => {
+  test('recovers from any truncation without false acknowledgments or reused numbers', async () => {
     diedInThird();
     const whole = await readFile(path, 'utf8');
     for (let size = 0; size <= whole.length; size++) {
@@ -151,14 +154,14 @@ describe('R-SAGA-1: a probe killed in the middle of a line', () => {
       const sent = after.filter((s) => s.kind === 'intent').map((s) => s.seq);
       expect(sent).toEqual(sent.map((_, i) => i + 1));
       expect(sent.at(-1)).toBe(seq);
-      // An intent of which even one byte was written may have been sent.
+      // A partially written intent counts as possibly sent.
       const begun = [...whole.slice(0, size).matchAll(/^i/gm)].length;
       expect(sent).toHaveLength(begun + 1);
       await rm(path);
     }
   });
 
-  test('twice in a row, the second time in its first line', async () => {
+  test('recovers from a second crash during the session header', async () => {
     diedInThird();
     await truncate(path, (await stat(path)).size - 4);
     await appendFile(path, '\ns 2 4 20');
@@ -168,7 +171,7 @@ describe('R-SAGA-1: a probe killed in the middle of a line', () => {
     expect(short(await steps())).toEqual([...beforeThird, '1 intent 3', '3 intent 4']);
   });
 
-  test('a prefix of a journal that is being written is read as if the rest were not there', async () => {
+  test('reads only the requested prefix of a growing journal', async () => {
     diedInThird();
     const { size } = await stat(path);
     await appendFile(path, 'a 3 1004.000;\n');
@@ -176,36 +179,36 @@ describe('R-SAGA-1: a probe killed in the middle of a line', () => {
   });
 });
 
-describe('R-PROOF-2: nothing is claimed from a journal that is not what the probe writes', () => {
+describe('R-PROOF-2: corrupt journals are rejected', () => {
   const s = 's 1 1 1000.000;\n';
   test.each([
-    ['text of another kind', 'hello\n'],
-    ['text of another kind at the end', `${s}i 1 1001.000;\nhello\n`],
-    ['zeros, as a file system leaves them', `${s}\0\0\0\0\n`],
-    ['a line cut off in the middle', `${s}i 1 10\na 1 1002.000;\n`],
-    ['a whole line cut off at the end', `${s}i 1 10\n`],
+    ['unrelated text', 'hello\n'],
+    ['unrelated text at the end', `${s}i 1 1001.000;\nhello\n`],
+    ['zero bytes left by a file system crash', `${s}\0\0\0\0\n`],
+    ['a truncated line in the middle', `${s}i 1 10\na 1 1002.000;\n`],
+    ['a truncated last line with a newline', `${s}i 1 10\n`],
     ['an outcome without an intent', `${s}a 1 1001.000;\n`],
     ['an outcome of another intent', `${s}i 1 1001.000;\na 2 1001.000;\n`],
     ['two outcomes', `${s}i 1 1001.000;\na 1 1001.000;\nr 1 1001.000;\n`],
     ['a missing number', `${s}i 1 1001.000;\na 1 1001.000;\ni 3 1001.000;\n`],
     ['a number used twice', `${s}i 1 1001.000;\na 1 1001.000;\ni 1 1001.000;\n`],
-    ['two intents at once', `${s}i 1 1001.000;\ni 2 1001.000;\n`],
+    ['two pending intents', `${s}i 1 1001.000;\ni 2 1001.000;\n`],
     ['no session', 'i 1 1001.000;\n'],
-    ['a session that starts elsewhere', `${s}i 1 1001.000;\ns 2 9 1001.000;\n`],
-    ['a session that was before', `${s}s 1 1 1001.000;\n`],
+    ['a session with the wrong first number', `${s}i 1 1001.000;\ns 2 9 1001.000;\n`],
+    ['a repeated session', `${s}s 1 1 1001.000;\n`],
   ])('%s', async (_, text) => {
     await writeFile(path, text);
     await expect(steps()).rejects.toMatchObject({ code: 'PROBE_FAILED' });
   });
 
-  test('a journal that has become shorter', async () => {
+  test('a journal that has shrunk', async () => {
     diedInThird();
     const { size } = await stat(path);
     await truncate(path, 20);
     await expect(steps(size)).rejects.toMatchObject({ code: 'PROBE_FAILED' });
   });
 
-  test('an end that cannot be understood is not written over', async () => {
+  test('an unparsable tail, which is left unchanged', async () => {
     await writeFile(path, 'hello\n');
     expect(() => openJournal(path, 2, 2000)).toThrow(expect.objectContaining({ code: 'PROBE_FAILED' }));
     expect(await readFile(path, 'utf8')).toBe('hello\n');

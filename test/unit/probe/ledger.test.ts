@@ -12,8 +12,8 @@ async function run(fault: (key: ProbeKey) => Fault, size = { writers: 4, writes:
   return { store, journals, readBack, ledger: await ledgerOf(journals, { readBack }) };
 }
 
-describe('R-PROOF-2: acknowledged, lost, unknown, resurrected', () => {
-  test('without faults every acknowledged write is found', async () => {
+describe('R-PROOF-2: counting acknowledged, lost, unknown and resurrected writes', () => {
+  test('finds every acknowledged write if there are no faults', async () => {
     const { ledger } = await run(() => 'none');
     expect(ledger).toMatchObject({
       acknowledged: 200,
@@ -25,7 +25,7 @@ describe('R-PROOF-2: acknowledged, lost, unknown, resurrected', () => {
     });
   });
 
-  test('control: one acknowledged write that is dropped is found in 10 of 10 runs, by its key', async () => {
+  test('control: identifies a single dropped write in 10 of 10 runs', async () => {
     let found = 0;
     for (let seed = 1; seed <= 10; seed++) {
       const random = seeded(seed);
@@ -43,29 +43,29 @@ describe('R-PROOF-2: acknowledged, lost, unknown, resurrected', () => {
   });
 
   test.each([
-    ['an answer that comes too late is unknown though the write is there', 'late', { unknown: 1 }],
-    ['an answer that never comes is unknown though the write is not there', 'vanish', { unknown: 1 }],
-    ['a refused write that is not there counts nowhere', 'refuse', {}],
-    ['a refused write that is there is resurrected', 'keep-refused', { resurrected: 1 }],
-    ['a write that is there twice counts once', 'twice', { acknowledged: 200 }],
+    ['counts a stored write with a late response as unknown', 'late', { unknown: 1 }],
+    ['counts a missing write without a response as unknown', 'vanish', { unknown: 1 }],
+    ['ignores a refused write that was not stored', 'refuse', {}],
+    ['counts a refused but stored write as resurrected', 'keep-refused', { resurrected: 1 }],
+    ['counts a duplicated write once', 'twice', { acknowledged: 200 }],
   ] as const)('%s', async (_, fault, expected) => {
     const { ledger } = await run((key) => (key.writer === 1 && key.seq === 20 ? fault : 'none'));
     expect(ledger).toMatchObject({ acknowledged: 199, lost: 0, unknown: 0, resurrected: 0, ...expected });
   });
 
-  test('an intent without an outcome is unknown, whether it is there or not', async () => {
+  test('counts an intent without an outcome as unknown', async () => {
     const { journals, readBack } = await run(() => 'none');
     const cut = journals.map((steps, i) => (i < 2 ? steps.slice(0, -1) : steps));
     expect(await ledgerOf(cut, { readBack })).toMatchObject({ acknowledged: 198, unknown: 2, lost: 0 });
   });
 
-  test('of many lost keys a hundred are named', async () => {
+  test('lists at most 100 lost keys', async () => {
     const { ledger } = await run(() => 'drop');
     expect(ledger.lost).toBe(200);
     expect(ledger.lostKeys).toHaveLength(100);
   });
 
-  test('for any mixture of faults the counts are those of the store', async () => {
+  test("matches the store's counts for any mix of faults", async () => {
     for (let seed = 1; seed <= 60; seed++) {
       const random = seeded(seed);
       const pick = (): Fault => faults[Math.floor(random() * faults.length)] ?? 'none';
@@ -90,8 +90,8 @@ describe('R-PROOF-2: acknowledged, lost, unknown, resurrected', () => {
   });
 });
 
-describe('R-PROOF-2: what the ledger does not claim', () => {
-  test('keys in the cluster that no journal knows: the journal is not complete', async () => {
+describe('R-PROOF-2: incomplete or unrelated data', () => {
+  test('fails if the cluster has keys that are not in any journal', async () => {
     const { journals, readBack } = await run(() => 'none');
     const shorter = journals.map((steps, i) => (i === 0 ? steps.slice(0, -2) : steps));
     await expect(ledgerOf(shorter, { readBack })).rejects.toMatchObject({
@@ -100,13 +100,13 @@ describe('R-PROOF-2: what the ledger does not claim', () => {
     });
   });
 
-  test('of a probe that still runs the later keys are no sign of that', async () => {
+  test('tolerates newer keys while the probe is running', async () => {
     const { journals, readBack } = await run(() => 'none');
     const prefix = journals.map((steps) => steps.slice(0, 40));
     expect(await ledgerOf(prefix, { readBack, running: true })).toMatchObject({ acknowledged: 80, lost: 0 });
   });
 
-  test('keys of another run are not counted', async () => {
+  test('ignores the keys of another run', async () => {
     const { journals, readBack } = await run(() => 'none');
     async function* withOthers() {
       for await (const key of readBack()) yield { ...key, runId: key.seq === 1 ? 'run-2' : runId };
@@ -114,7 +114,7 @@ describe('R-PROOF-2: what the ledger does not claim', () => {
     expect((await ledgerOf(journals, { readBack: withOthers })).lost).toBe(4);
   });
 
-  test('a read back that fails in the middle gives no ledger', async () => {
+  test('fails if reading back is interrupted', async () => {
     const { journals, readBack } = await run(() => 'none');
     async function* broken() {
       for await (const key of readBack()) {
@@ -125,10 +125,10 @@ describe('R-PROOF-2: what the ledger does not claim', () => {
     await expect(ledgerOf(journals, { readBack: broken })).rejects.toThrow('connection lost');
   });
 
-  test('the cluster is asked only after the journals have been read to their end', async () => {
+  test('queries the cluster only after reading all journals', async () => {
     const { journals, readBack } = await run(() => 'none');
     const order: string[] = [];
-    async function* told() {
+    async function* trackedReadBack() {
       order.push('read back');
       yield* readBack();
     }
@@ -141,7 +141,7 @@ describe('R-PROOF-2: what the ledger does not claim', () => {
         },
       })),
     );
-    await ledgerOf(watched, { readBack: told, until: 0 });
+    await ledgerOf(watched, { readBack: trackedReadBack, until: 0 });
     expect(order.lastIndexOf('journal')).toBeLessThan(order.indexOf('read back') + 1);
     expect(order.filter((o) => o === 'read back')).toHaveLength(1);
   });

@@ -32,7 +32,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await runner().stop(runId, ctx);
   const pid = (await latestSession(layout))?.pid;
-  if (pid !== undefined) await gone(pid);
+  if (pid !== undefined) await waitForExit(pid);
   await rm(directory, { recursive: true, force: true, maxRetries: 10 });
   delete process.env['FAKE_STORE'];
 });
@@ -63,13 +63,13 @@ const start = (rest?: Partial<ProbeRunnerDependencies>) => runner(rest).start(cl
 const stop = () => runner().stop(runId, ctx);
 const ledger = () => runner().ledger(cluster, runId, ctx);
 
-async function living() {
+async function liveSession() {
   const session = await latestSession(layout);
   if (session?.state !== 'alive') throw new Error('no probe lives');
   return session;
 }
 
-async function gone(pid: number): Promise<void> {
+async function waitForExit(pid: number): Promise<void> {
   for (let i = 0; i < 4000; i++) {
     if (!(await processFacts(pid))) return;
     await sleep(25);
@@ -86,20 +86,20 @@ async function failureOf(promise: Promise<unknown>): Promise<RollgateError> {
   throw error;
 }
 
-/** Wait until the ledger of the run in progress shows it. */
-async function shown(holds: (ledger: WriteLedger) => boolean): Promise<void> {
+/** Polls the ledger of the running probe until the condition is met. */
+async function waitForLedger(holds: (ledger: WriteLedger) => boolean): Promise<void> {
   while (!holds(await ledger())) await sleep(25);
 }
 
 const create = (name: string) => writeFile(join(directory, name), '');
 const remove = (name: string) => rm(join(directory, name));
 
-describe('R-PROOF-2: the probe writes in a process of its own', () => {
-  test('start returns when a write is acknowledged; after stop the ledger is complete', async () => {
+describe('R-PROOF-2: the probe process', () => {
+  test('starts writing in a separate process and leaves a complete ledger', async () => {
     await start();
-    const { pid } = await living();
+    const { pid } = await liveSession();
     expect(pid).not.toBe(process.pid);
-    await shown((l) => l.acknowledged > 30 && l.reads > 10);
+    await waitForLedger((l) => l.acknowledged > 30 && l.reads > 10);
     await stop();
     expect(await processFacts(pid)).toBeUndefined();
     const result = await ledger();
@@ -113,7 +113,7 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
     }
   });
 
-  test('stop is idempotent, and fine when nothing runs or ever ran', async () => {
+  test('can be stopped repeatedly, even if it never started', async () => {
     await stop();
     expect(await readdir(directory)).toEqual([]);
     await start();
@@ -122,18 +122,18 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
     expect((await ledger()).lost).toBe(0);
   });
 
-  test('a ledger of a run in progress is that of a prefix, with nothing lost', async () => {
+  test('provides a partial ledger without false losses while running', async () => {
     await start();
     const first = await ledger();
-    await shown((l) => l.acknowledged > first.acknowledged);
+    await waitForLedger((l) => l.acknowledged > first.acknowledged);
     const second = await ledger();
     expect(first.lost + second.lost).toBe(0);
   });
 
-  test('control: writes that are acknowledged and dropped are found', async () => {
+  test('control: detects acknowledged writes that were dropped', async () => {
     await start();
     await create('drop');
-    await shown((l) => l.lost > 10);
+    await waitForLedger((l) => l.lost > 10);
     await remove('drop');
     await stop();
     const result = await ledger();
@@ -141,18 +141,18 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
     expect(result.lostKeys[0]).toMatch(/^run-1\/\d\/\d+$/);
   });
 
-  test('an outage is a gap of its length, for writes and reads', async () => {
+  test('reports an outage as write and read gaps of the same length', async () => {
     const began = performance.now();
     await start();
     await create('outage');
-    await shown(
+    await waitForLedger(
       (l) =>
         [l.writeGaps, l.readGaps].every((gaps) => (gaps[0]?.ms ?? 0) > 1000) &&
         l.buckets.reduce((sum, b) => sum + b.failed, 0) > 20,
     );
     const before = await ledger();
     await remove('outage');
-    await shown((l) => l.acknowledged > before.acknowledged + 30);
+    await waitForLedger((l) => l.acknowledged > before.acknowledged + 30);
     await stop();
     const took = performance.now() - began;
     const result = await ledger();
@@ -165,7 +165,7 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
     expect(result.buckets.reduce((sum, b) => sum + b.failed, 0)).toBeGreaterThan(20);
   });
 
-  test('a client that never answers is replaced, and its write is unknown', async () => {
+  test('replaces a hung client and counts its write as unknown', async () => {
     await start();
     await create('hang');
     await sleep(2000);
@@ -179,7 +179,7 @@ describe('R-PROOF-2: the probe writes in a process of its own', () => {
   });
 });
 
-describe('R-OWN-3: each shard has writers, a reader and gaps of its own', () => {
+describe('R-OWN-3: each shard has its own writers, reader and gaps', () => {
   const sharded: ClusterSpec = {
     ...cluster,
     nodes: ['a', 'b', 'c'].flatMap((group) => cluster.nodes.map((n) => ({ ...n, id: `${group}1`, group }))),
@@ -188,21 +188,21 @@ describe('R-OWN-3: each shard has writers, a reader and gaps of its own', () => 
     runner(rest).start(sharded, runId, { ...options, writers: 1 }, ctx);
   const of = (l: WriteLedger, id: string) => l.groups?.find((g) => g.id === id);
 
-  test('one that is dark has the gap, one that drops writes has the loss, and the others have neither', async () => {
+  test('attributes an outage and lost writes only to the affected shards', async () => {
     await begin();
     await create('outage-b');
     await create('drop-c');
-    await shown(
+    await waitForLedger(
       (l) =>
         (of(l, 'b')?.writeGaps[0]?.ms ?? 0) > 1500 && (of(l, 'b')?.readGaps[0]?.ms ?? 0) > 1500 && l.lost > 0,
     );
     await stop();
     const result = await ledger();
-    const dark = of(result, 'b')?.writeGaps[0];
-    expect(result.writeGaps[0]).toEqual({ ...dark, group: 'b' });
+    const outage = of(result, 'b')?.writeGaps[0];
+    expect(result.writeGaps[0]).toEqual({ ...outage, group: 'b' });
     expect(result.readGaps[0]?.group).toBe('b');
     expect(result.longestWait).toMatchObject({ client: 'writer-1', group: 'b' });
-    for (const id of ['a', 'c']) expect(of(result, id)?.writeGaps[0]?.ms).toBeLessThan(dark?.ms ?? 0);
+    for (const id of ['a', 'c']) expect(of(result, id)?.writeGaps[0]?.ms).toBeLessThan(outage?.ms ?? 0);
     expect(result.writers).toBe(3);
     expect(result.groups?.map((g) => [g.id, g.writers, g.lost])).toEqual([
       ['a', 1, 0],
@@ -211,10 +211,10 @@ describe('R-OWN-3: each shard has writers, a reader and gaps of its own', () => 
     ]);
   });
 
-  test('the probe does not count as writing while one takes no write, and says which', async () => {
+  test('is not ready until every shard accepts a write, and names the failing shard', async () => {
     await create('outage-b');
     let error: RollgateError;
-    // The first time it may not have begun to write.
+    // The first attempt may time out before the probe starts writing.
     do error = await failureOf(begin({ readyWithinMs: 300 }));
     while (!error.message.includes('by shard '));
     expect(error.message).toContain('no write was acknowledged by shard b within 300 ms');
@@ -222,12 +222,12 @@ describe('R-OWN-3: each shard has writers, a reader and gaps of its own', () => 
     await begin();
   });
 
-  test('in the history each read has the register that it was made of, in its own shard', async () => {
+  test('assigns each read to the correct register of its shard', async () => {
     process.env['FAKE_REGISTERS'] = '6';
     await runner()
       .start(sharded, runId, { ...options, writers: 6 }, ctx)
       .finally(() => delete process.env['FAKE_REGISTERS']);
-    await shown((l) => l.reads > 60);
+    await waitForLedger((l) => l.reads > 60);
     await stop();
     const seen: Operation[] = [];
     const connect = () => expect.unreachable('only the process connects');
@@ -238,13 +238,13 @@ describe('R-OWN-3: each shard has writers, a reader and gaps of its own', () => 
         return { verdict: 'unchecked', operations: seen.length, registers };
       },
     }).ledger(sharded, runId, ctx);
-    // Client 6 is the first reader; writer w alone sets register w.
+    // Client 6 is the first reader. Only writer w sets register w.
     expect(new Set(seen.map((o) => `${o.client} ${o.register} ${o.value.split(':')[0]}`))).toEqual(
       new Set(['6 0 0', '6 3 3', '7 1 1', '7 4 4', '8 2 2', '8 5 5']),
     );
   });
 
-  test('R-KEEP-2: journals that were begun without groups go on without them', async () => {
+  test('R-KEEP-2: continues journals without groups in their original format', async () => {
     const connect = () => expect.unreachable('only the process connects');
     await begin({ system: () => ({ probe: { ...facet, connect } }) });
     await stop();
@@ -259,24 +259,24 @@ describe('R-OWN-3: each shard has writers, a reader and gaps of its own', () => 
   });
 });
 
-describe('R-SAGA-1: adopted, started again, ended', () => {
-  test('start again adopts the living one, from another worker too, and in the middle of an outage', async () => {
+describe('R-SAGA-1: adopting, restarting and stopping the probe', () => {
+  test('adopts a running probe, even from another worker or during an outage', async () => {
     await start();
-    const { pid } = await living();
+    const { pid } = await liveSession();
     await create('outage');
     await Promise.all([start(), start()]);
-    expect((await living()).pid).toBe(pid);
+    expect((await liveSession()).pid).toBe(pid);
     await remove('outage');
   });
 
-  test('a worker with another directory of its own goes on with it where it is', async () => {
+  test('lets a worker with a different directory use the existing probe', async () => {
     const place = await start();
-    const { pid } = await living();
+    const { pid } = await liveSession();
     const other = runner({ directory: join(directory, 'elsewhere') });
     expect(await other.start(cluster, runId, { ...options, place }, ctx)).toEqual(place);
-    // Also one that takes over from a worker that has died in the middle of its start.
+    // This also applies to a worker that takes over after a crash during the start.
     expect(await other.start(cluster, runId, options, { ...ctx, resumed: { place } })).toEqual(place);
-    expect((await living()).pid).toBe(pid);
+    expect((await liveSession()).pid).toBe(pid);
     await other.stop(runId, ctx, place);
     expect(await processFacts(pid)).toBeUndefined();
     expect(await other.ledger(cluster, runId, ctx, place)).toMatchObject({ lost: 0 });
@@ -284,22 +284,22 @@ describe('R-SAGA-1: adopted, started again, ended', () => {
     await expect(other.stop(runId, ctx, far)).rejects.toMatchObject({ code: 'PROBE_FAILED' });
   });
 
-  test('several starts at once make one probe', async () => {
+  test('creates one probe for concurrent starts', async () => {
     await Promise.all([start(), start(), start()]);
-    const { pid } = await living();
+    const { pid } = await liveSession();
     await sleep(500);
-    expect((await living()).pid).toBe(pid);
+    expect((await liveSession()).pid).toBe(pid);
     expect((await readdir(layout.sessions)).filter((n) => n.endsWith('.json'))).toEqual(['1.json']);
     await stop();
     expect((await ledger()).lost).toBe(0);
   });
 
-  test('killed and started again it goes on with the next numbers; the time between is not observed', async () => {
+  test('continues the sequence after a kill and reports the downtime as unobserved', async () => {
     await start();
     for (let round = 0; round < 3; round++) {
-      const { pid } = await living();
+      const { pid } = await liveSession();
       process.kill(pid, 'SIGKILL');
-      await gone(pid);
+      await waitForExit(pid);
       await sleep(1000);
       await start();
     }
@@ -316,11 +316,11 @@ describe('R-SAGA-1: adopted, started again, ended', () => {
     expect(new Set(keys).size).toBe(keys.length);
   });
 
-  test('a probe that died and was not started again: the rest of the run is reported as not observed', async () => {
+  test('reports the rest of the run as unobserved if the probe is not restarted', async () => {
     await start();
-    const { pid } = await living();
+    const { pid } = await liveSession();
     process.kill(pid, 'SIGKILL');
-    await gone(pid);
+    await waitForExit(pid);
     await sleep(1000);
     await stop();
     const result = await ledger();
@@ -329,7 +329,7 @@ describe('R-SAGA-1: adopted, started again, ended', () => {
     expect(result.lost).toBe(0);
   });
 
-  test('a process that has got the id of a dead probe is not taken for it, nor ended', async () => {
+  test("neither adopts nor kills a process that reuses a dead probe's PID", async () => {
     await start();
     await stop();
     const claim = join(layout.sessions, '1.json');
@@ -338,12 +338,12 @@ describe('R-SAGA-1: adopted, started again, ended', () => {
     expect((await latestSession(layout))?.state).toBe('gone');
     await stop();
     await start();
-    expect((await living()).session).toBe(2);
+    expect((await liveSession()).session).toBe(2);
   });
 
-  test('one that does not listen is killed, and its journal counts', async () => {
+  test('kills an unresponsive probe and still uses its journal', async () => {
     await start();
-    const { pid } = await living();
+    const { pid } = await liveSession();
     await sleep(200);
     process.kill(pid, 'SIGSTOP');
     await stop();
@@ -353,31 +353,31 @@ describe('R-SAGA-1: adopted, started again, ended', () => {
 
   test.each([
     ['the stop file appears', () => writeFile(layout.stop, '')],
-    ['its lease runs out', () => writeFile(layout.lease, String(Date.now() - 1))],
+    ['its lease expires', () => writeFile(layout.lease, String(Date.now() - 1))],
     ['its directory is removed', () => rm(join(directory, runId), { recursive: true, maxRetries: 10 })],
     ['its directory is moved away', () => rename(join(directory, runId), join(directory, 'elsewhere'))],
-  ])('it ends by itself when %s', async (_, act) => {
+  ])('exits when %s', async (_, act) => {
     await start();
-    const { pid } = await living();
+    const { pid } = await liveSession();
     await act();
-    await gone(pid);
+    await waitForExit(pid);
   });
 
-  test('start renews the lease, and starts again what has run out', async () => {
+  test('renews the lease on start and restarts an expired probe', async () => {
     const lease = async (): Promise<number> => Number(await readFile(layout.lease, 'utf8'));
     await start({ leaseMs: 600_000 });
-    const { pid } = await living();
+    const { pid } = await liveSession();
     const first = await lease();
     await start({ leaseMs: 1_200_000 });
-    expect((await living()).pid).toBe(pid);
+    expect((await liveSession()).pid).toBe(pid);
     expect(await lease()).toBeGreaterThan(first + 500_000);
     await writeFile(layout.lease, '0');
-    await gone(pid);
+    await waitForExit(pid);
     await start();
-    expect((await living()).session).toBe(2);
+    expect((await liveSession()).session).toBe(2);
   });
 
-  test('its lease is whole at every moment, also while it is renewed', async () => {
+  test('renews the lease atomically', async () => {
     await mkdir(layout.directory, { recursive: true });
     await writeLease(layout, 1);
     const over = new AbortController();
@@ -392,38 +392,38 @@ describe('R-SAGA-1: adopted, started again, ended', () => {
     await renewals;
   });
 
-  test('one that lives on another host is neither doubled nor taken for dead', async () => {
+  test('neither duplicates a probe on another host nor assumes that it is dead', async () => {
     await start();
-    const { pid } = await living();
+    const { pid } = await liveSession();
     const claim = join(layout.sessions, '1.json');
     const text = await readFile(claim, 'utf8');
     await writeFile(claim, text.replace(/"host":"[^"]*"/, '"host":"another"'));
     const error = await failureOf(start());
     expect(error.code).toBe('PROBE_FAILED');
     expect(error.message).toContain('another');
-    // The stop file reaches it over the shared directory.
+    // The probe sees the stop file through the shared directory.
     await stop();
-    await gone(pid);
+    await waitForExit(pid);
   });
 });
 
-describe('R-PROOF-2: without a whole record nothing is claimed', () => {
-  test('a probe that gets no write acknowledged says why, without secrets, and lives on to be adopted', async () => {
+describe('R-PROOF-2: probe failures', () => {
+  test('reports why writes fail, redacts secrets, and keeps running for adoption', async () => {
     await create('outage');
     let error: RollgateError;
-    // The first time it may not have begun to write.
+    // The first attempt may time out before the probe starts writing.
     do error = await failureOf(start({ readyWithinMs: 500 }));
     while (!error.message.includes('outage, said'));
     expect(error.code).toBe('PROBE_FAILED');
     expect(error.message).toContain('outage, said [secret]');
     expect(await readFile(layout.log, 'utf8')).not.toContain('canary-secret');
-    const { pid } = await living();
+    const { pid } = await liveSession();
     await remove('outage');
     await start();
-    expect((await living()).pid).toBe(pid);
+    expect((await liveSession()).pid).toBe(pid);
   });
 
-  test('a program that does not start at all', async () => {
+  test('fails if the probe script cannot start', async () => {
     const error = await failureOf(start({ entry: join(directory, 'absent.js') }));
     expect(error).toMatchObject({
       code: 'PROBE_FAILED',
@@ -431,25 +431,25 @@ describe('R-PROOF-2: without a whole record nothing is claimed', () => {
     });
   });
 
-  test('no probe ever ran', async () => {
+  test('returns no ledger if no probe ran', async () => {
     expect((await failureOf(ledger())).code).toBe('PROBE_FAILED');
   });
 
-  test.each(['writer-1.journal', 'reader.journal', 'config.json'])('%s is gone', async (name) => {
+  test.each(['writer-1.journal', 'reader.journal', 'config.json'])('fails if %s is missing', async (name) => {
     await start();
     await stop();
     await rm(join(layout.directory, name));
     expect((await failureOf(ledger())).code).toBe('PROBE_FAILED');
   });
 
-  test('a journal that somebody has written to', async () => {
+  test('fails if a journal was modified externally', async () => {
     await start();
     await stop();
     await appendFile(layout.writer(0), 'hello\n');
     expect((await failureOf(ledger())).code).toBe('PROBE_FAILED');
   });
 
-  test('a journal that is gone is not begun again at number 1', async () => {
+  test('does not recreate a missing journal', async () => {
     await start();
     await stop();
     await rm(layout.writer(0));
@@ -458,13 +458,13 @@ describe('R-PROOF-2: without a whole record nothing is claimed', () => {
     expect(await readdir(layout.directory)).not.toContain('writer-0.journal');
   });
 
-  test('run ids that are no file names are refused', async () => {
+  test('rejects a run ID that is not a plain file name', async () => {
     const error = await failureOf(runner().start(cluster, '../x', options, ctx));
     expect(error.code).toBe('INTERNAL');
   });
 });
 
-test('R-SPEC-3: what the probe writes is for its user alone, and holds references only', async () => {
+test('R-SPEC-3: probe files are private to their owner and contain no resolved secrets', async () => {
   const secret = { ...cluster, settings: { password: 'env:PROBE_TEST_PASSWORD' } };
   process.env['PROBE_TEST_PASSWORD'] = 'canary-password';
   await runner().start(secret, runId, options, ctx);

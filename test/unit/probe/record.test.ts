@@ -10,9 +10,9 @@ import { type Journal, openJournal } from '../../../probe/journal.js';
 import { readRecord } from '../../../probe/record.js';
 import { cluster, runId } from '../../support/probe/simulated-probe.js';
 
-/** Called when the length of a journal has been looked at, with the name of the file. */
-let looked: (journal: string) => void = () => undefined;
-// Files before this one may have loaded what is to see the mock.
+/** Called with the file name after each `stat` of a journal. */
+let onStat: (journal: string) => void = () => undefined;
+// Earlier test files may have loaded the modules without the mock.
 vi.hoisted(() => vi.resetModules());
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof FileSystem>();
@@ -20,7 +20,7 @@ vi.mock('node:fs/promises', async (original) => {
     ...actual,
     stat: async (path: string) => {
       const facts = await actual.stat(path);
-      looked(basename(path));
+      onStat(basename(path));
       return facts;
     },
   };
@@ -28,12 +28,12 @@ vi.mock('node:fs/promises', async (original) => {
 
 let directory: string;
 afterEach(async () => {
-  // Files after this one may see the mock too.
-  looked = () => undefined;
+  // The mock may remain active for later test files.
+  onStat = () => undefined;
   await rm(directory, { recursive: true, force: true });
 });
 
-test('R-PROOF-1: in the record of a probe that goes on, what was read is never ahead of what was written', async () => {
+test('R-PROOF-1: a snapshot of a running probe never contains a read without its write', async () => {
   directory = await mkdtemp(join(tmpdir(), 'rollgate-record-'));
   const layout = probeLayout(directory, runId);
   await mkdir(layout.sessions, { recursive: true });
@@ -48,15 +48,15 @@ test('R-PROOF-1: in the record of a probe that goes on, what was read is never a
     layout.writer(1),
     join(layout.directory, 'reader.journal'),
   ].map((path) => openJournal(path, 1, 1000)) as [Journal, Journal, Journal];
-  // Each time that a length is looked at, one more write is acknowledged and read.
+  // After each `stat`, one more write is acknowledged and read.
   const names: string[] = [];
-  looked = (name) => {
+  onStat = (name) => {
     names.push(name);
     const seq = writer.intent(1001);
     writer.outcome('acknowledged', seq, 1002);
     reader.outcome('acknowledged', reader.intent(1003), 1004, `0:${seq}`);
   };
-  looked('before');
+  onStat('before');
 
   const record = await readRecord(layout, 2000);
   const read: string[] = [];

@@ -2,9 +2,13 @@ import type { FormationRunState, FormationStage, RunState, SwitchRecord } from '
 import { ClusterFormationSpec } from '../../../core/spec.js';
 import { at, finishedRun } from './fixture.js';
 
+/*
+ * Run states for report tests of the features that etcd has: version switches, backups and cluster formation.
+ */
+
 const sha256 = 'b1'.repeat(32);
 
-/** The switch of {@link switchedRun}: cleared before its last node, and reached when that had changed. */
+/** The default version switch of {@link switchedRun}, which took effect when the last node was upgraded. */
 export const raised: SwitchRecord = {
   group: 'default',
   from: '3.5',
@@ -19,7 +23,7 @@ export const raised: SwitchRecord = {
   nodesAtLevel: ['pg-1', 'pg-2', 'pg-3'],
 };
 
-/** The finished roll, of a system with feature levels, backups, and a switchover by transfer. */
+/** Returns a completed rolling upgrade with feature levels, backups and a leadership transfer. */
 export function switchedRun(...switches: SwitchRecord[]): RunState {
   const run = finishedRun();
   return {
@@ -60,9 +64,9 @@ const checkpoints = [
   { name: 'member-added/etcd-3', at: at(14) },
 ];
 
-/** From the standalone etcd-1 to three members, all of it in one run. */
+/** Returns a run that converted the standalone node etcd-1 to a three-member cluster. */
 export function formedRun(): FormationRunState {
-  const whole = finishedRun();
+  const base = finishedRun();
   const nodes = ['etcd-1', 'etcd-2', 'etcd-3'];
   const steps: [string, number, number][] = [
     ['init/etcd-1', 0.4, 2.9],
@@ -72,10 +76,10 @@ export function formedRun(): FormationRunState {
     ['expand/etcd-3', 8.4, 14],
   ];
   return {
-    ...whole,
+    ...base,
     kind: 'ClusterFormation',
     run: {
-      ...whole.run,
+      ...base.run,
       workflowId: 'rollgate/config',
       name: 'config-three',
       cluster: 'config',
@@ -83,8 +87,8 @@ export function formedRun(): FormationRunState {
     },
     status: { kind: 'ended', outcome: 'completed', at: at(16) },
     spec: specOf(['init', 'serve', 'expand', 'transfer-leader', 'remove-member']),
-    plan: whole.plan && {
-      ...whole.plan,
+    plan: base.plan && {
+      ...base.plan,
       system: 'etcd',
       target: '3.6.16, init, serve, expand, transfer-leader, remove-member',
       means: { switchover: 'transfer', backup: true },
@@ -149,16 +153,16 @@ export function formedRun(): FormationRunState {
   };
 }
 
-/** `rollgate form init` alone: the seed is made and serves nobody yet. */
+/** Returns a run of `rollgate form init`, after which the seed exists but does not serve clients yet. */
 export function seededRun(): FormationRunState {
-  const whole = formedRun();
+  const base = formedRun();
   return {
-    ...whole,
+    ...base,
     status: { kind: 'ended', outcome: 'completed', at: at(3) },
     spec: specOf(['init']),
-    plan: whole.plan && { ...whole.plan, steps: whole.plan.steps.slice(0, 1) },
-    steps: whole.steps.slice(0, 1),
-    nodes: whole.nodes.map((n, i) => ({
+    plan: base.plan && { ...base.plan, steps: base.plan.steps.slice(0, 1) },
+    steps: base.steps.slice(0, 1),
+    nodes: base.nodes.map((n, i) => ({
       ...n,
       roleAfter: undefined,
       status: i === 0 ? 'upgrading' : 'pending',
@@ -166,9 +170,9 @@ export function seededRun(): FormationRunState {
       startedAt: i === 0 ? n.startedAt : undefined,
       endedAt: undefined,
     })),
-    timeline: whole.timeline.filter((e) => Date.parse(e.at) < Date.parse(at(3))),
+    timeline: base.timeline.filter((e) => Date.parse(e.at) < Date.parse(at(3))),
     formation: {
-      ...whole.formation,
+      ...base.formation,
       mode: 'seeded',
       checkpoint: 'seeded-finalized',
       checkpoints: checkpoints.slice(0, 5),

@@ -9,8 +9,10 @@ import type {
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { running } from '../../support/status.js';
 
+/* Run states of a rolling upgrade with fixed timestamps, for tests of reports and status output. */
+
 const t0 = Date.parse('2026-03-04T03:52:11.000Z');
-/** The moment `seconds` after the start of the fixture's run. */
+/** Returns the time `seconds` after the start of the run. */
 export const at = (seconds: number): string => new Date(t0 + Math.round(seconds * 1000)).toISOString();
 
 const cluster: ClusterSpec = {
@@ -40,7 +42,10 @@ const statusAt: [NodeStatus, number][] = [
   ['complete', 12.4],
 ];
 
-/** A finished roll of three nodes from 17.5 to 17.10, with a worker killed three times. */
+/**
+ * Returns a completed upgrade of three nodes from 17.5 to 17.10, during which the worker was killed three
+ * times.
+ */
 export function finishedRun(): UpgradeRunState {
   const timeline: RunState['timeline'] = [
     { at: at(0.3), kind: 'step', text: 'plan 3f9a1c0de4b7a852 is possible' },
@@ -232,21 +237,21 @@ export function finishedRun(): UpgradeRunState {
   };
 }
 
-/** The same roll while its second node rejoins. */
+/** Returns the same upgrade while its second node is rejoining. */
 export function runInProgress(): UpgradeRunState {
-  const whole = finishedRun();
+  const base = finishedRun();
   const now = at(20);
   const past = (time: string): boolean => Date.parse(time) <= Date.parse(now);
   return {
-    ...whole,
+    ...base,
     status: running(),
     step: 'replace/pg-3',
-    steps: whole.steps
+    steps: base.steps
       .filter((s) => past(s.startedAt))
       .map((s) =>
         s.endedAt !== undefined && past(s.endedAt) ? s : { ...s, endedAt: undefined, result: undefined },
       ),
-    nodes: whole.nodes.map((n) => {
+    nodes: base.nodes.map((n) => {
       if (n.id === 'pg-2') return { ...n, roleAfter: 'replica' };
       const status = n.id === 'pg-3' ? ('rejoining' as const) : ('pending' as const);
       return {
@@ -259,10 +264,10 @@ export function runInProgress(): UpgradeRunState {
       };
     }),
     switchovers: [],
-    timeline: whole.timeline.filter((e) => past(e.at)),
-    samples: whole.samples.filter((s) => past(s.at)),
-    gates: whole.gates.filter((g) => past(g.at)),
-    faults: whole.faults.filter((f) => past(f.at)),
+    timeline: base.timeline.filter((e) => past(e.at)),
+    samples: base.samples.filter((s) => past(s.at)),
+    gates: base.gates.filter((g) => past(g.at)),
+    faults: base.faults.filter((f) => past(f.at)),
     borrowed: [
       {
         id: 'routing/pg-3',
@@ -280,11 +285,14 @@ export function runInProgress(): UpgradeRunState {
   };
 }
 
-/** Rolled back because the target of pg-2 does not start; one write is lost, one setting still borrowed. */
+/**
+ * Returns an upgrade that was rolled back because pg-2 failed to start. One write is lost, and one temporary
+ * override was not restored.
+ */
 export function failedRun(): UpgradeRunState {
-  const whole = finishedRun();
+  const base = finishedRun();
   const timeline: RunState['timeline'] = [
-    ...whole.timeline.filter((e) => Date.parse(e.at) <= Date.parse(at(3.5))),
+    ...base.timeline.filter((e) => Date.parse(e.at) <= Date.parse(at(3.5))),
     {
       at: at(12),
       kind: 'node',
@@ -305,16 +313,16 @@ export function failedRun(): UpgradeRunState {
     { at: at(14), kind: 'node', step: 'replace/pg-2', node: 'pg-2', text: 'pg-2 rejoining' },
     { at: at(20), kind: 'node', step: 'replace/pg-2', node: 'pg-2', text: 'pg-2 complete' },
   ];
-  const { writes } = whole;
+  const { writes } = base;
   return {
-    ...whole,
+    ...base,
     direction: 'back',
     steps: [
       done('prepare', 'Prepare', 0.4, 1.1),
       { ...done('replace/pg-2', 'Replace pg-2', 1.2, 12), result: 'failed' },
       done('replace/pg-2', 'Put pg-2 back', 12.2, 20.1),
     ],
-    nodes: whole.nodes.map((n) =>
+    nodes: base.nodes.map((n) =>
       n.id === 'pg-2'
         ? { ...n, roleAfter: 'replica', version: '17.5', endedAt: at(20) }
         : {
@@ -327,7 +335,7 @@ export function failedRun(): UpgradeRunState {
           },
     ),
     gates: [
-      ...whole.gates.filter((g) => Date.parse(g.at) <= Date.parse(at(3))),
+      ...base.gates.filter((g) => Date.parse(g.at) <= Date.parse(at(3))),
       {
         name: 'node-healthy',
         node: 'pg-2',
@@ -342,7 +350,7 @@ export function failedRun(): UpgradeRunState {
       { action: 'rollback', by: 'mira', reason: 'the release is broken', at: at(12.05), accepted: true },
     ],
     timeline,
-    samples: whole.samples.filter((s) => Date.parse(s.at) <= Date.parse(at(22))),
+    samples: base.samples.filter((s) => Date.parse(s.at) <= Date.parse(at(22))),
     faults: [],
     status: {
       kind: 'ended',

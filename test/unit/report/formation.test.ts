@@ -11,7 +11,7 @@ import { over, running } from '../../support/status.js';
 const textOf = (state: RunState): string => renderText(summarize(state));
 const htmlOf = (state: RunState): string => renderHtml(summarize(state), state);
 
-/** Read by nobody yet: the state of a run whose plan is refused. */
+/** Returns a run whose plan was refused before the seed was inspected. */
 function unseen(): RunState {
   const run = seededRun();
   return {
@@ -20,8 +20,8 @@ function unseen(): RunState {
   };
 }
 
-describe('R-FORM-3: summary.json of a formation', () => {
-  test('mode and checkpoints, what the seed came from, and where the standalone is', () => {
+describe('R-FORM-3: summary.json of a cluster formation', () => {
+  test('includes the mode, checkpoints, snapshot and path of the original data', () => {
     const run = formedRun();
     expect(summarize(run)).toMatchObject({
       run: { kind: 'ClusterFormation', target: '3.6.16' },
@@ -34,13 +34,13 @@ describe('R-FORM-3: summary.json of a formation', () => {
     });
   });
 
-  test('a mode that nobody has read is absent, not the one a state begins with', () => {
+  test('omits the mode if it was never read', () => {
     expect(summarize(unseen())).toMatchObject({ mode: undefined, checkpoint: undefined, checkpoints: [] });
     expect(summarize(unseen()).nodes[0]?.roleAfter).toBe('unknown');
     expect(textOf(unseen())).toContain('mode unknown, checkpoint none');
   });
 
-  test('a rolling upgrade has none of it', () => {
+  test('omits the formation fields for a rolling upgrade', () => {
     const summary = JSON.stringify(summarize(finishedRun()));
     expect(summary).not.toMatch(/"(seed|stages|mode|checkpoints?|snapshot|keptStandalone)"/);
   });
@@ -58,15 +58,15 @@ describe('R-FORM-3: summary.json of a formation', () => {
     expect(summarize(state).measurement).toBe(measurement);
   });
 
-  test('R-PROOF-2: a probe that was started is missed, whatever else is known of it', () => {
+  test('R-PROOF-2: reports missing results if a probe was started', () => {
     const run = seededRun();
     const probe = { at: at(2), kind: 'probe', text: 'the probe writes with 1 writers' } as const;
     expect(summarize({ ...run, timeline: [...run.timeline, probe] }).measurement).toBe('missing');
   });
 });
 
-describe('R-FORM-3: summary.txt of a formation', () => {
-  test('what it was for, where it stands, and each checkpoint with its time', () => {
+describe('R-FORM-3: summary.txt of a cluster formation', () => {
+  test('shows the goal, the state and the time of each checkpoint', () => {
     const text = textOf(formedRun());
     expect(text).toContain('config: etcd 3.6.16, convert etcd-1 to a cluster  COMPLETED');
     expect(text).toMatch(/etcd-1 +standalone → voter +3\.6\.16 +complete/);
@@ -78,14 +78,14 @@ describe('R-FORM-3: summary.txt of a formation', () => {
     expect(text).not.toContain('3.6.16 → 3.6.16');
   });
 
-  test('a seed that serves nobody yet, and nodes that are no members', () => {
+  test('shows a seed that is not serving yet and nodes that are not members', () => {
     const text = textOf(seededRun());
     expect(text).toMatch(/etcd-1 +standalone → seeded +3\.6\.16 +upgrading/);
     expect(text).toMatch(/etcd-2 +none +3\.6\.16 +pending\n/);
     expect(text).toContain('not measured: the write probe did not run');
   });
 
-  test('while rolling back no version is claimed to have changed', () => {
+  test('shows no version change in a rollback', () => {
     const run = seededRun();
     const text = textOf({
       ...over(run, 'rolled-back', endedAtOf(run)),
@@ -98,8 +98,8 @@ describe('R-FORM-3: summary.txt of a formation', () => {
   });
 });
 
-describe('R-FORM-3: report.html of a formation', () => {
-  test('a section of its own, and the checkpoints in the timeline', () => {
+describe('R-FORM-3: report.html of a cluster formation', () => {
+  test('has a formation section and checkpoints in the timeline', () => {
     const page = htmlOf(formedRun());
     for (const part of [
       'rollgate · cluster formation',
@@ -116,7 +116,7 @@ describe('R-FORM-3: report.html of a formation', () => {
     expect(htmlOf(finishedRun())).not.toMatch(/Cluster formation<|cluster formation/);
   });
 
-  test('every text of switches, backups and a formation is escaped', () => {
+  test('escapes all text of version switches, backups and the formation', () => {
     const evil = `"><img src=x onerror=alert(1)>'&`;
     const run = formedRun();
     const page = htmlOf({
@@ -147,11 +147,11 @@ describe('R-FORM-3: report.html of a formation', () => {
   });
 });
 
-describe('R-FORM-3: names in the timeline', () => {
+describe('R-FORM-3: milestone labels', () => {
   const mark = (at: string, name: string) => ({ at, name, kind: 'checkpoint', title: name }) as const;
   const spot = (iso: string): number => Number(iso);
 
-  test('no name covers another', () => {
+  test('places labels without overlap', () => {
     const rows = placed(
       [mark('100', 'mode-preparing-written'), mark('110', 'snapshot-saved'), mark('500', 'serving')],
       spot,
@@ -159,12 +159,12 @@ describe('R-FORM-3: names in the timeline', () => {
     expect(rows).toEqual([0, 1, 0]);
   });
 
-  test('at the right edge it stands to the left of its mark', () => {
+  test('places a label to the left of its marker at the right edge', () => {
     const [last] = placed([mark('1060', 'member-removed/etcd-1')], spot);
     expect(last?.side).toBe('left');
   });
 
-  test('when there is no room, the mark stays and its name goes', () => {
+  test('keeps the marker but omits a label that does not fit', () => {
     const all = placed(
       Array.from({ length: 9 }, (_, i) => mark(String(100 + i), 'member-added/etcd-2')),
       spot,

@@ -9,8 +9,9 @@ import { at } from './fixture.js';
 import { migratedRun, spec } from './migration-fixture.js';
 
 /**
- * B took the writes at 28.61 with asynchronous reverse replication and was lost for good; A was opened alone at 52.1.
- * @param lost acknowledged writes of the probe that are not on A, and when the first and the last were acknowledged
+ * Returns a major upgrade whose target accepted writes from second 28.61 and was then lost. The source
+ * resumed without it at second 52.1. Reverse replication is asynchronous by default.
+ * @param lost The ledger fields that describe the writes missing on the source.
  */
 function lostRun(lost: Partial<WriteLedger> = {}, synchronousReverse = false): MigrationRunState {
   const run = migratedRun();
@@ -50,8 +51,8 @@ const lost = {
   lostBetween: { from: at(47.5), to: at(49.25) },
 };
 
-describe('R-PROOF-2: writes that went with the destination, in the window that the spec accepts by name', () => {
-  test('the failure says how many, when they were confirmed, by whom, and the name of the window', () => {
+describe('R-PROOF-2: writes lost with the target cluster under an acknowledged risk', () => {
+  test('names the count, period, cluster and risk in the failure', () => {
     expect(acceptedLoss(lostRun(lost))).toMatchObject({
       code: 'WRITES_LOST',
       message: expect.stringMatching(
@@ -61,19 +62,19 @@ describe('R-PROOF-2: writes that went with the destination, in the window that t
   });
 
   test.each([
-    ['before B took the writes', { from: at(28.5), to: at(30) }],
-    ['after it was declared lost', { from: at(30), to: at(60) }],
-  ])('it is no excuse for writes that were acknowledged %s', (_, lostBetween) => {
+    ['before the cutover', { from: at(28.5), to: at(30) }],
+    ['after the target was declared lost', { from: at(30), to: at(60) }],
+  ])('does not cover writes that were acknowledged %s', (_, lostBetween) => {
     expect(acceptedLoss(lostRun({ ...lost, lostBetween }))).toBeUndefined();
   });
 
-  test('nor where the reverse replication was synchronous', () => {
+  test('does not apply to synchronous reverse replication', () => {
     const run = lostRun(lost, true);
     expect(acceptedLoss(run)).toBeUndefined();
     expect(summarize(run).migration?.lossWindow).toBeUndefined();
   });
 
-  test('summary.json has the window and what it took', () => {
+  test('records the period and the loss in summary.json', () => {
     const summary = summarize(lostRun(lost));
     expect(Summary.parse(JSON.parse(JSON.stringify(summary)))).toMatchObject({
       writes: { lost: 791, lostBetween: lost.lostBetween },
@@ -85,19 +86,19 @@ describe('R-PROOF-2: writes that went with the destination, in the window that t
   });
 
   const span = 'orders-18 .* 2026-03-04 03:52:39 to 2026-03-04 03:53:03 UTC .*reverse-asynchronous';
-  const told = `${span}.* 791 .* missing on orders`;
+  const expected = `${span}.* 791 .* missing on orders`;
 
-  test('summary.txt and report.html begin with it', () => {
+  test('shows the loss at the top of summary.txt and report.html', () => {
     const run = lostRun(lost);
     const text = renderText(summarize(run)).split('\n');
     expect(text[1]).toBe('!! 791 ACKNOWLEDGED WRITES WERE LOST (out of 94330)');
-    expect(text[3]).toMatch(new RegExp(`^!! .*${told}$`));
+    expect(text[3]).toMatch(new RegExp(`^!! .*${expected}$`));
     const page = renderHtml(summarize(run), run);
     expect(page).toContain('791 acknowledged writes were lost');
-    expect(page).toMatch(new RegExp(`<p>[^<]*${told}.</p>`));
+    expect(page).toMatch(new RegExp(`<p>[^<]*${expected}.</p>`));
   });
 
-  test('without a probe it says that nobody knows how much went', () => {
+  test('reports the loss as not measured without a probe', () => {
     const summary = summarize({ ...lostRun(), writes: undefined });
     expect(summary.migration?.lossWindow?.lost).toBeUndefined();
     expect(renderText(summary)).toMatch(new RegExp(`${span}.* not measured`));

@@ -13,6 +13,8 @@ import { StorageMigrationSpec } from '../../../core/spec.js';
 import { blocked, asking, running } from '../../support/status.js';
 import { at, finishedRun } from './fixture.js';
 
+/* Run states of a major upgrade in various phases, for tests of reports and status output. */
+
 const source = clusterOf('orders', ['a-1', 'a-2', 'a-3'], 15431);
 const destination = clusterOf('orders-18', ['b-1', 'b-2'], 15441);
 
@@ -26,7 +28,7 @@ export const spec = StorageMigrationSpec.parse({
 
 const snapshot: HeldSnapshot = { id: '00000003-0000002A-1' };
 
-/** A copy that took from second 3 to 14, in five ranges. */
+/** An initial copy in five chunks, from second 3 to second 14. */
 const copy: NonNullable<MigrationState['copy']> = {
   ranges: 5,
   done: 5,
@@ -39,10 +41,10 @@ const copy: NonNullable<MigrationState['copy']> = {
   endedAt: at(14),
 };
 
-const equal = (cut: string, begun: number, writePauseMs = 0, rows = 1_450_000): Validation => {
+const equal = (cut: string, start: number, writePauseMs = 0, rows = 1_450_000): Validation => {
   const position = {
-    offset: 50_331_744 + begun,
-    text: `0/30000${Math.round(begun).toString(16).toUpperCase().padStart(2, '0')}`,
+    offset: 50_331_744 + start,
+    text: `0/30000${Math.round(start).toString(16).toUpperCase().padStart(2, '0')}`,
   };
   return {
     id: `${cut}@${position.text}`,
@@ -53,8 +55,8 @@ const equal = (cut: string, begun: number, writePauseMs = 0, rows = 1_450_000): 
     writePauseMs,
     tables: 3,
     differing: [],
-    startedAt: at(begun),
-    endedAt: at(begun + 2.2),
+    startedAt: at(start),
+    endedAt: at(start + 2.2),
   };
 };
 
@@ -77,7 +79,7 @@ export const mismatches: readonly Mismatch[] = [
   },
 ];
 
-/** One row has another value, one is missing, one is there once too often. */
+/** Returns a validation that found one changed, one missing and one extra row. */
 const differing = (): Validation => {
   const found = equal('before-cutover-1', 18.4, 3.4);
   return {
@@ -163,9 +165,12 @@ const done: readonly [string, string, number, number, StepProgress['result']?][]
   ['finish', 'Finish', 96, 99.4],
 ];
 
-/** Migrated from 17.10 to 18.4, cut back once, moved again and accepted, with a worker killed three times. */
+/**
+ * Returns an upgrade from 17.10 to 18.4 that was cut over, rolled back, cut over again and finalized. The
+ * worker was killed three times.
+ */
 export function migratedRun(): MigrationRunState {
-  const whole = finishedRun();
+  const base = finishedRun();
   const timeline: TimelineEvent[] = [
     { at: at(0.3), kind: 'step', text: 'plan 3f9a1c0de4b7a852 is possible' },
     { at: at(1.2), kind: 'probe', step: 'prepare', text: 'the probe writes with 8 writers' },
@@ -173,13 +178,13 @@ export function migratedRun(): MigrationRunState {
     { at: at(99.4), kind: 'step', text: 'the run is completed' },
   ];
   return {
-    ...whole,
+    ...base,
     kind: 'StorageMigration',
-    run: { ...whole.run, name: 'orders-to-18' },
+    run: { ...base.run, name: 'orders-to-18' },
     status: { kind: 'ended', outcome: 'completed', at: at(99.5) },
     spec: { cluster: source, destination, migration: spec },
-    plan: whole.plan && {
-      ...whole.plan,
+    plan: base.plan && {
+      ...base.plan,
       target: 'orders-18 (18.4)',
       pointOfNoReturn: 'accept',
       nodes: nodes().map(({ id, group, from, to, roleBefore }) => ({
@@ -249,8 +254,8 @@ export function migratedRun(): MigrationRunState {
     ],
     timeline,
     samples: [],
-    writes: whole.writes && {
-      ...whole.writes,
+    writes: base.writes && {
+      ...base.writes,
       acknowledged: 94_330,
       writeGaps: [
         { ms: 81, from: at(28.56), to: at(28.641) },
@@ -282,9 +287,9 @@ export function migratedRun(): MigrationRunState {
   };
 }
 
-/** While its rows are copied: two of five ranges, 4.4 s after the first began. */
+/** Returns the run 4.4 s into the copy, with two of five chunks done. */
 export const copyingRun = (): MigrationRunState =>
-  until(migratedRun(), 7.5, {
+  rewind(migratedRun(), 7.5, {
     phase: 'bootstrapping',
     authority: 'source',
     copy: { ...copy, done: 2, worked: 8192, rows: 480_000, bytes: 32_505_856, endedAt: undefined },
@@ -292,9 +297,9 @@ export const copyingRun = (): MigrationRunState =>
     switches: [],
   });
 
-/** Blocked, because the copies were not equal before the cutover. */
+/** Returns a run that is blocked because the validation before the cutover found differences. */
 export const differingRun = (): MigrationRunState => ({
-  ...until(migratedRun(), 20.7, {
+  ...rewind(migratedRun(), 20.7, {
     phase: 'validating-cutover',
     authority: 'source',
     switches: [],
@@ -312,7 +317,7 @@ export const differingRun = (): MigrationRunState => ({
   ),
 });
 
-const asked = {
+const approvals = {
   cutover: {
     seconds: 22,
     title: 'Let the destination take the writes',
@@ -330,10 +335,10 @@ const asked = {
   },
 } as const satisfies Record<string, { seconds: number; title: string; changes: Partial<MigrationState> }>;
 
-/** Asked for the cutover, for one more after a cut-back, or for the acceptance. */
-export function waitingRun(step: keyof typeof asked): MigrationRunState {
-  const { seconds, title, changes } = asked[step];
-  const run = until(migratedRun(), seconds, changes);
+/** Returns a run that awaits approval of the first cutover, the second cutover or the finalization. */
+export function waitingRun(step: keyof typeof approvals): MigrationRunState {
+  const { seconds, title, changes } = approvals[step];
+  const run = rewind(migratedRun(), seconds, changes);
   const expiresAt = at(seconds + 3600);
   return {
     ...run,
@@ -346,26 +351,26 @@ export function waitingRun(step: keyof typeof asked): MigrationRunState {
   };
 }
 
-/** The run as it was then. */
-function until(
-  whole: MigrationRunState,
+/** Rewinds a run to its state at the given second. */
+function rewind(
+  base: MigrationRunState,
   seconds: number,
   changes: Partial<MigrationState>,
 ): MigrationRunState {
   const past = (time: string): boolean => Date.parse(time) <= Date.parse(at(seconds));
-  const { migration } = whole;
+  const { migration } = base;
   return {
-    ...whole,
+    ...base,
     status: running('migrating'),
-    steps: whole.steps
+    steps: base.steps
       .filter((s) => past(s.startedAt))
       .map((s) =>
         s.endedAt !== undefined && past(s.endedAt) ? s : { ...s, endedAt: undefined, result: undefined },
       ),
-    timeline: whole.timeline.filter((e) => past(e.at)),
-    gates: whole.gates.filter((g) => past(g.at)),
-    faults: whole.faults.filter((f) => past(f.at)),
-    decisions: whole.decisions.filter((d) => past(d.at)),
+    timeline: base.timeline.filter((e) => past(e.at)),
+    gates: base.gates.filter((g) => past(g.at)),
+    faults: base.faults.filter((f) => past(f.at)),
+    decisions: base.decisions.filter((d) => past(d.at)),
     writes: undefined,
     migration: {
       ...migration,

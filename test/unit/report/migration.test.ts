@@ -16,14 +16,13 @@ const migrationOf = (state: RunState): NonNullable<Summary['migration']> => {
   return migration;
 };
 
-/** The run, with something else in its migration. */
 const withMigration = (run: MigrationRunState, changes: Partial<MigrationState>): MigrationRunState => ({
   ...run,
   migration: { ...run.migration, ...changes },
 });
 
-describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
-  test('R-MIG-8: a start from a standby tells of its indexes once all are checked', () => {
+describe('R-MIG-1, R-PROOF-1: summary.json of a major upgrade', () => {
+  test('R-MIG-8: reports the indexes of a standby start only after all are checked', () => {
     const from = (reached: 'flowing' | 'checked') =>
       withMigration(migratedRun(), {
         standby: { node: 'db-4', reached, indexes: { checked: 5, rebuilt: 2 } },
@@ -43,7 +42,7 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
     expect(htmlOf(waived)).not.toContain('all clients');
   });
 
-  test('where it stands, and every phase', () => {
+  test('includes the current state and all phases', () => {
     const run = migratedRun();
     expect(summarize(run)).toMatchObject({
       run: { kind: 'StorageMigration', target: 'orders-18' },
@@ -58,7 +57,7 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
     });
   });
 
-  test('every cut with its position, what was compared, and how long writers waited', () => {
+  test("includes each validation's position, counts and write pause", () => {
     const { cuts } = migrationOf(migratedRun());
     expect(cuts.map((c) => c.name)).toEqual([
       'export',
@@ -81,7 +80,7 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
     });
   });
 
-  test('R-MIG-3: every row that was located, with table, kind, key and columns', () => {
+  test('R-MIG-3: lists each differing row with its table, kind, key and columns', () => {
     const [, cut] = migrationOf(differingRun()).cuts;
     expect(cut).toMatchObject({ name: 'before-cutover-1', mismatches: 3 });
     expect(cut?.differences).toEqual(mismatches);
@@ -90,7 +89,7 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
     ]);
   });
 
-  test('each switch: what the effects saw, and the longest pause of the probe in its time', () => {
+  test("includes each cutover's write gap as measured by the worker and by the probe", () => {
     expect(migrationOf(migratedRun()).switches).toMatchObject([
       { direction: 'forward', writeGapMs: 46, measuredGapMs: 81, position: '0/40002B8', openedAt: at(28.61) },
       { direction: 'back', writeGapMs: 39, measuredGapMs: 58, result: 'done' },
@@ -98,10 +97,10 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
     ]);
   });
 
-  test('R-PROOF-2: no gap is reported of a switch that nobody watched, was given up, or is not over', () => {
+  test('R-PROOF-2: reports no gap for an unobserved, canceled or unfinished cutover', () => {
     const run = migratedRun();
-    const dark = { ms: 400, from: at(61.2), to: at(61.6) };
-    const unseen: RunState = { ...run, writes: run.writes && { ...run.writes, unobserved: [dark] } };
+    const unprobed = { ms: 400, from: at(61.2), to: at(61.6) };
+    const unseen: RunState = { ...run, writes: run.writes && { ...run.writes, unobserved: [unprobed] } };
     expect(migrationOf(unseen).switches.map((s) => s.measuredGapMs)).toEqual([81, 58, undefined]);
     expect(migrationOf({ ...run, writes: undefined }).switches[0]).toMatchObject({
       writeGapMs: 46,
@@ -119,7 +118,7 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
     expect(migrationOf(open).switches.map((s) => s.measuredGapMs)).toEqual([undefined, undefined]);
   });
 
-  test('of a copy in progress no time is told, and no node is anything but what it is', () => {
+  test('omits the duration of an unfinished copy and leaves node roles unchanged', () => {
     const summary = summarize(copyingRun());
     expect(summary.migration?.copy).toEqual({
       rows: 480_000,
@@ -142,11 +141,11 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
     ['differing', differingRun()],
     ['copying', copyingRun()],
     ['waiting', waitingRun('accept')],
-  ])('a migration that is %s is what the schema says, as it is written', (_, state) => {
+  ])('matches the schema in the state "%s"', (_, state) => {
     expect(Summary.safeParse(JSON.parse(JSON.stringify(summarize(state)))).error).toBeUndefined();
   });
 
-  test('other runs have none of it', () => {
+  test('omits the major upgrade details for other runs', () => {
     expect(summarize(finishedRun()).migration).toBeUndefined();
     expect(textOf(finishedRun())).not.toMatch(/^(Upgrade|Validation|Cutover) /m);
     expect(htmlOf(finishedRun())).not.toMatch(
@@ -155,8 +154,8 @@ describe('R-MIG-1, R-PROOF-1: summary.json of a storage migration', () => {
   });
 });
 
-describe('R-MIG-1: summary.txt of a storage migration', () => {
-  test('from what to what, who takes the writes, and what each phase took', () => {
+describe('R-MIG-1: summary.txt of a major upgrade', () => {
+  test('shows the versions, the active cluster and the phase durations', () => {
     const text = textOf(migratedRun());
     expect(text).toContain('orders: postgres 17.10 → 18.4 on orders-18  COMPLETED');
     expect(text).toMatch(/\na-1 +source +17\.10 +retired\n/);
@@ -168,7 +167,7 @@ describe('R-MIG-1: summary.txt of a storage migration', () => {
     expect(text).not.toMatch(/pending|NaN|undefined/);
   });
 
-  test('each cut and each switch in a line', () => {
+  test('shows one line per validation and cutover', () => {
     const text = textOf(migratedRun());
     expect(text).toContain(
       'Validation export  no differences: compared 1,450,000 rows in 3 tables at 0/300000E, writes paused for 0 ms\n',
@@ -179,7 +178,7 @@ describe('R-MIG-1: summary.txt of a storage migration', () => {
     );
   });
 
-  test('R-MIG-3: what differs, to the row and the column', () => {
+  test('R-MIG-3: shows the differing rows and columns', () => {
     const text = textOf(differingRun());
     expect(text).toContain('before-cutover-1  3 rows differ: compared 1,450,000 rows in 3 tables');
     expect(text).toContain(
@@ -191,7 +190,7 @@ describe('R-MIG-1: summary.txt of a storage migration', () => {
     expect(text).toContain('id=4713, note=<b>made by hand</b>: only on the target\n');
   });
 
-  test('while the source takes the writes nobody is retired, and the copy is reported as far as it is', () => {
+  test('shows the source as active and the progress during the copy', () => {
     const text = textOf(copyingRun());
     expect(text).toMatch(/\na-1 +source +17\.10 +active cluster\n/);
     expect(text).toMatch(/\nb-1 +target +18\.4\n/);
@@ -199,8 +198,8 @@ describe('R-MIG-1: summary.txt of a storage migration', () => {
   });
 });
 
-describe('R-MIG-1: report.html of a storage migration', () => {
-  test('phases and sides as lanes, switches as moments, and the three tables', () => {
+describe('R-MIG-1: report.html of a major upgrade', () => {
+  test('has phase and cluster lanes, cutover markers and three tables', () => {
     const page = htmlOf(migratedRun());
     for (const part of [
       'rollgate · major upgrade',
@@ -222,7 +221,7 @@ describe('R-MIG-1: report.html of a storage migration', () => {
     expect(page).not.toMatch(/NaN|Infinity|undefined|Data differences|s-pending"><rect/);
   });
 
-  test('R-MIG-3: a section of its own for what differs, and a mark where it was found', () => {
+  test('R-MIG-3: shows differences in their own section and in the timeline', () => {
     const page = htmlOf(differingRun());
     expect(page).toMatch(/Data differences<[^]*price[^]*1\.100/);
     expect(page).toContain('class="milestone differs"');
@@ -232,14 +231,14 @@ describe('R-MIG-1: report.html of a storage migration', () => {
     expect(page).toMatch(/class="tile bad"[^]{0,80}Rows that differ[^]{0,40}>3</);
   });
 
-  test('a plan whose steps were done again, and whose acceptance is part of the observation', () => {
+  test('shows the results of repeated steps and of the finalization in the plan', () => {
     const page = htmlOf(migratedRun());
     expect(page).toMatch(/<code>observe<\/code>[^]*?done, 2 attempts[^]*?<code>finalize<\/code>/);
     expect(page).toMatch(/<code>finalize<\/code>(?:(?!<\/tr>)[^])*>done</);
     expect(htmlOf(waitingRun('accept'))).not.toMatch(/<code>finalize<\/code>(?:(?!<\/tr>)[^])*>done</);
   });
 
-  test('R-PROOF-2: the switch has a figure of its own where nobody measured, or another gap was longer', () => {
+  test('R-PROOF-2: shows a cutover gap tile unless it duplicates the longest write gap', () => {
     const run = migratedRun();
     const longer = { ms: 300, from: at(70), to: at(70.3) };
     const tile = /Cutover write gap[^]{0,40}>(\d+ ms)<[^]{0,60}longest of 3/;
@@ -249,7 +248,7 @@ describe('R-MIG-1: report.html of a storage migration', () => {
     expect(htmlOf(run)).not.toContain('Cutover write gap');
   });
 
-  test('a switch that was given up moves nothing', () => {
+  test('keeps the source active after a canceled cutover', () => {
     const given: SideSwitch = {
       direction: 'forward' as const,
       validation: 'before-cutover-1@0/3000012',
@@ -264,13 +263,13 @@ describe('R-MIG-1: report.html of a storage migration', () => {
     expect(textOf(run)).toContain('Cutover    orders → orders-18  canceled\n');
   });
 
-  test('whoever is asked reads what it costs to go back', () => {
+  test('tells the approver how the step can be rolled back', () => {
     expect(htmlOf(waitingRun('cutover'))).toContain('switching back');
     expect(htmlOf(waitingRun('cutover/2'))).toContain('switching back');
     expect(htmlOf(waitingRun('accept'))).toContain('cannot be rolled back');
   });
 
-  test('every text of a migration is escaped', () => {
+  test('escapes all text', () => {
     const evil = `"><img src=x onerror=alert(1)>'&`;
     const run = differingRun();
     const [first, second] = run.migration.validations;
@@ -307,7 +306,7 @@ describe('R-MIG-1: report.html of a storage migration', () => {
   });
 });
 
-test('R-MIG-1: the side that takes the writes, from one opening to the next', () => {
+test('R-MIG-1: the active cluster changes at each cutover and rollback', () => {
   expect(authoritySpans(migrationOf(migratedRun()), at(0), at(99))).toEqual([
     { side: 'source', from: at(0), to: at(28.61) },
     { side: 'destination', from: at(28.61), to: at(51.72) },

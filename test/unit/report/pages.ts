@@ -15,7 +15,7 @@ const run = (state: RunState): string => renderHtml(summarize(state), state);
 const pipeline = (state: ReturnType<typeof completedPipeline>): string =>
   renderPipelineHtml(summarizePipeline(state), state);
 
-/** `report.html` of what happens to people. */
+/** Rendered `report.html` pages for typical scenarios, shared by the style, legend and browser tests. */
 export const pages = {
   'a run': run(finishedRun()),
   'a run in progress': run(runInProgress()),
@@ -24,11 +24,11 @@ export const pages = {
   'a version switch': run(switchedRun()),
   'a formation': run(formedRun()),
   'a migration': run(migratedRun()),
-  'a migration that copies': run(copyingRun()),
+  'a migration during the copy': run(copyingRun()),
   'a migration whose copies differ': run(differingRun()),
   'a pipeline': pipeline(completedPipeline()),
   'a pipeline between its stages': pipeline(betweenStages()),
-  'a pipeline that goes back': pipeline(pipelineGoingBack()),
+  'a pipeline that is rolling back': pipeline(pipelineGoingBack()),
   'a pipeline that was rolled back': pipeline(pipelineBack()),
   'a train': renderTrainHtml(trains.completed, '2027-01-14T00:00:00.000Z'),
   'a train that is halted': renderTrainHtml(trains.halted, '2027-01-12T13:00:00.000Z'),

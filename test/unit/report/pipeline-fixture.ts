@@ -10,6 +10,11 @@ import { over, running } from '../../support/status.js';
 import { at, finishedRun } from './fixture.js';
 import { differingRun, migratedRun, waitingRun } from './migration-fixture.js';
 
+/*
+ * States of a two-stage pipeline (a rolling upgrade, then a major upgrade), for tests of reports and status
+ * output.
+ */
+
 export const pipelineId = '0199c7a2-55f1-7d64-9b8e-000000000001';
 
 const pipeline = (changes: Partial<PipelineState> = {}): PipelineState => ({
@@ -25,7 +30,7 @@ const pipeline = (changes: Partial<PipelineState> = {}): PipelineState => ({
   ...changes,
 });
 
-/** The state of a pipeline, with what has become of each stage. */
+/** Builds a pipeline state with the given outcome for each stage. */
 function staged(
   state: RunState,
   chapters: readonly RunState[],
@@ -33,17 +38,17 @@ function staged(
   outcomes: readonly Outcome[],
 ): StageState {
   const { stages, ...rest } = pipeline(progress);
-  const told = stages.map((s, i) => ({ ...s, ...(outcomes[i] && { outcome: outcomes[i] }) }));
-  return { ...state, chapters, pipeline: { ...rest, stages: told } };
+  const withOutcomes = stages.map((s, i) => ({ ...s, ...(outcomes[i] && { outcome: outcomes[i] }) }));
+  return { ...state, chapters, pipeline: { ...rest, stages: withOutcomes } };
 }
 
-/** 17.5 → 17.10, of the nodes that the migration has as its source. */
-export const firstStage = (): RunState => named(finishedRun(), `${pipelineId}.1`, 0);
+/** Returns the rolling upgrade of the source cluster from 17.5 to 17.10. */
+export const firstStage = (): RunState => asStage(finishedRun(), `${pipelineId}.1`, 0);
 
-/** The migration from 17.10 to 18.4, two seconds after the first stage. */
-const secondStage = (run: RunState): RunState => named(run, `${pipelineId}.2`, 47);
+/** Turns a major upgrade into the second stage, which starts two seconds after the first ends. */
+const secondStage = (run: RunState): RunState => asStage(run, `${pipelineId}.2`, 47);
 
-/** Moved to 18.4 and accepted. */
+/** Returns the pipeline after the upgrade to 18.4 was finalized. */
 export const completedPipeline = (): StageState =>
   staged(
     secondStage(migratedRun()),
@@ -52,14 +57,14 @@ export const completedPipeline = (): StageState =>
     ['completed', 'completed'],
   );
 
-/** While its migration waits for the approval of the cutover. */
+/** Returns the pipeline while the cutover awaits approval. */
 export const waitingPipeline = (onFailure: PipelineState['onFailure'] = 'rollback'): StageState =>
   staged(secondStage(waitingRun('cutover')), [firstStage()], { stage: 1, onFailure }, ['completed']);
 
-/** The first stage has ended, the second one has not begun. */
+/** Returns the pipeline after the first stage and before the second. */
 export const betweenStages = (): StageState => staged(firstStage(), [], {}, ['completed']);
 
-/** Where three rows differed: nothing of the migration is left. */
+/** Returns a major upgrade that was discarded because three rows differed. */
 function discardedMigration(): RunState {
   const run = differingRun();
   const { writes } = migratedRun();
@@ -100,10 +105,10 @@ function discardedMigration(): RunState {
   });
 }
 
-/** The nodes of the first stage, one after the other on 17.5 again. */
+/** Returns the rollback of the first stage to 17.5. */
 function rollback(): RunState {
   const run = firstStage();
-  return named(
+  return asStage(
     {
       ...over(run, 'rolled-back', endedAtOf(run)),
       direction: 'back',
@@ -121,7 +126,7 @@ function rollback(): RunState {
   );
 }
 
-/** Its migration was discarded, and then the first stage was undone: back on 17.5. */
+/** Returns the pipeline after both stages were rolled back. */
 export const pipelineBack = (): StageState =>
   staged(
     rollback(),
@@ -130,11 +135,11 @@ export const pipelineBack = (): StageState =>
     ['rolled-back', 'rolled-back'],
   );
 
-/** The same when the migration has just been discarded. */
+/** Returns the pipeline after the major upgrade was discarded and before the first stage is rolled back. */
 export const pipelineTurning = (): StageState =>
   staged(discardedMigration(), [firstStage()], { stage: 1 }, ['completed', 'rolled-back']);
 
-/** The same while the nodes of the first stage go back. */
+/** Returns the pipeline while the first stage is rolling back. */
 export const pipelineGoingBack = (): StageState => {
   return staged(
     {
@@ -150,8 +155,8 @@ export const pipelineGoingBack = (): StageState => {
   );
 };
 
-/** The run under another id, that many seconds later, on the nodes of the migration's source. */
-function named<S extends RunState>(run: S, id: string, seconds: number): S {
+/** Copies a run with a new ID, timestamps shifted by `seconds`, and the node names of the source cluster. */
+function asStage<S extends RunState>(run: S, id: string, seconds: number): S {
   const text = JSON.stringify({ ...run, run: { ...run.run, id } })
     .replaceAll('pg-', 'a-')
     .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) =>

@@ -21,13 +21,13 @@ import { over } from '../../support/status.js';
 const textOf = (state: StageState): string => renderPipelineText(summarizePipeline(state));
 const htmlOf = (state: StageState): string => renderPipelineHtml(summarizePipeline(state), state);
 
-/** The pipeline with its first chapter changed. */
+/** Returns the pipeline with its first chapter modified. */
 const withFirst = (state: StageState, change: (chapter: RunState) => RunState): StageState => ({
   ...state,
   chapters: state.chapters?.map((c, i) => (i === 0 ? change(c) : c)),
 });
 
-/** One that completed, though its first stage lost a write. */
+/** Returns a completed pipeline whose first stage lost a write. */
 const lossy = (): StageState => {
   const { writes, status } = failedRun();
   const { failure } = status;
@@ -37,7 +37,7 @@ const lossy = (): StageState => {
   }));
 };
 
-const barely = (): StageState => ({
+const justStarted = (): StageState => ({
   ...betweenStages(),
   plan: undefined,
   steps: [],
@@ -51,22 +51,22 @@ const barely = (): StageState => ({
 
 const states: [string, () => StageState][] = [
   ['completed', completedPipeline],
-  ['gone back', pipelineBack],
-  ['going back', pipelineGoingBack],
-  ['about to go back', pipelineTurning],
+  ['rolled back', pipelineBack],
+  ['rolling back', pipelineGoingBack],
+  ['about to roll back', pipelineTurning],
   ['waiting in its second stage', waitingPipeline],
   ['between its stages', betweenStages],
-  ['that has only begun', barely],
-  ['that lost a write', lossy],
+  ['just started', justStarted],
+  ['with a lost write', lossy],
 ];
 
 describe('R-PROOF-1, R-SWITCH-5: summary.json of a pipeline', () => {
-  test.each(states)('one %s fits the schema, and is the same after a round trip through JSON', (_, make) => {
+  test.each(states)('%s: matches the schema after a JSON round trip', (_, make) => {
     const text = JSON.stringify(summarizePipeline(make()));
     expect(PipelineSummary.parse(JSON.parse(text))).toEqual(JSON.parse(text));
   });
 
-  test('R-MIG-7: one that completed: its stages in order, each with its chapter', () => {
+  test('R-MIG-7: lists completed stages in order, each with its chapter', () => {
     const state = completedPipeline();
     const summary = summarizePipeline(state);
     expect(summary).toMatchObject({
@@ -91,7 +91,7 @@ describe('R-PROOF-1, R-SWITCH-5: summary.json of a pipeline', () => {
     expect(summary.chapters).toEqual([summarize(firstStage()), summarize(state)]);
   });
 
-  test('R-MIG-7: a rollback across stages is a chapter of its own, of the stage that it undoes', () => {
+  test('R-MIG-7: adds a rollback as a separate chapter of the stage that it undoes', () => {
     expect(summarizePipeline(pipelineBack())).toMatchObject({
       run: { outcome: 'rolled-back' },
       direction: 'back',
@@ -111,15 +111,15 @@ describe('R-PROOF-1, R-SWITCH-5: summary.json of a pipeline', () => {
     ['between two stages', betweenStages, ['completed', undefined]],
     ['before a rollback', pipelineTurning, ['completed', 'rolled-back']],
     ['while rolling back', pipelineGoingBack, ['running', 'rolled-back']],
-  ] as const)('%s it is not over', (_, make, outcomes) => {
+  ] as const)('is still running %s', (_, make, outcomes) => {
     const { run, stages } = summarizePipeline(make());
     expect(run).toMatchObject({ outcome: 'running', endedAt: undefined });
     expect(stages.map((s) => s.outcome)).toEqual(outcomes);
   });
 });
 
-describe('R-PROOF-2: the figures over all stages of a pipeline', () => {
-  test('are sums, with the longest gap and the chapter and step in which it was', () => {
+describe('R-PROOF-2: pipeline totals', () => {
+  test('sum the stages and locate the longest gap', () => {
     expect(summarizePipeline(completedPipeline())).toMatchObject({
       unmeasured: [],
       writes: {
@@ -133,7 +133,7 @@ describe('R-PROOF-2: the figures over all stages of a pipeline', () => {
     });
   });
 
-  test('say what no probe watched: the time from the end of one to the beginning of the next', () => {
+  test('list the unmeasured intervals between stages', () => {
     const { writes } = summarizePipeline(pipelineBack());
     expect(writes?.between).toMatchObject([
       { ms: 4000, from: at(44.2), to: at(48.2), after: `${pipelineId}.1`, before: `${pipelineId}.2` },
@@ -141,14 +141,14 @@ describe('R-PROOF-2: the figures over all stages of a pipeline', () => {
     ]);
   });
 
-  test('leave out the stage in progress, and say so', () => {
+  test('state that they exclude the stage in progress', () => {
     const summary = summarizePipeline(waitingPipeline());
     expect(summary.unmeasured).toEqual([{ chapter: `${pipelineId}.2`, measurement: 'pending' }]);
     expect(summary.writes).toMatchObject({ acknowledged: 48_213, lost: 0, between: [] });
     expect(renderPipelineText(summary)).toContain('do not include stage orders-to-18');
   });
 
-  test('are none when a chapter that has ended has no ledger, and say which', () => {
+  test('are omitted if a finished stage has no ledger, and name that stage', () => {
     const state = withFirst(completedPipeline(), (c) => ({ ...c, writes: undefined }));
     const summary = summarizePipeline(state);
     expect(summary).toMatchObject({
@@ -161,7 +161,7 @@ describe('R-PROOF-2: the figures over all stages of a pipeline', () => {
     expect(htmlOf(state)).toContain('stage orders-17.10 are missing');
   });
 
-  test('are not spoilt by a stage that had nothing to do: it took no step that clients could have felt', () => {
+  test('ignore a stage that executed no steps', () => {
     const idle = withFirst(completedPipeline(), (c) => ({ ...c, writes: undefined, steps: [] }));
     expect(summarizePipeline(idle)).toMatchObject({
       unmeasured: [],
@@ -171,7 +171,7 @@ describe('R-PROOF-2: the figures over all stages of a pipeline', () => {
 });
 
 describe('R-PROOF-1: summary.txt of a pipeline', () => {
-  test('a head over all, with a line for each stage and each rollback', () => {
+  test('starts with an overview of all stages and rollbacks', () => {
     const text = textOf(pipelineBack());
     expect(text).toContain('orders: postgres pipeline orders-18 to orders-18  ROLLED-BACK');
     expect(text).toMatch(
@@ -190,7 +190,7 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
     expect(text).not.toContain('!!');
   });
 
-  test('then each chapter under a heading of its own, as a run of its own is told', () => {
+  test("includes each chapter's run report under its own heading", () => {
     const parts = textOf(pipelineBack()).split(/={72}\n/);
     expect(parts.filter((_, i) => i % 2 === 1)).toEqual([
       'Part 1 of 3: stage 1 of 2, rolling upgrade orders-17.10\n',
@@ -203,7 +203,7 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
     expect(parts[6]).toMatch(/a-1 +.*back to 17\.5/);
   });
 
-  test('R-PROOF-2: a write that any chapter lost is shouted before anything else', () => {
+  test('R-PROOF-2: shows a lost write from any chapter first', () => {
     const lines = textOf(lossy()).split('\n');
     expect(lines.slice(1, 4)).toEqual([
       '!! in stage orders-17.10',
@@ -212,7 +212,7 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
     ]);
   });
 
-  test('what is still to come, what will not come, and what waits', () => {
+  test('shows stages that are pending, not started or waiting', () => {
     expect(textOf(betweenStages())).toMatch(/^2 +orders-to-18 +major upgrade +orders-18 +pending$/m);
     const { pipeline, ...failed } = betweenStages();
     const ended: StageState = {
@@ -223,7 +223,7 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
     expect(textOf(waitingPipeline())).toMatch(/^Waiting +for approval of cutover .* orders-to-18 /m);
   });
 
-  test('what becomes of the stages before, and from where on nothing can be undone', () => {
+  test('shows the failure policy and the point of no return', () => {
     expect(textOf(waitingPipeline('stay'))).toContain('(onFailure: stay)');
     expect(textOf(waitingPipeline())).toContain('(onFailure: rollback)\n');
     expect(textOf(completedPipeline())).toContain('Stage orders-to-18 and all earlier stages');
@@ -233,7 +233,7 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
 describe('R-PROOF-1: report.html of a pipeline', () => {
   const count = (text: string, of: RegExp): number => text.match(of)?.length ?? 0;
 
-  test('is one page, with one title, head, style and footer, that asks nothing of any network', () => {
+  test('is a single self-contained document', () => {
     const html = htmlOf(pipelineBack());
     for (const once of [
       /<!doctype/g,
@@ -250,7 +250,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     expect(html).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  test.each(states)('%s: no two things have one id, and every link has its goal', (_, make) => {
+  test.each(states)('%s: IDs are unique and all links resolve', (_, make) => {
     const html = htmlOf(make());
     const ids = [...html.matchAll(/\sid="([^"]*)"/g)].map((m) => m[1]);
     expect(new Set(ids).size).toBe(ids.length);
@@ -260,7 +260,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     expect(html).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  test('each row leads to its chapter, which tells all that the page of a single run tells', () => {
+  test('links each row to a chapter with the full run report', () => {
     const html = htmlOf(pipelineBack());
     const [head = '', ...chapters] = html.split('<article class="chapter"');
     for (const [i, name] of ['orders-17.10', 'orders-to-18', 'orders-17.10 (rollback)'].entries()) {
@@ -268,8 +268,8 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
       expect(chapters[i]).toContain(`id="chapter-${i + 1}"`);
     }
     expect(chapters).toHaveLength(3);
-    for (const told of ['Timeline', 'Nodes', 'Write probe results', 'Plan', 'Temporary changes']) {
-      for (const chapter of chapters) expect(chapter).toContain(`<h2>${told}`);
+    for (const title of ['Timeline', 'Nodes', 'Write probe results', 'Plan', 'Temporary changes']) {
+      for (const chapter of chapters) expect(chapter).toContain(`<h2>${title}`);
     }
     expect(chapters[0]).toContain('Switchover a-1 → a-2: done');
     expect(chapters[1]).toContain('triggered by COPIES_DIFFER');
@@ -277,7 +277,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     expect(chapters[2]).toContain('<span class="versions">back to 17.5');
   });
 
-  test('few chapters are open; of many the ones that went well are folded', () => {
+  test('collapses successful chapters only if there are many', () => {
     const open = (state: StageState): boolean[] =>
       [...htmlOf(state).matchAll(/<article[^>]*class="chapter"[^>]*>\s*<details( open)?/g)].map(
         (m) => m[1] === ' open',
@@ -293,7 +293,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     ]);
   });
 
-  test('R-PROOF-2: a write that any chapter lost is the first thing on the page', () => {
+  test('R-PROOF-2: shows a lost write from any chapter first', () => {
     const html = htmlOf(lossy());
     const alarm = html.indexOf('role="alert"');
     expect(alarm).toBeGreaterThan(0);
@@ -302,14 +302,14 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     expect(htmlOf(pipelineBack())).not.toContain('role="alert"');
   });
 
-  test('an approval that is waited for stands above the stages, with the one that waits', () => {
+  test('shows a pending approval and its stage above the stage table', () => {
     const html = htmlOf(waitingPipeline());
     const box = html.indexOf('Waiting for approval in <a href="#chapter-2">orders-to-18</a>');
     expect(box).toBeGreaterThan(0);
     expect(box).toBeLessThan(html.indexOf('<h2>Stages'));
   });
 
-  test('text from the cluster cannot become markup', () => {
+  test('escapes text from the cluster', () => {
     const evil = `"><img src=x onerror=alert(1)>'&`;
     const { pipeline, ...state } = withFirst(pipelineBack(), (c) => ({
       ...c,

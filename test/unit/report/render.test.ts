@@ -15,7 +15,7 @@ function checkedRun(linearizability: Linearizability): RunState {
 }
 
 describe('R-PROOF-1: summary.txt', () => {
-  test('the account of a good run', () => {
+  test('describes a successful run', () => {
     const text = textOf(finishedRun());
     expect(text).toContain('orders: postgres 17.5 → 17.10  COMPLETED');
     expect(text).toContain(
@@ -27,7 +27,7 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(text).not.toContain('!!');
   });
 
-  test('clients whom a router held have waited longer than the probe, and it says so', () => {
+  test('reports the client pause at the proxy separately from the write gap', () => {
     const run = finishedRun();
     const held = { ...run, switchovers: run.switchovers.map((h) => ({ ...h, clientsWaitedMs: 2631 })) };
     expect(textOf(held)).toMatch(/pg-1 → pg-2 .*write gap 431 ms {2}clients .* 2631 ms/);
@@ -37,7 +37,7 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(htmlOf(run)).not.toContain('at the proxy');
   });
 
-  test('a promotion whose time nobody has told has no phase of its own', () => {
+  test('omits the phase after the promotion if the promotion time is unknown', () => {
     const run = finishedRun();
     const html = htmlOf({
       ...run,
@@ -47,7 +47,7 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(html).not.toContain('After promotion');
   });
 
-  test('a switchover that another worker has finished names both', () => {
+  test('names both workers after a takeover', () => {
     const run = finishedRun();
     const takeover = { silent: '41@ci-1', by: '7@ci-2' };
     const taken = { ...run, switchovers: run.switchovers.map((h) => ({ ...h, takeover })) };
@@ -57,7 +57,7 @@ describe('R-PROOF-1: summary.txt', () => {
     }
   });
 
-  test('R-PROOF-2: a lost write is shouted, before anything else', () => {
+  test('R-PROOF-2: shows a lost write first', () => {
     const text = textOf(failedRun());
     expect(text.split('\n')[1]).toBe('!! 1 ACKNOWLEDGED WRITE WAS LOST (out of 21007)');
     expect(text).toContain('writer 3, seq 2601');
@@ -66,7 +66,7 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(text).toMatch(/^Temporary .*\(empty\)\. Manual cleanup: \S/m);
   });
 
-  test('R-PROOF-2: whether the history is linearizable', () => {
+  test('R-PROOF-2: reports the linearizability result', () => {
     const line = (checked: Linearizability) => textOf(checkedRun(checked));
     const base = { operations: 31_204, registers: 3 };
     expect(line({ verdict: 'linearizable', ...base })).toContain(
@@ -83,23 +83,23 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(textOf(finishedRun())).not.toMatch(/linearizable/i);
   });
 
-  test('a decision without a reason ends with who made it', () => {
+  test("ends a request without a reason with the requester's name", () => {
     const run = finishedRun();
     const text = textOf({ ...run, decisions: run.decisions.map((d) => ({ ...d, reason: '' })) });
     expect(text).toMatch(/resume by mira$/m);
   });
 
-  test('without a probe nothing is claimed', () => {
+  test('reports no measurements without probe results', () => {
     const run = finishedRun();
     const text = textOf({ ...run, writes: undefined });
     expect(text).toContain('not measured: the probe results are unavailable');
     expect(text).not.toMatch(/lost 0|gap \d/);
   });
 
-  test('R-PROOF-2: what no probe watched is said, and has no figure', () => {
+  test('R-PROOF-2: reports unobserved periods and no write gap for them', () => {
     const run = finishedRun();
-    const dark = { ms: 2000, from: at(28), to: at(30) };
-    const state = { ...run, writes: run.writes && { ...run.writes, unobserved: [dark] } };
+    const unprobed = { ms: 2000, from: at(28), to: at(30) };
+    const state = { ...run, writes: run.writes && { ...run.writes, unobserved: [unprobed] } };
     const text = textOf(state);
     expect(text).toContain(
       'NOT OBSERVED for 2.0 s starting at 2026-03-04 03:52:39 UTC (during switchover/default)',
@@ -110,7 +110,7 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(summarize(run).switchovers[0]?.writeGapMs).toBe(431);
   });
 
-  test('R-SAGA-5: a node whose software was never touched has stayed, whatever was begun', () => {
+  test('R-SAGA-5: shows that a node remained on its version if its software never changed', () => {
     const run = failedRun();
     const [first, second] = run.nodes.map((n, i) => ({
       ...n,
@@ -123,7 +123,7 @@ describe('R-PROOF-1: summary.txt', () => {
     expect(text).toContain(`back to ${second.from}`);
   });
 
-  test('a run in progress: as of when, what is borrowed, how to go on', () => {
+  test('shows the last update, overrides and next command of a run in progress', () => {
     const text = textOf(runInProgress());
     expect(text).toContain('RUNNING (rolling)');
     expect(text).toContain('last updated 2026-03-04 03:52:31');
@@ -134,14 +134,14 @@ describe('R-PROOF-1: summary.txt', () => {
 });
 
 describe('R-PROOF-1: report.html', () => {
-  test('self-contained: no script, no link to anything, and a policy that forbids both', () => {
+  test('has no scripts or external resources, and forbids both by policy', () => {
     const page = htmlOf(finishedRun());
     expect(page).toContain("default-src 'none'");
     expect(page).not.toMatch(/<script|\son\w+="|https?:|url\(|@import/i);
     expect(page).toContain('prefers-color-scheme: dark');
   });
 
-  test('every text of a run is escaped, in content and in attributes', () => {
+  test('escapes all text in content and attributes', () => {
     const evil = `"><img src=x onerror=alert(1)>'&`;
     const run = failedRun();
     const page = htmlOf({
@@ -172,14 +172,14 @@ describe('R-PROOF-1: report.html', () => {
     expect(page).toContain('&quot;&gt;&lt;img src=x onerror=alert(1)&gt;&#39;&amp;');
   });
 
-  test('R-PROOF-2: a lost write is the first thing on the page', () => {
+  test('R-PROOF-2: shows a lost write first', () => {
     const page = htmlOf(failedRun());
     expect(page).toContain('role="alert"');
     expect(page).toMatch(/1 acknowledged write was lost[^]*<h2>Timeline/);
     expect(htmlOf(finishedRun())).not.toContain('role="alert"');
   });
 
-  test('R-PROOF-2: whether the history is linearizable, and a violation before anything else', () => {
+  test('R-PROOF-2: reports the linearizability result and shows a violation first', () => {
     const base = { operations: 31_204, registers: 3 };
     const good = htmlOf(checkedRun({ verdict: 'linearizable', ...base }));
     expect(good).toContain('yes, 31,204 operations on 3 registers');
@@ -195,7 +195,7 @@ describe('R-PROOF-1: report.html', () => {
     expect(htmlOf(finishedRun())).not.toMatch(/linearizable/i);
   });
 
-  test('the timeline holds nodes, statuses, lag, the switchover, gaps, faults and decisions', () => {
+  test('draws nodes, statuses, lag, the switchover, gaps, faults and requests', () => {
     const page = htmlOf(finishedRun());
     for (const part of [
       'pg-2 rejoining, 8.0 s',
@@ -211,14 +211,14 @@ describe('R-PROOF-1: report.html', () => {
     expect(page).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  test('a run in progress has no end, and says so', () => {
+  test('marks an unfinished run as in progress', () => {
     const page = htmlOf(runInProgress());
     expect(page).toContain('In progress');
     expect(page).toContain('not measured yet');
     expect(page).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  test('a run that has only begun', () => {
+  test('renders a run that has just started', () => {
     const run = runInProgress();
     const page = htmlOf({
       ...run,
@@ -234,8 +234,8 @@ describe('R-PROOF-1: report.html', () => {
   });
 });
 
-describe('R-ROLL-2: what a node went through', () => {
-  test('from pending to complete, without holes', () => {
+describe('R-ROLL-2: node status history', () => {
+  test('covers the whole run from pending to complete', () => {
     const spans = nodeSpans(finishedRun(), 'pg-3', at(45.1));
     expect(spans.map((s) => s.status)).toEqual([
       'pending',
@@ -249,7 +249,7 @@ describe('R-ROLL-2: what a node went through', () => {
     expect(spans.at(-1)?.to).toBe(at(45.1));
   });
 
-  test('a failure with its reason, and another node whose name begins the same', () => {
+  test('includes failures and does not match node names by prefix', () => {
     expect(nodeSpans(failedRun(), 'pg-2', at(22)).map((s) => s.status)).toContain('failed');
     expect(nodeSpans(failedRun(), 'pg', at(22)).map((s) => s.status)).toEqual(['pending']);
   });

@@ -1,10 +1,15 @@
 import type { Gap, GroupLedger, UpgradeRunState } from '../../../core/index.js';
 import { at, finishedRun } from './fixture.js';
 
+/* The run state of a rolling upgrade of a sharded cluster, for report tests. */
+
 const shards = ['a', 'b', 'c'];
 const gap = (ms: number, from: number): Gap => ({ ms, from: at(from), to: at(from + ms / 1000) });
 
-/** Shard b is dark for five seconds, also while a and c switch over; the switchover of c is none of its longest gaps. */
+/**
+ * The write gaps per shard. Shard b is down for five seconds while a and c switch over. The switchover of c
+ * is too short to be among its longest gaps.
+ */
 const gaps = [
   [gap(431, 10.2), gap(20, 3)],
   [gap(5000, 8), gap(180, 25.2)],
@@ -12,11 +17,11 @@ const gaps = [
 ];
 const movedAt = [10, 25, 11.5];
 
-/** Three shards of two nodes, which the file names in turns: a1, b1, c1, a2, b2, c2. */
+/** Returns a run on three shards of two nodes each, listed in interleaved order: a1, b1, c1, a2, b2, c2. */
 export function shardedRun(lost = 0): UpgradeRunState {
-  const whole = finishedRun();
-  const [node] = whole.nodes;
-  if (!node || !whole.writes) throw new Error('the fixture has nodes and writes');
+  const base = finishedRun();
+  const [node] = base.nodes;
+  if (!node || !base.writes) throw new Error('the fixture has nodes and writes');
   const nodes = [1, 2].flatMap((n) =>
     shards.map((group, i) => ({
       ...node,
@@ -51,20 +56,20 @@ export function shardedRun(lost = 0): UpgradeRunState {
     writeGaps: gaps[i] ?? [],
     readGaps: [gap(60 + i, 4)],
   }));
-  const over = (of: 'writeGaps' | 'readGaps'): Gap[] =>
+  const allGaps = (of: 'writeGaps' | 'readGaps'): Gap[] =>
     groups.flatMap((g) => g[of].map((own) => ({ ...own, group: g.id }))).sort((a, b) => b.ms - a.ms);
   const step = (id: string, { startedAt, endedAt }: { startedAt: string; endedAt: string }) =>
     ({ id, title: id, startedAt, endedAt, result: 'done' }) as const;
   return {
-    ...whole,
+    ...base,
     nodes,
     switchovers,
     samples: [],
     faults: [],
     decisions: [],
     gates: [],
-    plan: whole.plan && {
-      ...whole.plan,
+    plan: base.plan && {
+      ...base.plan,
       steps: [],
       notes: [],
       means: { switchover: 'transfer', backup: false },
@@ -78,12 +83,12 @@ export function shardedRun(lost = 0): UpgradeRunState {
       { at: endedAt, kind: 'node' as const, node: id, text: `${id} complete` },
     ]),
     writes: {
-      ...whole.writes,
+      ...base.writes,
       lost,
       writers: 6,
       groups,
-      writeGaps: over('writeGaps'),
-      readGaps: over('readGaps'),
+      writeGaps: allGaps('writeGaps'),
+      readGaps: allGaps('readGaps'),
       longestWait: { ...gap(4990, 8), client: 'writer-1', group: 'b' },
     },
   };

@@ -24,8 +24,8 @@ function gapsWith(other: Partial<WriteLedger>) {
   return switchovers.map((h) => [h.writeGapMs, h.writeGapAtMostMs]);
 }
 
-describe('R-OWN-3: the report tells of each shard', () => {
-  test('summary.json has each one, and names that of the longest gap', () => {
+describe('R-OWN-3: reports of sharded clusters', () => {
+  test('lists each shard in summary.json and names the one with the longest gap', () => {
     const { writes } = Summary.parse(summarize(shardedRun()));
     expect(writes).toMatchObject({ longestGapMs: 5000, longestGapGroup: 'b', longestReadGapGroup: 'c' });
     expect(
@@ -37,7 +37,7 @@ describe('R-OWN-3: the report tells of each shard', () => {
     ]);
   });
 
-  test('a switchover has the gap of its own shard, or a bound, while another one is dark', () => {
+  test("gives a switchover its own shard's gap or an upper bound while another shard is down", () => {
     expect(gapsWith({})).toEqual([
       [431, undefined],
       [180, undefined],
@@ -48,7 +48,7 @@ describe('R-OWN-3: the report tells of each shard', () => {
     expect(words).toContain('Write gap at most 25 ms');
   });
 
-  test('it has none where nobody watched, or where the clients of all shards were one crowd', () => {
+  test('reports no switchover gap if it was unobserved or shards were not probed separately', () => {
     const none = [undefined, undefined];
     expect(gapsWith({ unobserved: [{ ms: 3000, from: at(9), to: at(12) }] })).toEqual([
       none,
@@ -59,7 +59,7 @@ describe('R-OWN-3: the report tells of each shard', () => {
     expect(gapsWith({ groups: undefined })).toEqual([none, none, none]);
   });
 
-  test('summary.txt', () => {
+  test('shows results per shard in summary.txt', () => {
     const text = renderText(summarize(shardedRun(14)));
     expect(text).toContain('!! 14 in shard b\n');
     expect(text).toContain('longest write gap 5000 ms (in shard b, during replace/c2)');
@@ -68,7 +68,7 @@ describe('R-OWN-3: the report tells of each shard', () => {
     expect(text.match(/(?<=^[abc] +)[abc]\d/gm)).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2']);
   });
 
-  test('report.html', () => {
+  test('shows results per shard in report.html', () => {
     const words = wordsOf(shardedRun(14));
     expect(words).toContain('14 acknowledged writes were lost 14 in shard b');
     expect(words).toContain('b 2 16,071 14 1 5000 ms (during replace/c2) 61 ms');
@@ -82,13 +82,13 @@ describe('R-OWN-3: the report tells of each shard', () => {
     ).toBe('Steps,Shard a,a1,a2,Shard b,b1,b2,Shard c,c1,c2,Events,Writes');
   });
 
-  test('the name of a shard stays text', () => {
+  test('escapes shard names', () => {
     const state = JSON.parse(JSON.stringify(shardedRun(1)).replaceAll('"b"', '"<img>"')) as RunState;
     expect(pageOf(state)).toContain('shard &lt;img&gt;');
     expect(pageOf(state)).not.toContain('<img>');
   });
 
-  test('status and the Temporal UI', () => {
+  test('shows shards in the status output and the Temporal UI', () => {
     const run = shardedRun(14);
     expect(run.writes && writesText(run.writes)).toMatch(
       /48213 acknowledged, 14 lost \(14 in shard b\), 3 .* 5000 ms \(shard b\)$/,
@@ -100,7 +100,7 @@ describe('R-OWN-3: the report tells of each shard', () => {
     );
   });
 
-  test('a pipeline names the shard of its longest gap', () => {
+  test("names the shard with a pipeline's longest gap", () => {
     const pipeline = PipelineSummary.parse(
       summarizePipeline({ ...completedPipeline(), writes: shardedRun().writes }),
     );
@@ -109,7 +109,7 @@ describe('R-OWN-3: the report tells of each shard', () => {
     );
   });
 
-  test('of one group nobody speaks', () => {
+  test('does not mention shards for a single group', () => {
     const run = finishedRun();
     const summary = summarize(run);
     const body = pageOf(run).split('</style>')[1];

@@ -20,7 +20,7 @@ const used = new Set(
   ),
 );
 
-/** They look like the others of their kind. */
+/** Classes that need no CSS rule because they use the default style of their element. */
 const plain = {
   outcome: ['o-completed'],
   step: ['done', 'interrupted'],
@@ -29,20 +29,20 @@ const plain = {
 };
 
 describe('the styles of report.html', () => {
-  test('all of them are part of the page', () => {
+  test('every style sheet is inlined', () => {
     for (const file of readdirSync(sheets)) {
       expect(styles, file).toContain(readFileSync(join(sheets, file), 'utf8'));
     }
   });
 
-  test('each is of a class that a page has, or that the source can write', () => {
+  test('every styled class appears in a page or in the source', () => {
     const source = readdirSync(report, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.ts') && !path.includes('styles'))
       .map((path) => readFileSync(join(report, path), 'utf8'))
       .concat(nodeStatuses)
       .join('\n');
     const has = (text: string) => new RegExp(`(?<![\\w-])${text}(?![\\w-])`).test(source);
-    /** As a whole, or as `o-${outcome}`. */
+    /** Returns whether the source has the class as a literal or builds it, as in `o-${outcome}`. */
     const isWritten = (name: string) => {
       const [, kind, value = ''] = /^([a-z]-)(.+)$/.exec(name) ?? [];
       return (
@@ -52,7 +52,7 @@ describe('the styles of report.html', () => {
     expect([...styled].filter((name) => !used.has(name) && !isWritten(name))).toEqual([]);
   });
 
-  test('each class has one, or looks like the others of its kind', () => {
+  test('every class in use has a rule or is listed as using the default style', () => {
     expect([...used].filter((name) => !styled.has(name)).sort()).toEqual(Object.values(plain).flat().sort());
   });
 });

@@ -8,7 +8,7 @@ import { running } from '../../support/status.js';
 
 const gap = (ms: number, from: number) => ({ ms, from: at(from), to: at(from + ms / 1000) });
 
-/** The finished run with other gaps. */
+/** Returns the finished run with the given write gaps. */
 function withGaps(...writeGaps: ReturnType<typeof gap>[]): RunState {
   const run = finishedRun();
   return { ...run, writes: run.writes && { ...run.writes, writeGaps } };
@@ -19,19 +19,19 @@ describe('R-PROOF-1: summary.json', () => {
     ['a finished run', finishedRun],
     ['a run in progress', runInProgress],
     ['a failed run', failedRun],
-    ['a run that has only begun', barely],
+    ['a run that has just started', justStarted],
     ['a run whose history was checked', checked],
     ['a run with a version switch', switchedRun],
     ['a formation', formedRun],
-    ['a formation that has only made its seed', seededRun],
+    ['a formation that has only created its seed', seededRun],
   ];
 
-  test.each(runs)('%s fits the schema, and is the same after a round trip through JSON', (_, make) => {
+  test.each(runs)('%s matches the schema after a JSON round trip', (_, make) => {
     const text = JSON.stringify(summarize(make()));
     expect(Summary.parse(JSON.parse(text))).toEqual(JSON.parse(text));
   });
 
-  test('it holds what release trains rely on', () => {
+  test('contains the fields that release trains rely on', () => {
     const summary = summarize(finishedRun());
     expect(summary).toMatchObject({
       schemaVersion: 1,
@@ -70,7 +70,7 @@ describe('R-PROOF-1: summary.json', () => {
     expect(summary.faults).toHaveLength(3);
   });
 
-  test('what could not be learned is unknown or absent, never a figure', () => {
+  test('reports undetermined values as unknown or null', () => {
     const run = withGaps();
     run.nodes = run.nodes.map((n) => ({ ...n, roleAfter: undefined }));
     const summary = summarize({
@@ -101,28 +101,29 @@ describe('R-PROOF-1: summary.json', () => {
   });
 });
 
-describe('R-PROOF-2: the step in which a gap fell', () => {
+describe('R-PROOF-2: attributing gaps to steps', () => {
   const during = (state: RunState) => summarize(state).writes?.longestGapDuring;
 
-  test('inside a step', () => expect(during(withGaps(gap(300, 28)))).toBe('switchover/default'));
-  test('over two steps: the one it overlaps most', () => {
-    // replace/pg-3 ends at 27.1, the switchover begins at 27.8.
+  test('a gap inside a step', () => expect(during(withGaps(gap(300, 28)))).toBe('switchover/default'));
+  test('chooses the step with the largest overlap', () => {
+    // replace/pg-3 ends at 27.1, and the switchover starts at 27.8.
     expect(during(withGaps(gap(2000, 26)))).toBe('replace/pg-3');
     expect(during(withGaps(gap(2000, 27)))).toBe('switchover/default');
   });
-  test('between two steps', () => expect(during(withGaps(gap(200, 27.3)))).toBe('between steps'));
-  test('ending where a step begins', () => expect(during(withGaps(gap(700, 27.1)))).toBe('between steps'));
-  test('a step in progress reaches to now', () => {
+  test('a gap between steps', () => expect(during(withGaps(gap(200, 27.3)))).toBe('between steps'));
+  test('a gap that ends when a step starts', () =>
+    expect(during(withGaps(gap(700, 27.1)))).toBe('between steps'));
+  test('extends a running step to the present', () => {
     const state = runInProgress();
     state.writes = { ...finishedRun().writes, writeGaps: [gap(400, 19)] } as RunState['writes'];
     expect(during(state)).toBe('replace/pg-3');
   });
-  test('the longest, in whatever order the ledger has them', () => {
+  test("finds the longest gap regardless of the ledger's order", () => {
     const { writes } = summarize(withGaps(gap(20, 5), gap(300, 28), gap(90, 16)));
     expect(writes).toMatchObject({ longestGapMs: 300, longestGapDuring: 'switchover/default' });
   });
 
-  test('the longest wait of one client and the longest read gap have a step of their own', () => {
+  test('also attributes the longest wait and the longest read gap', () => {
     expect(summarize(finishedRun()).writes).toMatchObject({
       longestWaitMs: 447,
       longestWaitDuring: 'switchover/default',
@@ -131,12 +132,12 @@ describe('R-PROOF-2: the step in which a gap fell', () => {
     });
   });
 
-  test('the write gap of a switchover is the longest that overlaps it, not the longest of the run', () => {
+  test('gives a switchover the longest gap that overlaps it', () => {
     const gapOf = (state: RunState) => summarize(state).switchovers[0]?.writeGapMs;
     expect(gapOf(withGaps(gap(900, 5), gap(200, 29), gap(250, 28.2)))).toBe(250);
-    // It began before the switchover did.
+    // This gap started before the switchover.
     expect(gapOf(withGaps(gap(500, 27.8)))).toBe(500);
-    // Too short for the list of the longest: the seconds of the record tell of it.
+    // If no listed gap overlaps, the per-second buckets supply the value.
     expect(gapOf(withGaps(gap(900, 5)))).toBe(431);
   });
 });
@@ -162,8 +163,8 @@ function checked(): RunState {
   return { ...run, writes: run.writes && { ...run.writes, linearizability } };
 }
 
-/** Before there is a plan. */
-function barely(): RunState {
+/** Returns a run that has no plan yet. */
+function justStarted(): RunState {
   const run = runInProgress();
   return {
     ...run,

@@ -20,8 +20,8 @@ const downgrade: RunState['switches'][number] = {
   nodesAtLevel: [],
 };
 
-describe('R-SWITCH-2: what is reported of a version switch', () => {
-  test('summary.json: from, to, at and the nodes that said so; the last one by itself, and all of them', () => {
+describe('R-SWITCH-2: reports of version switches', () => {
+  test('includes all switches and the last switch in summary.json', () => {
     const summary = summarize(switchedRun(raised, downgrade));
     expect(summary.switches).toEqual([raised, { ...downgrade, at: undefined }]);
     expect(summary.switch).toEqual(summary.switches[1]);
@@ -34,11 +34,11 @@ describe('R-SWITCH-2: what is reported of a version switch', () => {
     expect(summarize(finishedRun())).toMatchObject({ switch: undefined, switches: [], backups: [] });
   });
 
-  test('a feature level that was not learned is unknown', () => {
+  test('reports an undetermined feature level as unknown', () => {
     expect(summarize(switchedRun({ ...raised, from: '' })).switch?.from).toBe('unknown');
   });
 
-  test('R-SWITCH-1: summary.txt: when, on which nodes, and what was true before', () => {
+  test('R-SWITCH-1: shows the time, nodes and preconditions in summary.txt', () => {
     const text = textOf(switchedRun());
     expect(text).toContain('Level      3.5 → 3.6  reached at 03:52:54.000, reported by pg-1, pg-2, pg-3\n');
     expect(text).toContain(
@@ -51,7 +51,7 @@ describe('R-SWITCH-2: what is reported of a version switch', () => {
     expect(textOf(finishedRun())).not.toMatch(/level/i);
   });
 
-  test('what was not reached, or not even cleared, is said to be so', () => {
+  test('reports a level that was not reached and preconditions that were not met', () => {
     const run = switchedRun(downgrade);
     expect(textOf({ ...run, status: running() })).toContain('3.5  not reached yet\n');
     expect(textOf(run)).toMatch(
@@ -67,7 +67,7 @@ describe('R-SWITCH-2: what is reported of a version switch', () => {
     expect(htmlOf(switchedRun(downgrade))).toMatch(/chip w-cleared[^]*lowered by command[^]*not observed/);
   });
 
-  test('a system with several groups: whose feature level it is', () => {
+  test('names the shard in a sharded cluster', () => {
     const run = switchedRun();
     const [first, ...rest] = run.nodes;
     if (!first) throw new Error('the fixture has nodes');
@@ -76,7 +76,7 @@ describe('R-SWITCH-2: what is reported of a version switch', () => {
     );
   });
 
-  test('report.html: a section, and marks in the timeline for clearing and reaching', () => {
+  test('adds a section and timeline markers to report.html', () => {
     const page = htmlOf(switchedRun());
     for (const part of [
       'Version switch<',
@@ -94,8 +94,8 @@ describe('R-SWITCH-2: what is reported of a version switch', () => {
   });
 });
 
-describe('R-PROOF-1: what is reported of backups', () => {
-  test('where they are, what they hold and their digest', () => {
+describe('R-PROOF-1: reports of backups', () => {
+  test("shows each backup's path, contents and digest", () => {
     const run = switchedRun();
     expect(summarize(run).backups).toEqual(run.backups);
     const text = textOf(run);
@@ -111,8 +111,8 @@ describe('R-PROOF-1: what is reported of backups', () => {
   });
 });
 
-describe('R-ROLL-7: a switchover by transfer', () => {
-  test('has no fence to tell of: the epoch is the fence', () => {
+describe('R-ROLL-7: a switchover by leadership transfer', () => {
+  test('is reported without a fencing phase', () => {
     expect(summarize(switchedRun()).switchovers[0]).toMatchObject({ how: 'transfer', fencedAt: undefined });
     const text = textOf(switchedRun());
     expect(text).toContain('transferred at 03:52:40.140 (no node was stopped)');

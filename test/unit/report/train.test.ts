@@ -11,8 +11,8 @@ const textOf = (train: Train): string =>
     .replace(/<style>[^]*<\/style>|<[^>]*>/g, ' ')
     .replace(/\s+/g, ' ');
 
-describe('R-PROOF-1: the page of a train', () => {
-  test('its timeline has the waits, and the run that a retry has followed', () => {
+describe('R-PROOF-1: the report of a release train', () => {
+  test('draws waits and a failed run that was later retried', () => {
     const titles = [...pageOf(trains.completed).matchAll(/<title>([^<]*)<\/title/g)].map(([, title = '']) =>
       title.trim(),
     );
@@ -29,20 +29,20 @@ describe('R-PROOF-1: the page of a train', () => {
     );
   });
 
-  test('it says what is waited for, and the proof of each cluster', () => {
+  test("shows what the train is waiting for and each cluster's probe results", () => {
     expect(textOf(trains.halted)).toMatch(/Halted until [^:]*: db-2.*rollgate train resume/);
     expect(textOf(trains.completed)).toContain(
       'db-1 small upgraded 2027-01-12 11:20:00 20 min 0 s 1,000 0 412 ms',
     );
   });
 
-  test('a lost write is an alarm, also when its cluster has had another run', () => {
+  test('shows an alarm for lost writes even if the cluster was retried', () => {
     const lossy = { ...trains.completed, progress: { ...trains.completed.progress, lost: 2 } };
     expect(textOf(lossy)).toContain('2 acknowledged writes lost');
     expect(pageOf(trains.completed)).not.toContain('role="alert"');
   });
 
-  test('what people and servers say stays text, there and in the Markdown of the Temporal UI', () => {
+  test("escapes text from operators and servers in HTML and in the Temporal UI's Markdown", () => {
     for (const train of trains.all) expect(pageOf(train)).not.toMatch(/<script|NaN|undefined/);
     expect(pageOf(trains.completed)).toContain('&lt;script&gt;');
     const markdown = viewOfTrain(trains.halted).map(markdownOf).join('\n\n');
@@ -52,7 +52,7 @@ describe('R-PROOF-1: the page of a train', () => {
     expect(markdown).not.toMatch(/(?<!\\)[<[]/);
   });
 
-  test('the first page of the Temporal UI has one line, without their words', () => {
+  test('gives the Temporal UI a one-line summary without external text', () => {
     expect([trains.closed, trains.halted, trains.asking].map(briefOf)).toEqual([
       'Waiting in wave 1 of 3, 0 of 6 clusters upgraded (waiting for a maintenance window)',
       'Halted in wave 2 of 3, 2 of 6 clusters upgraded (waiting for an operator)',
@@ -60,7 +60,7 @@ describe('R-PROOF-1: the page of a train', () => {
     ]);
   });
 
-  test('of 300 clusters it shows at first only those that need a look', () => {
+  test('expands only the clusters that need attention in a fleet of 300', () => {
     const halted = trainStates(300).find((train) => train.progress.status === 'halted') ?? trains.halted;
     const open = /<details open>[^]*?<\/details>/.exec(pageOf(halted))?.[0] ?? '';
     expect(open.match(/db-\d+(?=<\/td>)/g)).toEqual(['db-2']);

@@ -15,7 +15,7 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 describe('R-PROOF-1: artifacts/<run id>/', () => {
-  test('summary.json, summary.txt and report.html, and nothing else', async () => {
+  test('contains exactly summary.json, summary.txt and report.html', async () => {
     const state = finishedRun();
     const written = await writeArtifacts(state, join(directory, 'artifacts'));
     expect(written.directory).toBe(join(directory, 'artifacts', state.run.id));
@@ -31,7 +31,7 @@ describe('R-PROOF-1: artifacts/<run id>/', () => {
     expect(summary.run.outcome).toBe('completed');
   });
 
-  test('a run in progress is written too, and its end replaces it', async () => {
+  test('replaces the report of a run in progress with the final report', async () => {
     const { directory: target } = await writeArtifacts(runInProgress(), directory);
     const outcome = async () =>
       Summary.parse(JSON.parse(await readFile(join(target, 'summary.json'), 'utf8'))).run.outcome;
@@ -41,18 +41,18 @@ describe('R-PROOF-1: artifacts/<run id>/', () => {
     expect(await readdir(target)).toHaveLength(3);
   });
 
-  test('R-SWITCH-5: each stage of a pipeline is a chapter of one report, which is written anew at its end', async () => {
-    const told: { outcome: string; chapters: number; sections: number }[] = [];
+  test('R-SWITCH-5: rewrites a single pipeline report after each stage', async () => {
+    const reports: { outcome: string; chapters: number; sections: number }[] = [];
     for (const state of [betweenStages(), pipelineTurning(), pipelineBack()]) {
       const written = await writeArtifacts(state, directory);
       expect(written.directory).toBe(join(directory, pipelineId));
       const read = (name: string): Promise<string> => readFile(join(written.directory, name), 'utf8');
       const { run, chapters } = PipelineSummary.parse(JSON.parse(await read('summary.json')));
       const sections = (await read('report.html')).match(/<article class="chapter"/g)?.length ?? 0;
-      told.push({ outcome: run.outcome, chapters: chapters.length, sections });
+      reports.push({ outcome: run.outcome, chapters: chapters.length, sections });
       expect(await read('summary.txt')).toContain(`Part ${chapters.length} of ${chapters.length}: `);
     }
-    expect(told).toEqual([
+    expect(reports).toEqual([
       { outcome: 'running', chapters: 1, sections: 1 },
       { outcome: 'running', chapters: 2, sections: 2 },
       { outcome: 'rolled-back', chapters: 3, sections: 3 },
@@ -61,7 +61,7 @@ describe('R-PROOF-1: artifacts/<run id>/', () => {
     expect(await readdir(join(directory, pipelineId))).toHaveLength(3);
   });
 
-  test('R-SAFE-2: a run id that is no plain file name is refused, and nothing is written', async () => {
+  test('R-SAFE-2: rejects a run ID that is not a plain file name and writes nothing', async () => {
     const state = finishedRun();
     for (const id of ['../../outside', '..', '', 'a/b']) {
       await expect(writeArtifacts({ ...state, run: { ...state.run, id } }, directory)).rejects.toMatchObject({
