@@ -44,7 +44,7 @@ it('R-SAGA-6: the nodes of both sides, what was compared and each move of the wr
   const text = page(migratedRun());
   expect(text).toContain(row('a-1', 'source', '17.10', ''));
   expect(text).toContain(row('b-1', 'target', '18.4', 'active cluster'));
-  expect(text).toMatch(/export@0\/300000E: 1450000 rows .*3 tables, no mismatches/);
+  expect(text).toMatch(/export@0\/300000E: 1,450,000 rows .*3 tables, no mismatches/);
   expect(text).toContain('writes paused for 39 ms');
   expect(text).not.toMatch(/chunks|pending|undefined/);
   expect(page(differingRun())).toContain('3 MISMATCHED');
