@@ -9,12 +9,12 @@ import {
   type TableSize,
 } from '../../core/index.js';
 
-/** A row is reported by its key, and lies in pages of its own: a table of some rows has several ranges. */
+/** Each row occupies this many pages, at an offset given by its key, so a small table has several ranges. */
 export const pagesOfRow = 2048;
 
 export interface ModelTable {
   rows: Map<number, string>;
-  /** Another one after everything was removed at once: snapshots from before cannot be read then. */
+  /** Changes when the table is truncated, which makes earlier snapshots unreadable. */
   file: number;
 }
 
@@ -32,12 +32,12 @@ export interface ModelSnapshot {
   readonly tables: ReadonlyMap<string, ModelTable>;
 }
 
-/** One copy: its rows, and everything that a migration may leave on it. */
+/** The rows of one cluster, and every object that a migration can leave on it. */
 export interface ModelCopy {
   readonly tables: Map<string, ModelTable>;
-  /** Whether clients may log in. */
+  /** Whether clients can connect. */
   open: boolean;
-  /** Closed by a fence, to be opened again by whoever undoes it. */
+  /** Whether a fence blocks clients. Removing the fence reopens the cluster. */
   fenced: boolean;
   readonly log: Change[];
   sequence: number;
@@ -49,12 +49,12 @@ export interface ModelCopy {
 }
 
 export interface ModelStream {
-  /** How much of the sender's log the receiver has confirmed. */
+  /** The offset in the sender's log that the receiver has acknowledged, or `undefined` without a slot. */
   slot: number | undefined;
   subscribed: boolean;
-  /** Whether there has been a subscription since the slot was made. */
+  /** Whether a subscription has existed since the slot was created. */
   read: boolean;
-  /** It carries nothing. */
+  /** Whether the stream has stopped delivering changes. */
   stalled: boolean;
 }
 
@@ -71,7 +71,7 @@ const newCopy = (open: boolean): ModelCopy => ({
   held: new Map(),
 });
 
-/** Two copies in memory, the streams between them, and the clients that write to whichever is open. */
+/** The data of a source and a target cluster in memory, with replication streams and writing clients. */
 export class ModelCopies {
   readonly source = newCopy(true);
   readonly destination = newCopy(false);
@@ -79,9 +79,9 @@ export class ModelCopies {
     forward: { slot: undefined, subscribed: false, read: false, stalled: false },
     back: { slot: undefined, subscribed: false, read: false, stalled: false },
   };
-  /** What clients were told is written: key of the row → value, `undefined`: removed. */
+  /** The last acknowledged value of each row. A deleted row has the value `undefined`. */
   readonly acknowledged = new Map<string, string | undefined>();
-  /** What must never be. */
+  /** The invariants that were violated. */
   readonly violations: string[] = [];
   private writes = 0;
   private snapshots = 0;
@@ -94,7 +94,7 @@ export class ModelCopies {
     for (let key = 0; key < 3; key++) this.put('source', 'customers', key, `first ${key}`);
   }
 
-  /** A few clients, each with one write; while no side is open they wait. */
+  /** Writes two rows to the open cluster. Does nothing while both clusters are closed. */
   write(): void {
     const [side, ...more] = (['source', 'destination'] as const).filter((s) => this[s].open);
     if (more.length > 0) this.violations.push('both sides are open');
@@ -111,7 +111,7 @@ export class ModelCopies {
     this.acknowledged.set(`${table}/${key}`, value);
   }
 
-  /** A client removes every row at once. */
+  /** Truncates a table on the open cluster, as a client would. */
   truncate(table: string): void {
     const side = this.source.open ? 'source' : 'destination';
     for (const key of this.table(side, table).rows.keys())
@@ -119,7 +119,7 @@ export class ModelCopies {
     this.apply(side, { table, key: 'all', own: true });
   }
 
-  /** Behind everybody's back. */
+  /** Changes a row without logging or replicating the change. */
   corrupt(side: Side, table: string, key: number, value: string | undefined): void {
     if (value === undefined) this.table(side, table).rows.delete(key);
     else this.table(side, table).rows.set(key, value);
@@ -141,7 +141,7 @@ export class ModelCopies {
     this[side].log.push(change);
   }
 
-  /** Carry what the sender itself was told, as far as the stream flows. */
+  /** Replicates the changes that originated on the sender, unless the stream is missing or stalled. */
   flow(direction: Direction): void {
     const stream = this.streams[direction];
     if (stream.slot === undefined || !stream.subscribed || stream.stalled) return;
@@ -152,7 +152,7 @@ export class ModelCopies {
     }
   }
 
-  /** Changes that the receiver has not applied. */
+  /** Returns the number of changes that the receiver has not applied. */
   lag(direction: Direction): number {
     const { slot } = this.streams[direction];
     return slot === undefined ? Infinity : this[senderOf(direction)].log.length - slot;
@@ -160,11 +160,11 @@ export class ModelCopies {
 
   startStream(direction: Direction): void {
     const stream = this.streams[direction];
-    const goesOn = stream.slot !== undefined && (stream.subscribed || !stream.read);
-    if (!goesOn && this[senderOf(direction)].open) {
+    const canResume = stream.slot !== undefined && (stream.subscribed || !stream.read);
+    if (!canResume && this[senderOf(direction)].open) {
       throw new RollgateError('MIGRATION_RESTART', `nothing was kept for ${direction}`, 'Begin anew.');
     }
-    if (!goesOn) stream.slot = this[senderOf(direction)].log.length;
+    if (!canResume) stream.slot = this[senderOf(direction)].log.length;
     stream.subscribed = stream.read = true;
   }
 
@@ -183,7 +183,10 @@ export class ModelCopies {
     return made;
   }
 
-  /** A snapshot that is held, by its id. @throws CUT_LOST */
+  /**
+   * Returns the snapshot with this ID.
+   * @throws CUT_LOST if the snapshot is no longer held
+   */
   snapshot(side: Side, id: string): ModelSnapshot {
     const found = [...this[side].held.values()].find((s) => s.id === id);
     if (found) return found;
@@ -195,7 +198,7 @@ export class ModelCopies {
     return { offset, text: `${side}/${offset}` };
   }
 
-  /** Everything of a migration that is on a side. */
+  /** Lists the migration objects that exist on a cluster. */
   residue(side: Side): string[] {
     const copy = this[side];
     const direction = side === 'source' ? 'forward' : 'back';
@@ -213,7 +216,7 @@ export class ModelCopies {
     return this.residue('source').length === 0 && this.residue('destination').length === 0;
   }
 
-  /** Rows that a client was reported of and that are not so on this side. */
+  /** Lists the acknowledged writes that a cluster does not reflect. */
   lost(side: Side): string[] {
     return [...this.acknowledged].flatMap(([row, value]) => {
       const [table = '', key = ''] = row.split('/');

@@ -11,25 +11,26 @@ import {
 } from '../../core/index.js';
 import type { Model } from './model.js';
 
+/* Simulates the disks of a `Model`, and implements cluster growth and storage changes on them. */
+
 interface Storage {
   serves: StorageView['serves'];
-  /** How far the storage is that does not serve. */
+  /** The state of the inactive storage, if there is one. */
   other?: 'exported' | 'made' | 'fed' | 'half-removed';
 }
 
-/** What lies on the disks of a model's nodes, for growth and changes of storage. */
 export interface ModelDisks {
-  /** The system has neither facet. */
+  /** Whether the system lacks the `growth` and `storage` facets. */
   areFixed: boolean;
   readonly empty: Set<string>;
-  /** Nodes that have data and do not count yet. */
+  /** The nodes that have data but have not been admitted yet. */
   readonly joining: Set<string>;
   readonly storages: Map<string, Storage>;
   obstacles: Obstacle[];
   stopsNode: boolean;
-  /** Nodes that do not start on their new storage. */
+  /** The nodes that fail to start on their new storage. */
   readonly unusable: Set<string>;
-  /** Nodes on which a removal fails halfway. */
+  /** The nodes on which removing a storage fails halfway. */
   readonly sticking: Set<string>;
   wire: (node: string, on: Storage['serves']) => string;
   compared: (node: string, nth: 1 | 2) => Partial<StorageComparison>;
@@ -48,7 +49,7 @@ export const newDisks = (): ModelDisks => ({
   sticking: new Set(),
 });
 
-/** These nodes are new machines. */
+/** Turns the given nodes into new hosts without data. */
 export function withoutData(model: Model, ids: readonly string[]): Model {
   for (const id of ids) {
     Object.assign(model.node(id), {
@@ -134,7 +135,7 @@ export function growthOf(model: Model): GrowthFacet {
 
 const at = (offset: number): Position => ({ offset, text: `entry ${offset}` });
 
-/** It refuses each step whose predecessor has not been taken. */
+/** Returns a storage facet that rejects steps taken out of order. */
 export function storageOf(model: Model): StorageFacet {
   const { disks } = model;
   const advance = async (

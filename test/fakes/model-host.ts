@@ -8,20 +8,20 @@ import type { Model, ModelNode } from './model.js';
 
 const noFiles = (): Promise<never> => Promise.reject(new Error('the model has no directories'));
 
-/** The host of every node. Of all files it has only the mode. */
+/** Returns fake hosts for the nodes of a model. The only file they store is the mode file of a formation. */
 export function modelHost(model: Model): HostLookup {
-  /** The node whose data the host of this one has. */
-  const at = ({ id }: { id: string }): ModelNode => model.node(model.hosts.get(id) ?? id);
+  /** Returns the node whose data is on this node's host. The two differ if the cluster file is wrong. */
+  const hostedNode = ({ id }: { id: string }): ModelNode => model.node(model.hosts.get(id) ?? id);
   return (node) => {
     const { id } = node;
     return bindHost(node, {
       lifecycle: {
         status: () => {
           model.claim(node.id);
-          return Promise.resolve(statusOf(at(node)));
+          return Promise.resolve(statusOf(hostedNode(node)));
         },
         start: async () => {
-          const n = at(node);
+          const n = hostedNode(node);
           if (n.running) return;
           refuseIfPreparing(model, node.id);
           if (model.dyingVersions.has(n.installed) || !canStart(model, n.id)) {
@@ -42,9 +42,9 @@ export function modelHost(model: Model): HostLookup {
           });
         },
         stop: async () => {
-          if (!at(node).running) return;
-          await model.effect(`stop ${at(node).id}`, () => {
-            const n = at(node);
+          if (!hostedNode(node).running) return;
+          await model.effect(`stop ${hostedNode(node).id}`, () => {
+            const n = hostedNode(node);
             n.ours = true;
             model.end(n);
           });
@@ -52,7 +52,7 @@ export function modelHost(model: Model): HostLookup {
         identify: () => Promise.resolve(model.hostIdentities.get(id)),
       },
       software: {
-        installedVersion: () => Promise.resolve(at(node).installed),
+        installedVersion: () => Promise.resolve(hostedNode(node).installed),
         verify: (version, artifact) =>
           Promise.resolve({
             node: node.id,
@@ -64,15 +64,15 @@ export function modelHost(model: Model): HostLookup {
                 : { kind: 'ok', sha256: artifact.sha256 ?? '' },
           }),
         install: async (version) => {
-          if (at(node).installed === version) return;
+          if (hostedNode(node).installed === version) return;
           const requireStopped = (): void => {
-            if (at(node).running)
+            if (hostedNode(node).running)
               throw new RollgateError('HOST_UNKNOWN', `${node.id} runs`, 'Stop it first.');
           };
           requireStopped();
-          await model.effect(`install ${at(node).id} ${version}`, () => {
+          await model.effect(`install ${hostedNode(node).id} ${version}`, () => {
             requireStopped();
-            at(node).installed = version;
+            hostedNode(node).installed = version;
           });
         },
       },

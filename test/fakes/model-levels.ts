@@ -3,22 +3,27 @@ import { compareVersions } from '../../core/plan/version-path.js';
 import { transferring } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
 
-/** The nodes of the model agree on a feature level: the series of their versions. */
+/*
+ * Simulates feature levels (the cluster-wide version of the data format and protocol) for a `Model`. The
+ * level either rises automatically after the last node is upgraded, as in etcd, or is set by a command.
+ */
+
+/** An automatic feature level, which follows the release series of the nodes. */
 export interface ModelLevels {
   active: string;
   downgrade: string | undefined;
-  /** Nodes whose own feature level stays where it is. */
+  /** The nodes whose local feature level does not change. */
   readonly stuck: Set<string>;
-  /** The group does not raise its feature level by itself, although it could. */
+  /** Prevents the group from raising its feature level automatically. */
   held: boolean;
-  /** What nobody learns: `active`, `downgrade`, or the own feature level of a node by its id. */
+  /** The values that are reported as unknown: `active`, `downgrade`, or a node ID for that node's level. */
   readonly dark: Set<string>;
-  /** What the comparison of the copies says. */
+  /** The result of comparing the nodes' data. */
   copies: Pick<GateVerdict, 'verdict' | 'observed'>;
-  /** Why a backup could not be verified. */
+  /** If set, backup verification fails with this message. */
   brokenBackup: string | undefined;
   readonly backups: Set<string>;
-  /** What the system says when the primary is to be moved; nothing is moved then. */
+  /** If set, a leadership transfer fails with this error and changes nothing. */
   transferFailure: RollgateError | undefined;
 }
 
@@ -37,8 +42,8 @@ export const newLevels = (version: string): ModelLevels => ({
 export const seriesOf = (version: string): string => version.split('.').slice(0, 2).join('.');
 
 /**
- * What such a system does by itself: it ends a downgrade that every node has followed, raises its feature level as soon as
- * all nodes are of a later series, and takes each running node along.
+ * Applies the system's automatic transitions. A downgrade ends when all nodes run the older series, the level
+ * rises when all nodes run a newer series, and running nodes adopt the active level.
  */
 export function settleLevels(levels: ModelLevels, nodes: readonly ModelNode[]): void {
   const seen = nodes.map((n) => (n.running && !n.silent ? seriesOf(n.version) : undefined));
@@ -53,14 +58,14 @@ export function settleLevels(levels: ModelLevels, nodes: readonly ModelNode[]): 
   for (const n of nodes) if (n.running && !levels.stuck.has(n.id)) n.level = levels.active;
 }
 
-/** A program that knows no later feature level than its own series does not start on data of a later one. */
+/** Returns whether the installed version fails to start because it does not support its data's level. */
 export const diesOnItsData = (node: ModelNode): boolean =>
   node.level !== undefined &&
   (node.levelSince === undefined
     ? compareVersions(node.level, seriesOf(node.installed)) > 0
     : !understoodBy(node.installed).includes(node.level));
 
-/** Switchover by one committed operation, the feature level and its downgrade, backups. */
+/** Returns the facets for leadership transfer, feature level downgrade and backup. */
 export function levelFacets(
   model: Model,
   levels: ModelLevels,
@@ -96,20 +101,20 @@ export function levelFacets(
   };
 }
 
-/** The feature level is what a command has made it. */
+/** A feature level that changes only by command. */
 export interface CommandedLevel {
   active: string;
-  /** Of several groups: the level of each that a command has changed. */
+  /** In a cluster with several groups, the level of each group that a command has changed. */
   readonly ofGroup: Map<string, string>;
-  /** Where in the log it became that. */
+  /** The log offset of the entry that set the level. */
   since: number;
-  /** Whether there is a command for the way down. */
+  /** Whether the system has a command that lowers the level. */
   readonly lowers: boolean;
-  /** Nodes that do not follow the entry. */
+  /** The nodes that do not apply the level change. */
   readonly stuck: Set<string>;
-  /** Nodes that have another entry there. */
+  /** The nodes that report the level change at a different offset. */
   readonly astray: Set<string>;
-  /** Nodes that do not say what they understand. */
+  /** The nodes that do not report which levels they support. */
   readonly mute: Set<string>;
 }
 
@@ -126,7 +131,7 @@ export const newCommanded = ({ lowers }: { lowers: boolean }): CommandedLevel =>
 export const levelIn = ({ active, ofGroup }: CommandedLevel, group: string): string =>
   ofGroup.get(group) ?? active;
 
-/** Expand and contract: a release that knows the old behaviour, one that knows both, one that knows the new one alone. */
+/** Expand and contract: 1.0 supports the old level, 1.1 supports both, and 1.2 supports only the new one. */
 export const byCommand: VersionRules = {
   seriesDepth: 2,
   reversible: 'always',
@@ -139,7 +144,7 @@ export const byCommand: VersionRules = {
 export const understoodBy = (version: string): readonly string[] =>
   byCommand.understands?.[seriesOf(version)] ?? [];
 
-/** Each running node applies the entry. */
+/** Applies the current level to each running node that is not stuck. */
 export function followLevel(command: CommandedLevel, nodes: readonly ModelNode[]): void {
   const { since, stuck, astray } = command;
   for (const n of nodes.filter((node) => node.running && !stuck.has(node.id))) {
@@ -157,8 +162,9 @@ export function commandFacet(model: Model, command: CommandedLevel): Pick<DataSy
     }
     if (command.active === to) return;
     await model.effect(`${how} ${to}`, () => {
-      const deaf = model.nodes.find((n) => n.running && !understoodBy(n.version).includes(to));
-      if (deaf) throw new RollgateError('SYSTEM_REFUSED', `${deaf.id} does not know ${to}`, 'Upgrade it.');
+      const incompatible = model.nodes.find((n) => n.running && !understoodBy(n.version).includes(to));
+      if (incompatible)
+        throw new RollgateError('SYSTEM_REFUSED', `${incompatible.id} does not know ${to}`, 'Upgrade it.');
       command.active = to;
       command.since += 10;
     });

@@ -9,16 +9,21 @@ import {
 import { seriesOf } from './model-levels.js';
 import type { Model, ModelNode } from './model.js';
 
-/** The nodes of the model are in a list that its primary keeps, and only who is in it takes part. */
+/*
+ * Simulates etcd-style membership for a `Model`, and the conversion of a standalone node into the first
+ * member (the seed) of a cluster.
+ */
+
+/** The member list. Only listed nodes take part in the cluster. */
 export interface ModelMembers {
   readonly list: Map<string, Pick<Member, 'id' | 'role' | 'started'>>;
-  /** Nodes whose data directory holds something. */
+  /** The nodes whose data directory is not empty. */
   readonly data: Set<string>;
-  /** How far behind a new learner is. */
+  /** The initial lag of a new learner. */
   learnerLag: number;
-  /** What a look at the restored seed says. */
+  /** The result of verifying the restored seed. */
   seedVerdict: Pick<GateVerdict, 'verdict' | 'observed'>;
-  /** What has been made of the standalone so far. */
+  /** The completed stages of converting the standalone node. */
   readonly made: Set<'snapshot' | 'seed' | 'final'>;
 }
 
@@ -30,7 +35,7 @@ export const newMembers = (ids: readonly string[]): ModelMembers => ({
   made: new Set(),
 });
 
-/** A node that has no data and no software yet. */
+/** Returns a node that has no data and no software yet. */
 export const spareNode = (id: string): ModelNode => ({
   id,
   group: 'default',
@@ -50,7 +55,7 @@ export const spareNode = (id: string): ModelNode => ({
   log: [],
 });
 
-/** The member list and the making of a seed; each call acts only if needed, and says when it has. */
+/** Returns the membership and formation facets. Calls are idempotent and record only actual changes. */
 export function memberFacets(
   model: Model,
   members: ModelMembers,
@@ -98,7 +103,7 @@ export function memberFacets(
         if (model.primary?.id === node) throw new RollgateError('NOT_PRIMARY', `${node} leads`, 'Move it.');
         await model.effect(`remove ${node}`, () => {
           list.delete(node);
-          // What a learner has received is moved aside.
+          // A removed learner's data is moved aside.
           if (entry.role === 'learner') members.data.delete(node);
           model.node(node).running = false;
           model.node(node).level = undefined;
@@ -146,7 +151,7 @@ export function memberFacets(
   };
 }
 
-/** What a host says of a node before it starts it: one that is being prepared serves nobody. */
+/** Prevents a node from starting while its mode file says `preparing`, as a real host does. */
 export function refuseIfPreparing(model: Model, id: string): void {
   const record = model.modes.get(id);
   if (record?.mode !== 'preparing') return;

@@ -23,14 +23,14 @@ const primaryOf = (side: Side): string => (side === 'source' ? 'a1' : 'b1');
 
 const heldOf = ({ id }: ModelSnapshot): HeldSnapshot => ({ id });
 
-/** Every method observes first and tells of an effect only when it has one. */
+/** Implements the migration facet on a model. Methods are idempotent and record only actual changes. */
 export function migrationFacet(model: MigrationModel): MigrationFacet {
   const { copies } = model;
   const { source, destination } = copies;
   const refuse = (code: ErrorCode, message: string): never => {
     throw new RollgateError(code, message, 'Look again.');
   };
-  const carry = (): void => {
+  const replicate = (): void => {
     copies.flow('forward');
     copies.flow('back');
   };
@@ -139,7 +139,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
 
     stream: (_pair, direction) => {
       model.onCall(`stream ${direction}`);
-      carry();
+      replicate();
       const { slot, subscribed, stalled } = copies.streams[direction];
       return Promise.resolve({
         flowing: known(slot !== undefined && subscribed),
@@ -165,7 +165,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
     cut: async (_pair, { name, direction, export: of }) => {
       model.onCall(`cut ${name}`);
       if (name === 'export') refuse('INTERNAL', 'a cut is called export');
-      carry();
+      replicate();
       const exportHeld = source.held.get('export');
       const [there, here] = [of ? exportHeld : source.held.get(name), destination.held.get(name)];
       const cutOf = (a: ModelSnapshot, b: ModelSnapshot): Cut => ({
@@ -180,7 +180,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       if (of && copies.streams.forward.subscribed) refuse('CUT_REFUSED', 'it flows already');
       if (direction && copies.streams[direction].stalled) refuse('CUT_REFUSED', 'the receiver is behind');
       await model.effect(`cut ${name}`, () => {
-        carry();
+        replicate();
         if (!of) source.held.delete(name);
         destination.held.delete(name);
         if (!of) copies.hold('source', name);
@@ -237,7 +237,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
         await hold?.(primaryOf(from));
         await model.effect(`fence ${from}`, () => Object.assign(copies[from], { open: false, fenced: true }));
       }
-      carry();
+      replicate();
       if (model.lateFences > 0 || copies.streams[direction].stalled) {
         model.lateFences--;
         await unfence(model, direction);
@@ -296,7 +296,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       if (!model.lost) refuse('SYSTEM_REFUSED', 'the destination answers');
       if (source.bookkeeping) {
         await model.effect('open source alone', () => {
-          leaveNothing(copies);
+          removeMigrationObjects(copies);
           source.open = true;
         });
       }
@@ -311,8 +311,8 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       await model.effect('accept', () => {
         if (model.synchronous)
           copies.violations.push('the reverse replication ends while writers wait for it');
-        carry();
-        leaveNothing(copies);
+        replicate();
+        removeMigrationObjects(copies);
       });
     },
 
@@ -321,7 +321,7 @@ export function migrationFacet(model: MigrationModel): MigrationFacet {
       if (destination.open) refuse('PRIMARY_MOVED', 'the destination takes the writes');
       if (copies.nothingLeft && destination.schema === 'none') return;
       await model.effect('discard', () => {
-        leaveNothing(copies);
+        removeMigrationObjects(copies);
         source.open = true;
         destination.tables.clear();
         destination.copied.clear();
@@ -343,7 +343,7 @@ async function unfence(model: MigrationModel, direction: Direction): Promise<voi
   });
 }
 
-function leaveNothing(copies: ModelCopies): void {
+function removeMigrationObjects(copies: ModelCopies): void {
   copies.endStream('forward');
   copies.endStream('back');
   for (const side of ['source', 'destination'] as const) {

@@ -8,8 +8,8 @@ import { holding, Model, modelDependencies } from './model.js';
 const synchronousSetting = 'b1/synchronous';
 
 /**
- * A source and a destination in memory, over {@link ModelCopies}: for tests of the saga, not of any system. Clients
- * write before and after each effect.
+ * An in-memory source and target cluster, backed by {@link ModelCopies}, for tests of the migration workflow.
+ * Clients write before and after each operation.
  */
 export class MigrationModel {
   readonly copies = new ModelCopies();
@@ -17,30 +17,30 @@ export class MigrationModel {
     source: new Model('17.10', ['a1', 'a2']),
     destination: new Model('18.4', ['b1', 'b2']),
   };
-  /** Effects that really changed something on either side, in order: `fence source`, `destination scratch`. */
+  /** The operations that changed either cluster, in order, such as `fence source`. */
   readonly effects: string[] = [];
   obstacles: Obstacle[] = [];
-  /** What has come up since, and keeps the writes from moving in a direction. */
+  /** The blockers that appeared after planning, by cutover direction. */
   readonly inTheWay: Record<Direction, Obstacle[]> = { forward: [], back: [] };
-  /** What the definitions of both sides differ in. */
+  /** The schema differences between the clusters. */
   definitions: string[] = [];
-  /** The tables that an audit of each fenced cluster reports. Absent: the system has no audit. */
+  /** The tables that an audit of each fenced cluster reports. Absent if the system has no audit. */
   foreignWrites?: Record<Side, string[]>;
-  /** So many fences are given up from now on. */
+  /** The number of upcoming fences that time out. */
   lateFences = 0;
-  /** Of a router that can hold them: where they write, and whether they wait. */
+  /** The node that clients use and whether they are paused. If unset, the router cannot pause clients. */
   clients: { at: string; wait: boolean } | undefined;
-  /** Sequences of which A alone cannot tell where they are. */
+  /** The sequences whose last value cannot be determined from the source alone. */
   uncertain: string[] = [];
-  /** A has gone for good. */
+  /** Whether the source is permanently lost. */
   sourceLost = false;
-  /** B has gone for good. */
+  /** Whether the target is permanently lost. */
   lost = false;
-  /** Called before each effect; may throw to make it fail. */
+  /** Runs before each operation. Throw to fail the operation. */
   onEffect: (effect: string) => void | Promise<void> = () => undefined;
-  /** Called when an effect has happened; may throw so that nobody learns of it. */
+  /** Runs after each operation. Throw to simulate a lost reply. */
   afterEffect: (effect: string) => void | Promise<void> = () => undefined;
-  /** Called with each method of the facet and what it is about, e.g. `hashRange destination orders`; may throw. */
+  /** Receives facet calls with their arguments, such as `tables source`. Throw to fail the call. */
   onCall: (call: string) => void = () => undefined;
 
   constructor() {
@@ -62,36 +62,36 @@ export class MigrationModel {
     await this.afterEffect(text);
   }
 
-  /** The nth call whose text begins so fails, with this code. */
-  fail(beginning: string, code: ErrorCode, nth = 1): void {
+  /** Fails the nth call that starts with `prefix`. */
+  fail(prefix: string, code: ErrorCode, nth = 1): void {
     const before = this.onCall;
     let calls = 0;
     this.onCall = (call) => {
       before(call);
-      if (call.startsWith(beginning) && ++calls === nth) {
+      if (call.startsWith(prefix) && ++calls === nth) {
         throw new RollgateError(code, `${call} fails`, 'Remove the cause.');
       }
     };
   }
 
-  /** Somebody has ended the session that held it. */
+  /** Drops a snapshot, as if the session that held it had been terminated. */
   loseSnapshot(side: Side, name: string): void {
     if (!this.copies[side].held.delete(name)) throw new RangeError(`the ${side} holds no ${name}`);
   }
 
-  /** B goes for good, with everything that A has not been sent; its clients have no answer from then on. */
+  /** Loses the target permanently, including the writes that have not reached the source. */
   loseDestination(): void {
     if (this.synchronous) this.copies.flow('back');
     this.copies.destination.open = false;
     this.lost = true;
   }
 
-  /** Whether B confirms a write only when A has it. */
+  /** Whether the target acknowledges a write only after the source has it. */
   get synchronous(): boolean {
     return this.clusters.destination.settings.get(synchronousSetting) !== undefined;
   }
 
-  /** Nothing of a migration is anywhere, and B is as empty as it was. */
+  /** Whether no migration objects remain, the source is open and the target is empty. */
   get untouched(): boolean {
     const { source, destination } = this.copies;
     return (
@@ -106,14 +106,14 @@ export class MigrationModel {
   }
 }
 
-/** The ports over one side of a model. */
+/** Returns the activity dependencies for one cluster of the model. */
 export function migrationDependencies(model: MigrationModel, side: Side): ActivityDependencies {
   const cluster = model.clusters[side];
   const migration = migrationFacet(model);
-  const own = modelDependencies(cluster);
+  const deps = modelDependencies(cluster);
   return {
-    ...own,
+    ...deps,
     system: () => ({ ...modelSystem(cluster), migration }),
-    router: (spec) => ({ ...own.router(spec), ...(model.clients && holding(model, model.clients)) }),
+    router: (spec) => ({ ...deps.router(spec), ...(model.clients && holding(model, model.clients)) }),
   };
 }

@@ -2,19 +2,21 @@ import { type DataSystem, type ErrorCode, RollgateError } from '../../core/index
 import { strays } from '../../systems/program/attach.js';
 import type { Model, ModelNode } from './model.js';
 
-/** Replicas do not find their primary by themselves. */
+/* Simulates leadership transfer, replica attachment and leadership handover for a `Model`. */
+
+/** Configures a system whose replicas do not discover their primary automatically. */
 export interface ModelAttaching {
   readonly startsAs: 'replica' | 'primary';
   refuses: (node: ModelNode) => boolean;
 }
 
-/** Nodes lead further groups than their own. */
+/** The state of a system whose nodes also lead groups other than their own. */
 export interface ModelLeading {
-  /** How many, by node. */
+  /** The number of groups that each node leads. */
   readonly leads: Map<string, number>;
-  /** Nodes that were told to lead none. */
+  /** The nodes that are not allowed to lead any group. */
   readonly barred: Set<string>;
-  /** Nodes whose groups nobody takes. */
+  /** The nodes whose groups no other node takes over. */
   readonly clinging: Set<string>;
 }
 
@@ -29,7 +31,7 @@ export const isDetached = (model: Model, node: ModelNode): boolean =>
   node.role === 'replica' &&
   !model.around(node.id).some((n) => n.id === node.upstream && n.role === 'primary');
 
-/** What a start does to a replica that has to be attached. */
+/** Detaches a restarted replica, if the system requires explicit attachment. */
 export function forgetPrimary({ attaching }: Model, node: ModelNode): void {
   if (attaching && node.role === 'replica') [node.role, node.upstream] = [attaching.startsAs, undefined];
 }
@@ -38,7 +40,10 @@ function refuse(code: ErrorCode, message: string): never {
   throw new RollgateError(code, message, 'Look again.');
 }
 
-/** Switchover by one operation. Where replicas are attached, only the old primary learns of it. */
+/**
+ * Returns a switchover facet that transfers leadership in one operation. If the system requires explicit
+ * attachment, only the old primary replicates from the new one afterward.
+ */
 export const transferring = (model: Model): NonNullable<DataSystem['switchover']> => ({
   kind: 'transfer',
   transfer: async (_cluster, from, { candidates, group, epoch }) => {
@@ -50,10 +55,10 @@ export const transferring = (model: Model): NonNullable<DataSystem['switchover']
     });
     const leader = (): string | undefined => model.primaryAround(from)?.id;
     const leads = leader();
-    // Asked again after a lost reply: it has happened.
+    // This call is a retry after a lost reply, and the transfer has already happened.
     if (leads !== undefined && candidates.includes(leads) && model.epochIn(group) > epoch)
       return promotion(leads);
-    const heir = (): string => {
+    const chooseCandidate = (): string => {
       if (leader() !== from) refuse('PRIMARY_MOVED', `${leader() ?? 'nobody'} leads, not ${from}`);
       const isReady = (n: ModelNode): boolean =>
         n.running && n.frozen === undefined && n.lag === 0 && !isDetached(model, n);
@@ -63,9 +68,9 @@ export const transferring = (model: Model): NonNullable<DataSystem['switchover']
       );
     };
     if (leads === from && model.levels?.transferFailure) throw model.levels.transferFailure;
-    const to = heir();
+    const to = chooseCandidate();
     await model.effect(`transfer ${from} ${to}`, () => {
-      if (heir() !== to) refuse('CANDIDATE_BEHIND', `${to} has not every entry`);
+      if (chooseCandidate() !== to) refuse('CANDIDATE_BEHIND', `${to} has not every entry`);
       model.node(to).log = model.node(from).log;
       model.nextEpoch(group);
       for (const n of model.around(from)) {
@@ -79,7 +84,7 @@ export const transferring = (model: Model): NonNullable<DataSystem['switchover']
 
 export function roleFacets(model: Model): Pick<DataSystem, 'attach' | 'leadership'> {
   const { attaching, leading } = model;
-  const answers = (id: string): boolean => model.node(id).running && !model.node(id).silent;
+  const isReachable = (id: string): boolean => model.node(id).running && !model.node(id).silent;
   return {
     ...(attaching && {
       async attach(cluster, group, started) {
@@ -89,7 +94,7 @@ export function roleFacets(model: Model): Pick<DataSystem, 'attach' | 'leadershi
           await model.effect(`attach ${id} ${primary}`, () => {
             if (attaching.refuses(model.node(id)))
               refuse('SYSTEM_REFUSED', `${id} does not follow ${primary}`);
-            if (!answers(id) || model.node(primary).role !== 'primary')
+            if (!isReachable(id) || model.node(primary).role !== 'primary')
               refuse('SYSTEM_UNREACHABLE', `${id} does not reach ${primary}`);
             Object.assign(model.node(id), { role: 'replica', upstream: primary });
           });
@@ -100,7 +105,7 @@ export function roleFacets(model: Model): Pick<DataSystem, 'attach' | 'leadershi
     ...(leading && {
       leadership: {
         async handOver(_cluster, node) {
-          if (!answers(node)) return;
+          if (!isReachable(node)) return;
           if (!leading.barred.has(node) || leading.leads.get(node) !== 0) {
             await model.effect(`hand-over ${node}`, () => {
               leading.barred.add(node);

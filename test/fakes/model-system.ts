@@ -39,6 +39,7 @@ const bySeries: VersionRules = {
   levels: { lowered: 'by-command', lowerFrom: '3.6', source: 'the model' },
 };
 
+/** Implements `DataSystem` on a model. The model's options determine the available facets. */
 export function modelSystem(model: Model): DataSystem {
   const system: DataSystem = {
     name: 'model',
@@ -99,7 +100,7 @@ export function modelSystem(model: Model): DataSystem {
         throw new Error('the model has no probe clients');
       },
       readBack: async function* () {
-        // The model's ledger is made by its probe runner.
+        // The model's probe runner creates the ledger, so there is nothing to read back.
       },
     },
   };
@@ -114,7 +115,7 @@ export function modelSystem(model: Model): DataSystem {
   };
 }
 
-/** As an adapter program offers it. */
+/** Returns the backup and comparison capabilities of an external adapter. */
 const copyFacets = (model: Model): Required<Pick<DataSystem, 'backup' | 'offers'>> => ({
   offers: () =>
     Promise.resolve({
@@ -141,7 +142,7 @@ const refuse = (...[code, message]: [ErrorCode, string]): never => {
   throw new RollgateError(code, message, 'Look again.');
 };
 
-/** Where the log of a node ends. */
+/** Returns the position of the end of a node's log. */
 const endOf = ({ log }: ModelNode): Position => ({
   offset: 100 + log.length,
   text: String(100 + log.length),
@@ -156,19 +157,19 @@ function fencing(model: Model): FencedSwitchover {
           .filter((n) => n.group === group && nodes.some(({ id }) => id === n.id))
           .map((n) => {
             model.claim(n.id);
-            return standingOf(model, n);
+            return nodeStateOf(model, n);
           }),
       ),
     prepare: () => Promise.resolve(),
-    rehearse: (_cluster, heirs) => Promise.resolve(model.rehearsal(heirs)),
-    fence: async (_cluster, id, { epoch, heir }, ctx) => {
+    rehearse: (_cluster, candidates) => Promise.resolve(model.rehearsal(candidates)),
+    fence: async (_cluster, id, { epoch, heir: candidate }, ctx) => {
       const node = model.node(id);
       if (node.role !== 'primary') refuse('NOT_PRIMARY', `${id} is no primary`);
       const at = node.guard?.at ?? new Date().toISOString();
       if (node.running) {
         await model.effect(`fence ${id}`, () => {
           if (node.role !== 'primary') refuse('NOT_PRIMARY', `${id} is no primary`);
-          node.guard = { runId: ctx.runId, was: 'primary', heir, at };
+          node.guard = { runId: ctx.runId, was: 'primary', heir: candidate, at };
           model.end(node);
         });
       }
@@ -203,7 +204,7 @@ function fencing(model: Model): FencedSwitchover {
       await model.effect(`resume ${id}`, () => {
         const primary = model.primaryAround(id);
         if (primary && primary.id !== id) refuse('PRIMARY_MOVED', `${primary.id} is the primary`);
-        comeBack(model.node(id), 'primary');
+        startInRole(model.node(id), 'primary');
       });
     },
     restrain: (_cluster, id, _limits, ctx) => {
@@ -218,14 +219,14 @@ function fencing(model: Model): FencedSwitchover {
       model.effect(`rejoin ${id} ${upstream}`, () => {
         if (model.node(id).running && model.node(id).role === 'primary')
           refuse('PRIMARY_MOVED', `${id} is a primary`);
-        comeBack(model.node(id), 'replica', upstream);
+        startInRole(model.node(id), 'replica', upstream);
         model.node(id).epoch = model.epochIn(model.node(id).group);
       }),
     tidy: () => Promise.resolve(),
   };
 }
 
-function comeBack(node: ModelNode, role: 'primary' | 'replica', upstream?: string): void {
+function startInRole(node: ModelNode, role: 'primary' | 'replica', upstream?: string): void {
   if (!node.running) node.version = node.installed;
   [node.running, node.killed] = [true, false];
   node.ours = false;
@@ -234,22 +235,22 @@ function comeBack(node: ModelNode, role: 'primary' | 'replica', upstream?: strin
   node.upstream = upstream;
 }
 
-function standingOf(model: Model, n: ModelNode): NodeState {
+function nodeStateOf(model: Model, n: ModelNode): NodeState {
   const { epoch } = n;
   const who = { node: n.id, ...(n.guard && { guard: n.guard }) };
-  const wrote = n.role === 'primary';
+  const wasPrimary = n.role === 'primary';
   if (n.running) {
-    if (n.silent && wrote && n.guard?.was === 'primary') return { ...who, kind: 'closing' };
+    if (n.silent && wasPrimary && n.guard?.was === 'primary') return { ...who, kind: 'closing' };
     if (n.silent)
-      return wrote ? { ...who, kind: 'unknown', reason: 'no answer' } : { ...who, kind: 'replica' };
-    if (wrote) return { ...who, kind: 'primary', epoch: model.epochIn(n.group) };
+      return wasPrimary ? { ...who, kind: 'unknown', reason: 'no answer' } : { ...who, kind: 'replica' };
+    if (wasPrimary) return { ...who, kind: 'primary', epoch: model.epochIn(n.group) };
     const position = model.stuckCandidates ? { offset: 90, text: '90' } : endOf(n);
     return { ...who, kind: 'replica', position, ...(n.upstream !== undefined && { upstream: n.upstream }) };
   }
   const ours = n.ours || n.guard !== undefined;
-  if (wrote && n.killed === true) {
+  if (wasPrimary && n.killed === true) {
     return { ...who, kind: 'down', was: 'primary', startsAs: n.guard ? 'replica' : 'primary', epoch, ours };
   }
-  if (wrote) return { ...who, kind: 'closed', epoch, position: endOf(n), ours };
+  if (wasPrimary) return { ...who, kind: 'closed', epoch, position: endOf(n), ours };
   return { ...who, kind: 'down', was: 'replica', startsAs: 'replica', epoch, ours };
 }

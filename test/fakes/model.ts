@@ -54,43 +54,46 @@ export interface ModelNode {
   inSync: boolean;
   routed: boolean;
   aside?: Aside;
-  /** Rollgate has stopped it, and not started it since. */
+  /** Whether rollgate stopped the node and has not started it since. */
   ours: boolean;
-  /** It went down without a shutdown. */
+  /** Whether the node stopped without a clean shutdown. */
   killed?: boolean;
-  /** What rollgate has left with its data. */
+  /** The restart guard that rollgate left with the node's data. */
   guard?: Guard | undefined;
   oldestTransactionMs: number;
-  /** What the running process does not tell. */
+  /** Whether the node is running but does not respond. */
   silent: boolean;
-  /** Its processes stand still: it does nothing, and what it is asked for waits. `asked` to stop, it does so then. */
+  /** Set while the processes are suspended. With `asked`, a stop signal takes effect when they resume. */
   frozen?: 'frozen' | 'asked';
   identity: string;
-  /** The feature level that its own data is on. */
+  /** The feature level of the node's data. */
   level: string | undefined;
-  /** Where its log has the entry of that feature level, if a command has brought it. */
+  /** The log offset at which a command set the feature level. */
   levelSince?: number;
-  /** In which it was the primary, or has followed one, last. */
+  /** The last epoch in which the node was the primary or replicated from one. */
   epoch: number;
-  /** What clients have written, as far as it has it. */
+  /** The client writes that the node has received. */
   log: readonly number[];
 }
 
 /**
- * A replicated system in memory: for tests of the runs' own logic, not of any system's behaviour. With `feature levels` it
- * is of the other kind: its nodes agree on a feature level, it moves its primary by a committed operation, and it can save
- * and compare its copies. With `commanded` it is of the first kind, and a command changes its feature level. With `spares` or `standalone` it also keeps a list of its members: spares are in none yet,
- * and of a standalone the first node alone is there.
+ * An in-memory replicated system for testing workflow logic. By default, a switchover fences the primary and
+ * promotes a replica, as in PostgreSQL. The constructor options select other behavior:
+ *
+ * - `levels` adds an automatic feature level, leadership transfer, backups and data comparison, as in etcd.
+ * - `commanded` adds a feature level that changes by command.
+ * - `spares` and `standalone` imply `levels` and add a member list. Spare nodes are not members yet. With
+ *   `standalone`, only the first node is a member.
  */
 export class Model {
   readonly nodes: ModelNode[];
-  /** Of each group whose primary has moved. */
+  /** The epoch of each group that has had a switchover. */
   readonly epochs = new Map<string, number>();
-  /** Whether one operation moves the primary, also without feature levels. */
+  /** Whether switchovers use leadership transfer even without the `levels` option. */
   readonly transfers: boolean;
   readonly attaching: ModelAttaching | undefined;
   readonly leading: ModelLeading | undefined;
-  /** Effects that really changed something, in order: `stop pg-2`. */
+  /** The operations that changed something, in order, such as `stop a`. */
   readonly effects: string[] = [];
   readonly reports: RunState[] = [];
   readonly settings = new Map<string, string | undefined>();
@@ -98,62 +101,65 @@ export class Model {
   probing = false;
   lost = 0;
   obstacles: Obstacle[] = [];
-  /** What a switchover to one of these nodes would fail by. */
-  rehearsal: (heirs: readonly string[]) => RehearsalObstacle[] = () => [];
-  /** What taking these nodes out would fail by. */
+  /** Returns the preflight blockers for a switchover to one of the candidates. */
+  rehearsal: (candidates: readonly string[]) => RehearsalObstacle[] = () => [];
+  /** Returns the preflight blockers for taking the nodes out of service. */
   nodeRehearsal: (nodes: readonly string[]) => Obstacle[] = () => [];
   stopSafety: Record<string, StopSafety> = {};
-  /** Artifacts that a host does not find or that differ. */
+  /** The artifacts that have a wrong checksum, as `node/version`. */
   brokenArtifacts = new Set<string>();
-  /** By node: what `Host.identify` returns. */
+  /** The host identity of each node. */
   readonly hostIdentities = new Map<string, string>();
-  /** Versions that start and die. */
+  /** The versions that crash on startup. */
   dyingVersions = new Set<string>();
-  /** Nodes on which no canary arrives. */
+  /** The nodes that canary writes do not reach. */
   deaf = new Set<string>();
-  /** The nodes on which archiving fails; `undefined`: the cluster does not archive. */
+  /** The nodes on which archiving fails, or `undefined` if the cluster does not archive. */
   brokenArchives: Set<string> | undefined;
   reversible: 'always' | 'never' | undefined = 'always';
-  /** Called before a canary is written on a node. */
+  /** Runs before a canary is written on a node. */
   onCanary: (from: string) => void = () => undefined;
-  /** Of a cluster file with a mistake: node → the node whose data its host has. */
+  /** Simulates a wrong cluster file by mapping a node to the node whose data is on its host. */
   readonly hosts = new Map<string, string>();
-  /** Whether an observation compares what answers with what the host has. */
+  /** Whether observations verify that the responding server is the one on the node's host. */
   comparesHosts = true;
-  /** Called before each effect; may throw to make it fail. */
+  /** Runs before each operation. Throw to fail the operation. */
   onEffect: (effect: string) => void | Promise<void> = () => undefined;
-  /** Called when a worker takes a task from its queue; may change what the task says. */
+  /** Runs when a worker receives an activity task, and may modify its input. */
   onTask: (name: string, input: { notAfter?: number }) => void | Promise<void> = () => undefined;
-  /** Nodes on whose machines the update timers are stopped. */
+  /** The nodes on whose hosts the automatic update timers are stopped. */
   readonly timersStopped = new Set<string>();
-  /** Called when an effect has happened; may throw so that nobody learns of it. */
+  /** Runs after each operation. Throw to simulate a lost reply. */
   afterEffect: (effect: string) => void | Promise<void> = () => undefined;
   readonly levels: ModelLevels | undefined;
   readonly command: CommandedLevel | undefined;
   readonly members: ModelMembers | undefined;
-  /** What a comparison says, of a system that compares its copies and saves backups that nobody restores. */
+  /** The result of a data comparison. If set, the system also saves backups, without a test restore. */
   copies: Pick<GateVerdict, 'verdict' | 'observed'> | undefined;
   linearizability: Linearizability | undefined;
   readonly modes = new Map<string, ModeRecord>();
   readonly disks: ModelDisks = newDisks();
-  /** `routing` of its cluster file. */
+  /** The `routing` section of the cluster file. */
   routing: { readonly kind: string } = { kind: 'none' };
-  /** No router has its nodes. */
+  /** Whether the router reports all nodes as not managed. */
   unrouted = false;
-  /** Windows and freezes of its cluster file. */
+  /** The maintenance windows and freezes of the cluster file. */
   calendar: Pick<ClusterSpec, 'windows' | 'freezes'> = {};
-  /** Who writes and waits; `undefined`: nobody looks. */
+  /** The blocked writers, or `undefined` if the system cannot report them. */
   waiting: WaitingWriter[] | undefined;
   /** The groups that do not acknowledge test writes. */
   unwritable: UnwritableGroup[] = [];
   /** Lock calls fail on the hosts of these nodes. */
   readonly inaccessible = new Set<string>();
   readonly locks = new Map<string, Holder>();
-  /** Of a router that can hold them: where they write, whether they wait, and whom alone it can send them to. */
+  /**
+   * The node that clients use, whether they are paused, and optionally the only node they can be sent to. If
+   * unset, the router cannot pause clients.
+   */
   clients: { at: string; wait: boolean; only?: string } | undefined;
   observeFailure: string | undefined;
   observedAtSkewMs = 0;
-  /** A candidate does not reach the fence's position. */
+  /** Whether candidates fail to catch up with the fenced primary. */
   stuckCandidates = false;
 
   constructor(
@@ -165,10 +171,10 @@ export class Model {
       readonly spares?: readonly string[];
       readonly standalone?: boolean;
       readonly compared?: boolean;
-      /** The group of each node, in their order; the first node of a group is its primary. */
+      /** The group of each node, in node order. The first node of a group is its primary. */
       readonly groups?: readonly string[];
       readonly transfers?: boolean;
-      /** What a node is when it has been started, until it is attached. */
+      /** The role of a restarted node until it is attached. */
       readonly attaches?: ModelAttaching['startsAs'];
       readonly handsOver?: boolean;
     } = {},
@@ -176,15 +182,15 @@ export class Model {
     if (options.compared === true) this.copies = { verdict: 'pass', observed: 'all copies are equal' };
     const listed = options.standalone === true || options.spares !== undefined;
     this.levels = options.levels === true || listed ? newLevels(version) : undefined;
-    const there = options.standalone === true ? ids.slice(0, 1) : ids;
+    const memberIds = options.standalone === true ? ids.slice(0, 1) : ids;
     this.command = options.commanded && newCommanded(options.commanded);
-    this.members = listed ? newMembers(there) : undefined;
+    this.members = listed ? newMembers(memberIds) : undefined;
     this.attaching = options.attaches && { startsAs: options.attaches, refuses: () => false };
     this.leading = options.handsOver === true ? newLeading(ids) : undefined;
     this.transfers = (options.transfers ?? this.attaching ?? this.leading ?? false) !== false;
     const groups = ids.map((_, i) => options.groups?.[i] ?? 'default');
     const firstOf = (i: number): string | undefined => ids[groups.indexOf(groups[i] ?? '')];
-    const present = there.map((id, i): ModelNode => ({
+    const present = memberIds.map((id, i): ModelNode => ({
       id,
       group: groups[i] ?? 'default',
       version,
@@ -203,17 +209,17 @@ export class Model {
       epoch: 1,
       log: [],
     }));
-    const spares = [...ids.slice(there.length), ...(options.spares ?? [])];
+    const spares = [...ids.slice(memberIds.length), ...(options.spares ?? [])];
     this.nodes = [...present, ...spares.map(spareNode)];
     this.settle();
   }
 
-  /** Who takes part: every node, or every member where there is a list. */
+  /** The cluster members, or all nodes if the model has no member list. */
   get present(): ModelNode[] {
     return this.nodes.filter((n) => this.members?.list.has(n.id) ?? true);
   }
 
-  /** Of a model with a member list. */
+  /** The membership state. Throws if the model has no member list. */
   get member(): ModelMembers {
     if (!this.members) throw new Error('this model has no member list');
     return this.members;
@@ -229,7 +235,7 @@ export class Model {
     return [...new Set(this.nodes.map((n) => n.group))];
   }
 
-  /** Those that take part in the group of this node. */
+  /** Returns the members of the given node's group. */
   around(id: string): ModelNode[] {
     return this.present.filter((n) => n.group === this.node(id).group);
   }
@@ -238,12 +244,12 @@ export class Model {
     return this.around(id).find((n) => n.running && n.role === 'primary');
   }
 
-  /** Of a model with one group. */
+  /** The primary of a single-group model. */
   get primary(): ModelNode | undefined {
     return this.present.find((n) => n.running && n.role === 'primary');
   }
 
-  /** Of a model with one group. */
+  /** The epoch of a single-group model. */
   get epoch(): number {
     return this.epochIn('default');
   }
@@ -261,10 +267,10 @@ export class Model {
     return this.epochIn(group);
   }
 
-  /** The latest effect that each node has seen; `undefined`: none is refused. */
+  /** The highest fencing token that each node has seen. `undefined` disables the check. */
   tokens: Map<string, number> | undefined = new Map();
 
-  /** From now on an older effect changes nothing on this node. */
+  /** Records the current activity's fencing token on a node, or throws if the token is superseded. */
   claim(id: string | undefined): void {
     const token = effectInProgress()?.token;
     if (!this.tokens || token === undefined || id === undefined) return;
@@ -274,7 +280,7 @@ export class Model {
     this.tokens.set(id, token);
   }
 
-  /** One client writes everywhere in a group. @returns the nodes that have acknowledged it */
+  /** Sends a write to every primary of a group, and returns the nodes that acknowledged it. */
   write(n: number, standbys: number, group = 'default'): string[] {
     this.replicate();
     return this.present
@@ -287,7 +293,7 @@ export class Model {
       .map((p) => p.id);
   }
 
-  /** What each running replica has of its primary; one that has more than that follows no longer. */
+  /** Copies each primary's log to its running replicas, except those that have diverged. */
   private replicate(): void {
     for (const p of this.present.filter((n) => n.running && !n.silent && n.role === 'primary')) {
       for (const f of this.followersOf(p)) f.log = p.log;
@@ -304,7 +310,7 @@ export class Model {
         n.log.every((w, i) => p.log[i] === w),
     );
 
-  /** As a signal does: one that is frozen ends when it goes on. */
+  /** Stops a node as a signal would. A frozen node stops only when it resumes, so the call times out. */
   end(node: ModelNode): void {
     if (node.frozen === undefined) {
       node.running = false;
@@ -330,13 +336,13 @@ export class Model {
     if (this.command) followLevel(this.command, this.present);
   }
 
-  /** Of a model with feature levels. */
+  /** The automatic feature level. Throws if the model has none. */
   get level(): ModelLevels {
     if (!this.levels) throw new Error('this model has no feature levels');
     return this.levels;
   }
 
-  /** Of a model whose feature level a command changes. */
+  /** The feature level that changes by command. Throws if the model has none. */
   get commanded(): CommandedLevel {
     if (!this.command) throw new Error('no command changes the feature level of this model');
     return this.command;
@@ -440,7 +446,7 @@ export class Model {
   }
 }
 
-/** The ports over a model. */
+/** Returns activity dependencies that operate on a model. */
 export function modelDependencies(model: Model, ledger: Partial<WriteLedger> = {}): ActivityDependencies {
   return {
     system: () => modelSystem(model),
@@ -471,7 +477,7 @@ function modelRouter(model: Model): Router {
   };
 }
 
-/** A router that lets clients wait. */
+/** Returns the router methods that pause and resume clients. */
 export const holding = (
   model: Pick<Model, 'effect'>,
   clients: NonNullable<Model['clients']>,

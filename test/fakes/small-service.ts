@@ -21,27 +21,30 @@ interface ServiceNode {
   readonly id: NodeId;
   pid: number;
   state: 'running' | 'frozen' | 'dead';
-  /** What was written, as far as it has it. */
+  /** The writes that the node has received. */
   log: readonly string[];
-  /** How many looks it takes to have what it missed. */
+  /** The number of observations until the node has caught up. */
   behindFor: number;
 }
 
-/** What is not as it should be, of the service or of what its adapter says. */
+/** Defects to inject into the service or its adapter. */
 export interface Flaws {
-  /** Changes what is said of a node. */
+  /** Overrides the reported state of a node. */
   readonly says?: (node: NodeView, service: SmallService) => Partial<NodeView>;
   readonly otherProcess?: NodeId;
   readonly looksTake?: (service: SmallService) => number;
-  /** Writes that are acknowledged and forgotten: by the node that they went through, or the number of the client. */
+  /** Selects the writes that are acknowledged but dropped, by node ID or by `client N`. */
   readonly forgets?: (by: string) => boolean;
-  /** Acknowledged by the primary alone. */
+  /** Returns whether the primary acknowledges writes without replicating them. */
   readonly keepsToItself?: (service: SmallService) => boolean;
   readonly epochStays?: boolean;
   readonly doesNotStart?: NodeId;
 }
 
-/** Three nodes with one log, which elect the next one that runs and move their primary when they are told to. */
+/**
+ * An in-memory service of three nodes, with its adapter and hosts. The service supports leadership transfer,
+ * and elects the first running node when the primary is killed.
+ */
 export class SmallService {
   readonly nodes = ['a', 'b', 'c'].map((id, i): ServiceNode => ({
     id,

@@ -41,7 +41,7 @@ export interface IndependentClient {
   readonly ledger: ReadonlyMap<number, string>;
   /** The most recent error from each node. */
   readonly errors: ReadonlyMap<string, string>;
-  /** Stop writing, then try one last write on every node. Returns the nodes that acknowledged it. */
+  /** Stops writing, then tries one last write on every node. Returns the nodes that acknowledged it. */
   writeToAll(): Promise<string[]>;
   stop(): Promise<void>;
 }
@@ -113,7 +113,7 @@ export function startClient(
   };
 }
 
-/** The entries of the ledger that `server` does not have. */
+/** Returns the ledger entries that `server` does not have. */
 export async function findLost(
   ledger: IndependentClient['ledger'],
   server: ClientConfig,

@@ -28,11 +28,14 @@ it.each(
       seeds.map((seed) => [kind, shape, seed] as const),
     ),
   ),
-)('R-SAGA-1: a random run on real servers, %s, %s, seed %i', async (kind, shape, seed) => {
-  const run =
-    shape === 'shards' ? { ...generateShards(seed, kind, 2), transfers: undefined } : generate(seed, kind);
-  process.stderr.write(`${describeRun(run)}\n`);
-  const { summary, violations } = await (shape === 'shards' ? runOnShelf : runOnCluster)(run, temporal);
-  process.stderr.write(`  result: ${summary}\n`);
-  expect(violations).toEqual([]);
-});
+)(
+  'R-SAGA-1: a random run keeps the invariants on real servers: %s, %s, seed %i',
+  async (kind, shape, seed) => {
+    const run =
+      shape === 'shards' ? { ...generateShards(seed, kind, 2), transfers: undefined } : generate(seed, kind);
+    process.stderr.write(`${describeRun(run)}\n`);
+    const { summary, violations } = await (shape === 'shards' ? runOnShelf : runOnCluster)(run, temporal);
+    process.stderr.write(`  result: ${summary}\n`);
+    expect(violations).toEqual([]);
+  },
+);

@@ -2,39 +2,39 @@ import type { SourceVersion } from '../../lab/postgres/sample-pair.js';
 import { random } from '../../lab/random.js';
 
 /*
- * One run from one number: what the cluster is, what the operator asks for, and what goes wrong. The same seed makes the
- * same run, for model clusters and for real ones.
+ * Generates a random run from a seed: the cluster, the requested change and the faults to inject. A seed
+ * produces the same run for models and for real servers.
  */
 
-/** What can go wrong, and who is meant by `node`, which counts from 0. */
+/** A fault to inject. `node` is a zero-based index, and `ms` is the duration on a model. */
 export type Mishap =
-  /** The effect in progress happens, and nobody learns of it. */
+  /** The current operation succeeds, but its reply is lost. */
   | { readonly kind: 'lost-reply' }
-  /** The worker dies before the effect in progress. */
+  /** The worker dies before the current operation. */
   | { readonly kind: 'killed-worker' }
-  /** It stops in the middle of the effect, and wakes up later. */
+  /** The worker is suspended during the operation and resumes later. */
   | { readonly kind: 'frozen-worker'; readonly ms: number }
   | { readonly kind: 'killed-node'; readonly node: number; readonly ms: number }
-  /** Its processes stop where they are, and go on later. */
+  /** The node's processes are suspended and resume later. */
   | { readonly kind: 'frozen-node'; readonly node: number; readonly ms: number }
-  /** Nobody reaches its address; `reset`: everybody is told so at once. */
+  /** The node is unreachable. With `reset`, connections fail immediately instead of hanging. */
   | { readonly kind: 'cut-off'; readonly node: number; readonly ms: number; readonly reset: boolean }
   | { readonly kind: 'full-disk'; readonly node: number; readonly ms: number }
   | { readonly kind: 'killed-temporal'; readonly ms: number }
-  /** Somebody ends the run in Temporal, and starts it again. */
+  /** An operator terminates the workflow in Temporal and starts a new run. */
   | { readonly kind: 'terminated' }
   | { readonly kind: 'restart-by-hand'; readonly node: number }
-  /** A clean switchover of somebody else. */
+  /** An operator performs a clean switchover outside rollgate. */
   | { readonly kind: 'moved-by-hand'; readonly node: number }
   | { readonly kind: 'operator'; readonly asks: 'pause' | 'rollback' | 'abort' };
 
-/** A run that was terminated is started again so many times. */
+/** The maximum number of restarts after a termination, while the new plan is refused. */
 export const mostRefusals = 20;
 
 const kindsOfRun = ['upgrade', 'growth', 'storage', 'major'] as const;
 export type KindOfRun = (typeof kindsOfRun)[number];
 
-/** Those that `--kind` leaves. */
+/** The kinds of run that `--kind` selects. */
 export const askedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
 
 /** How the independent client of a run on real servers behaves. */
@@ -49,21 +49,21 @@ export interface ClientProfile {
 export interface RandomRun {
   readonly seed: number;
   readonly kind: KindOfRun;
-  /** Of a growth: the nodes that have no data at first, and those that are made anew. They count from 0. */
+  /** For a growth, the zero-based indexes of the nodes to add and to rebuild. */
   readonly add: readonly number[];
   readonly rebuild: readonly number[];
   readonly nodes: number;
-  /** The group of each node. The first of a group is its primary at first. */
+  /** The group of each node. The first node of a group is its initial primary. */
   readonly groups: readonly string[];
-  /** What the system does, where it is a model. Absent: its primary moves by a fence. */
+  /** The options of a model that uses leadership transfer. If absent, switchovers fence the primary. */
   readonly transfers?: { readonly attaches: boolean; readonly handsOver: boolean };
-  /** Whom a commit waits for; of two nodes it waits for nobody. */
+  /** The synchronous replication mode. Two-node clusters are asynchronous (`nobody`). */
   readonly commits: 'any' | 'first' | 'nobody';
-  /** What is set on every node. */
+  /** The server settings to apply on every node. */
   readonly settings: Readonly<Record<string, string>>;
   readonly approvals: readonly string[];
   readonly onFailure: 'wait' | 'rollback';
-  /** The cluster file names the data directories of two replicas the other way round. */
+  /** Whether the cluster file swaps the data directories of two replicas. */
   readonly swapped: boolean;
   readonly client: ClientProfile;
   /** The response delay of each real node, as rollgate and the other nodes see it. */
@@ -74,12 +74,12 @@ export interface RandomRun {
     readonly version: SourceVersion;
     readonly from: 'rows' | 'standby';
   };
-  /** Each before the effect of this number on the cluster. */
+  /** The faults. Each is injected before the cluster operation with the index `before`. */
   readonly mishaps: readonly (Mishap & { readonly before: number })[];
 }
 
-/** Four effects take a node out and back, and three move the primary. To join, or to change its storage, takes more. */
-const effectsOf = (kind: KindOfRun, nodes: number): number =>
+/** Estimates the number of operations in a run, so that faults are spread over the whole run. */
+const estimateOperations = (kind: KindOfRun, nodes: number): number =>
   kind === 'major' ? 20 : { upgrade: 5, growth: 9, storage: 16 }[kind] * nodes + 3;
 
 function shuffledIndexes(length: number, upTo: (n: number) => number): number[] {
@@ -92,7 +92,7 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   const upTo = (n: number): number => Math.floor(next() * n);
   const oneOf = <T>(choices: readonly [T, ...T[]]): T => choices[upTo(choices.length)] ?? choices[0];
   const nodes = 2 + upTo(kind === 'major' ? 3 : 4);
-  const mishap = (): Mishap => {
+  const randomFault = (): Mishap => {
     const node = upTo(nodes);
     const ms = 10 + upTo(200);
     return oneOf<Mishap>([
@@ -120,12 +120,12 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   ]);
   const approvals = oneOf<readonly string[]>([[], [], ['switchover'], ['start', 'finish']]);
   const onFailure = oneOf<'wait' | 'rollback'>(['wait', 'rollback']);
-  const effects = effectsOf(kind, nodes);
-  const mishaps = Array.from({ length: 1 + upTo(4) }, () => ({ ...mishap(), before: upTo(effects) }));
+  const effects = estimateOperations(kind, nodes);
+  const mishaps = Array.from({ length: 1 + upTo(4) }, () => ({ ...randomFault(), before: upTo(effects) }));
   mishaps.sort((a, b) => a.before - b.before);
   const swapped = nodes > 2 && next() < 0.05 && kind === 'upgrade';
   const members = kind === 'growth' ? 1 + upTo(nodes) : nodes;
-  // Commits that wait for a replica need another one than that which is made anew.
+  // Synchronous commits need a replica other than the one being rebuilt.
   const rebuilds = kind === 'growth' && (members === nodes || (members > 2 && next() < 0.5));
   // New draws go last, so that the seeds of regression tests keep their faults.
   const client: ClientProfile = {
@@ -171,8 +171,9 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
 }
 
 /**
- * The same mishaps, spread over groups of three nodes. A growth adds a node to the last one, or makes a replica of any anew.
- * @param shards default: two or three
+ * Generates a run with the same faults, spread over groups of three nodes. A growth either adds a node to the
+ * last group or rebuilds a replica of any group.
+ * @param shards the number of groups; defaults to two or three
  */
 export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards?: number): RandomRun {
   const run = generate(seed, kind);
@@ -182,8 +183,8 @@ export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards
   const add = kind === 'growth' && next() < 0.5 ? [3 * count] : [];
   const rebuild = kind === 'growth' && add.length === 0 ? [3 * upTo(count) + 2] : [];
   const nodes = 3 * count + add.length;
-  // Of a growth most nodes are only restarted.
-  const effects = effectsOf(kind === 'growth' ? 'upgrade' : kind, nodes);
+  // A growth only restarts most of the nodes.
+  const effects = estimateOperations(kind === 'growth' ? 'upgrade' : kind, nodes);
   const mishaps = run.mishaps.map((m) => ({
     ...m,
     ...('node' in m && { node: upTo(nodes) }),
@@ -205,7 +206,7 @@ export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards
   };
 }
 
-/** `--shards` leaves those with several groups, `--no-shards` the others. */
+/** The topologies that `--shards` or `--no-shards` selects. */
 export const askedShapes = (['one group', 'shards'] as const).filter(
   (shape) => (process.env['ROLLGATE_SHAPE'] ?? shape) === shape,
 );
@@ -213,7 +214,7 @@ export const askedShapes = (['one group', 'shards'] as const).filter(
 /** Models and the sharded sample service have no major upgrade. */
 export const askedInPlaceKinds = askedKinds.filter((kind) => kind !== 'major');
 
-/** Why the plan of a run may be refused: a mistake in its file, or what a terminated run has left. */
+/** Returns whether a wrong cluster file or the leftovers of a terminated run justify a refused plan. */
 export const mayBeRefused = ({ swapped }: RandomRun, terminated: boolean): boolean => swapped || terminated;
 
 export const describeRun = ({ seed, nodes, commits, settings, ...run }: RandomRun): string =>

@@ -1,10 +1,12 @@
 import { failedWith, outcomeOf, type RunState } from '../../core/index.js';
 import { mayBeRefused, type Mishap, type RandomRun } from './generate.js';
 
+/* Checks the result of a random run on real servers against the faults that were injected. */
+
 /** With fewer acknowledged writes, "nothing was lost" proves too little. */
 const minimumWrites = 20;
 
-/** What the test did to a run. */
+/** The test's interventions in a run. */
 export interface Interventions {
   /** The faults that were injected, each with its time in ISO 8601. */
   readonly injected: readonly (Mishap & { readonly at: string })[];
@@ -12,7 +14,7 @@ export interface Interventions {
   readonly retries: number;
 }
 
-/** What the test observed, including in runs that it terminated. */
+/** The test's observations, including those from runs that it terminated. */
 export interface Evidence extends Interventions {
   readonly acknowledged: number;
   readonly lost: number;
@@ -28,7 +30,7 @@ export interface Verdict {
   readonly violations: readonly string[];
 }
 
-/** The invariants of every random run on real servers. */
+/** Checks the invariants that apply to every system. */
 export function judgeEnd(plan: RandomRun, state: RunState, evidence: Evidence): Verdict {
   const { injected, acknowledged, lost, fences } = evidence;
   const { writes, borrowed, leftUndone } = state;
@@ -52,7 +54,7 @@ export function judgeEnd(plan: RandomRun, state: RunState, evidence: Evidence): 
     violations.push(`the probe lost ${writes.lost} of ${writes.acknowledged} writes`);
   const limit = fenceLimit(state, evidence);
   if (fences > limit) violations.push(`${fences} fences, but at most ${limit} are justified`);
-  // A second storage outlasts a run that has neither accepted it nor rolled back.
+  // The second storage remains if the run was neither finalized nor rolled back.
   const isSettled = outcome === 'completed' || outcome === 'rolled-back';
   if (borrowed.some((b) => b.kind !== 'storage' || isSettled) && leftUndone.length === 0)
     violations.push(`settings are not restored: ${borrowed.map((b) => b.id).join(', ')}`);

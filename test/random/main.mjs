@@ -2,8 +2,10 @@ import { spawn } from 'node:child_process';
 import { parseArgs } from 'node:util';
 
 /*
- * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage|major] [--shards | --no-shards]
- * Runs made from a number, on real servers, or with --model on models: see generate.ts.
+ * Executes seeded random runs (see generate.ts) on real servers, or on models with `--model`.
+ *
+ * npm run test:random -- --seed 7 [--seeds 20] [--model] [--kind upgrade|growth|storage|major]
+ * [--shards | --no-shards]
  */
 const { values } = parseArgs({
   options: {

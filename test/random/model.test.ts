@@ -11,8 +11,8 @@ import {
 import { type Options, runOnModel } from './on-model.js';
 
 const first = Number(process.env['ROLLGATE_SEED'] ?? 1);
-/** Runs side by side. Those on shards have more nodes and effects, and would keep each other from their timers. */
-const atOnce = (runs: readonly RandomRun[]): number =>
+/** Limits sharded runs further, because their additional nodes and operations delay other runs' timers. */
+const concurrencyFor = (runs: readonly RandomRun[]): number =>
   runs.some((r) => new Set(r.groups).size > 1) ? 10 : 40;
 
 let harness: Harness;
@@ -22,13 +22,17 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 /**
- * @param enough after so many that go wrong the others are not waited for
- * @returns each seed that goes wrong, with what happened
+ * Executes the runs, and describes each one that violates an invariant.
+ * @param maxFailures the number of failures after which the remaining runs are abandoned
  */
-async function all(runs: readonly RandomRun[], options: Options = {}, enough = Infinity): Promise<string[]> {
+async function findFailures(
+  runs: readonly RandomRun[],
+  options: Options = {},
+  maxFailures = Infinity,
+): Promise<string[]> {
   const left = [...runs];
   const found: string[] = [];
-  const isEnough = (): boolean => found.length >= enough;
+  const isEnough = (): boolean => found.length >= maxFailures;
   const work = async (): Promise<void> => {
     for (let run = left.shift(); run !== undefined; run = left.shift()) {
       const wrong = await runOnModel(harness, run, { ...options, isEnough });
@@ -36,14 +40,14 @@ async function all(runs: readonly RandomRun[], options: Options = {}, enough = I
       if (isEnough()) left.length = 0;
     }
   };
-  await Promise.all(Array.from({ length: atOnce(runs) }, work));
+  await Promise.all(Array.from({ length: concurrencyFor(runs) }, work));
   return found;
 }
 
 const upgrades = (seeds: readonly number[]): RandomRun[] => seeds.map((seed) => generate(seed));
 
 it.each(askedShapes.flatMap((shape) => askedInPlaceKinds.map((kind) => [kind, shape] as const)))(
-  `R-SAGA-1: random runs on models, %s, %s, seeds from ${first}`,
+  `R-SAGA-1: random runs keep the invariants on models: %s, %s, seeds from ${first}`,
   async (kind, shape) => {
     const length = Number(process.env['ROLLGATE_SEEDS'] ?? (shape === 'shards' ? 20 : 100));
     const runs = Array.from({ length }, (_, i) =>
@@ -51,20 +55,22 @@ it.each(askedShapes.flatMap((shape) => askedInPlaceKinds.map((kind) => [kind, sh
     );
     const ends: Record<string, number> = {};
     const onEnd = (end: string): void => void (ends[end] = (ends[end] ?? 0) + 1);
-    const found = await all(runs, { onEnd });
+    const found = await findFailures(runs, { onEnd });
     process.stderr.write(`${kind}, ${shape}: ${JSON.stringify(ends)}\n`);
     expect(found).toEqual([]);
-    // A run that is refused shows nothing. One file in 25 has a mistake; a few seeds alone may all have one.
+    // A refused run proves nothing. One cluster file in 25 is wrong, and a small sample can have more.
     expect(ends['refused'] ?? 0).toBeLessThanOrEqual(2 + length / 10);
   },
 );
 
-it('seeds that once went wrong: a node was given its clients back, or terminated runs left one down', async () => {
-  expect(await all(upgrades([5054, 20_021, 20_173]))).toEqual([]);
+it('regression seeds: routing was restored to a node, or terminated runs left a node down', async () => {
+  expect(await findFailures(upgrades([5054, 20_021, 20_173]))).toEqual([]);
 });
 
-it('seeds on shards: a primary is moved to the node that is being stopped, or a terminated run stops one late', async () => {
-  expect(await all([generateShards(10), generateShards(54), generateShards(93, 'growth')])).toEqual([]);
+it('sharded seeds: a stopping node becomes primary, or a terminated run stops a node late', async () => {
+  expect(await findFailures([generateShards(10), generateShards(54), generateShards(93, 'growth')])).toEqual(
+    [],
+  );
 });
 
 it('growth seed 7 on a stalled host: the second run rolls back before it reaches the half-joined node, and reports that node', async () => {
@@ -73,21 +79,21 @@ it('growth seed 7 on a stalled host: the second run rolls back before it reaches
   const mishaps = run.mishaps.map((mishap) =>
     mishap.kind === 'killed-node' ? { ...mishap, ms: 9000 } : mishap,
   );
-  expect(await all([{ ...run, mishaps }])).toEqual([]);
+  expect(await findFailures([{ ...run, mishaps }])).toEqual([]);
 });
 
-it('control: where nodes take effects that come late, the same runs find it', async () => {
+it('control: detects a violation if nodes ignore fencing tokens', async () => {
   const seeds = Array.from({ length: 400 }, (_, i) => i + 1);
-  expect(await all(upgrades(seeds), { tokens: false }, 1)).not.toEqual([]);
+  expect(await findFailures(upgrades(seeds), { tokens: false }, 1)).not.toEqual([]);
 });
 
-it('control: where nobody compares what answers with what the host has, they find that too', async () => {
+it('control: detects swapped data directories if the server identity check is disabled', async () => {
   const seeds = Array.from({ length: 100 }, (_, i) => i + 1).filter((seed) => generate(seed).swapped);
-  expect(await all(upgrades(seeds))).toEqual([]);
-  expect(await all(upgrades(seeds), { compares: false }, 1)).not.toEqual([]);
+  expect(await findFailures(upgrades(seeds))).toEqual([]);
+  expect(await findFailures(upgrades(seeds), { compares: false }, 1)).not.toEqual([]);
 });
 
-it('control: a refusal that no mistake of the run explains is found', async () => {
+it('control: detects an unjustified plan refusal', async () => {
   const single = { ...generate(1), nodes: 1, groups: ['default'], swapped: false, mishaps: [] };
-  expect(await all([single])).toEqual([expect.stringContaining('the plan is refused: SINGLE_NODE')]);
+  expect(await findFailures([single])).toEqual([expect.stringContaining('the plan is refused: SINGLE_NODE')]);
 });

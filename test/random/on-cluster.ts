@@ -31,28 +31,28 @@ import { type Servers, succeeds, World } from './world.js';
 
 const MiB = 1024 ** 2;
 
-/** What is around the servers of a run, by the node's id. */
-interface Surroundings {
+/** The infrastructure used for fault injection. Proxies and disks are keyed by node ID. */
+interface Infrastructure {
   readonly links: Map<string, Link>;
   readonly disks: Map<string, SmallDisk>;
   readonly temporal: MortalTemporal;
 }
 
-/** The same run on real PostgreSQL servers. */
+/** Executes a random run on real PostgreSQL servers and checks its invariants. */
 export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): Promise<Verdict> {
-  const around: Surroundings = { links: new Map(), disks: new Map(), temporal };
-  for (const mishap of plan.mishaps) {
-    if (mishap.kind !== 'full-disk') continue;
-    const id = `pg-${mishap.node + 1}`;
-    if (!around.disks.has(id)) around.disks.set(id, await makeSmallDisk(600 * MiB));
+  const infra: Infrastructure = { links: new Map(), disks: new Map(), temporal };
+  for (const fault of plan.mishaps) {
+    if (fault.kind !== 'full-disk') continue;
+    const id = `pg-${fault.node + 1}`;
+    if (!infra.disks.has(id)) infra.disks.set(id, await makeSmallDisk(600 * MiB));
   }
   try {
     // A storage change creates directories next to the data directory, as the server's user.
-    for (const { path } of around.disks.values()) await chmod(path, 0o777);
-    return await runAmong(plan, around);
+    for (const { path } of infra.disks.values()) await chmod(path, 0o777);
+    return await runWithFaults(plan, infra);
   } finally {
-    await Promise.all([...around.links.values()].map((link) => link.close()));
-    await Promise.all([...around.disks.values()].map((disk) => disk.remove()));
+    await Promise.all([...infra.links.values()].map((link) => link.close()));
+    await Promise.all([...infra.disks.values()].map((disk) => disk.remove()));
   }
 }
 
@@ -66,19 +66,19 @@ const clustersByNode = ({ source, target }: RandomSample): Map<string, SampleClu
     ),
   );
 
-async function runAmong(plan: RandomRun, around: Surroundings): Promise<Verdict> {
+async function runWithFaults(plan: RandomRun, infra: Infrastructure): Promise<Verdict> {
   const found = new Set<string>();
   let summary = '';
   const losesWorker = plan.mishaps.some(({ kind }) =>
     ['lost-reply', 'killed-worker', 'frozen-worker'].includes(kind),
   );
   await runOn(
-    stageOf(plan, around.links, (id) => around.disks.get(id)?.path),
+    stageOf(plan, infra.links, (id) => infra.disks.get(id)?.path),
     {
       workers: losesWorker ? 2 : 1,
       async during(context) {
         const { sample } = context;
-        const world = new World(context, plan, around.temporal, serversOf(context, around));
+        const world = new World(context, plan, infra.temporal, serversOf(context, infra));
         const servers = new Map([...clustersByNode(sample)].map(([id, side]) => [id, side.connection(id)]));
         const client = startClient(plan.client, servers);
         const watch = watchPrimaries(sample.source);
@@ -154,7 +154,9 @@ async function countFences(context: Context): Promise<number> {
   return logs.join().match(/checkpoint starting: shutdown/g)?.length ?? 0;
 }
 
-/** Who takes writes, by sessions that are kept: ten log-ins a second on each node would cost more than the run. */
+/**
+ * Polls for primaries over persistent sessions. Ten logins a second per node would cost more than the run.
+ */
 function watchPrimaries(sample: SampleCluster) {
   const pools = sample.cluster.nodes.map(({ id }) => {
     const pool = new Pool({ ...sample.connection(id), connectionTimeoutMillis: 500, query_timeout: 1000 });
@@ -171,7 +173,7 @@ function watchPrimaries(sample: SampleCluster) {
   };
   return {
     now: async () => (await Promise.all(pools.map(ask))).flat(),
-    // A node that is frozen answers no goodbye.
+    // Do not wait, because a frozen node does not complete the disconnect.
     end: () => pools.forEach(({ pool }) => void pool.end()),
   };
 }
@@ -181,7 +183,7 @@ function primariesOf(sample: SampleCluster): Promise<string[]> {
   return primaries.now().finally(primaries.end);
 }
 
-const serversOf = (context: Context, around: Surroundings): Servers => ({
+const serversOf = (context: Context, infra: Infrastructure): Servers => ({
   nodes: [...clustersByNode(context.sample).keys()],
   // After the cutover, rollgate rejects this request.
   bringUp: async () => context.sample.discard?.(context.client).catch(console.error),
@@ -191,12 +193,12 @@ const serversOf = (context: Context, around: Surroundings): Servers => ({
       return context.calls().filter(({ activity }) => changing.includes(activity)).length;
     return (await Promise.all(context.cluster.nodes.map((n) => readJournal(layoutOf(n))))).flat().length;
   },
-  async suffer(mishap, node, later) {
+  async suffer(fault, node, later) {
     const sample = clustersByNode(context.sample).get(node);
     if (!sample) throw new Error(`unknown node ${node}`);
-    switch (mishap.kind) {
+    switch (fault.kind) {
       case 'killed-node':
-        // Rollgate may have stopped it, or somebody else may be quicker.
+        // Either call can fail, because rollgate or another fault may have stopped or started the node.
         if (await succeeds(() => loseNode(sample, node))) {
           later(() => succeeds(() => startAgain(sample, node)));
         }
@@ -207,19 +209,19 @@ const serversOf = (context: Context, around: Surroundings): Servers => ({
         return;
       }
       case 'cut-off': {
-        const link = around.links.get(node);
-        link?.cut({ kind: mishap.reset ? 'reset' : 'silent' });
+        const link = infra.links.get(node);
+        link?.cut({ kind: fault.reset ? 'reset' : 'silent' });
         later(() => link?.mend());
         return;
       }
       case 'full-disk': {
-        const disk = around.disks.get(node);
+        const disk = infra.disks.get(node);
         if (!disk) return;
         const { blocks, bfree, bsize } = await statfs(disk.path);
         await succeeds(() => disk.resize((blocks - bfree) * bsize + 8 * bsize));
         later(async () => {
           await disk.resize(600 * MiB);
-          // Its service manager does that, where it has ended.
+          // Restart the server if it crashed, as a service manager would.
           await succeeds(() => startAgain(sample, node));
         });
         return;
@@ -228,13 +230,13 @@ const serversOf = (context: Context, around: Surroundings): Servers => ({
         await succeeds(() => startAgain(sample, node));
         return;
       case 'moved-by-hand':
-        await move(context, node).catch(console.error);
+        await switchOverManually(context, node).catch(console.error);
     }
   },
 });
 
-/** By the book, with the same tools: the old primary is stopped first, and everything follows the new one. */
-async function move(context: Context, to: string): Promise<void> {
+/** Performs a manual switchover: fences the primary, promotes `to`, and repoints the other nodes. */
+async function switchOverManually(context: Context, to: string): Promise<void> {
   const { cluster } = context;
   const host = createLocalHost();
   const secrets = createSecretResolver();

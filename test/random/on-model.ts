@@ -8,23 +8,25 @@ import { loseWorker } from '../fakes/temporal/execution.js';
 import type { Harness, TestRun } from '../saga/workflows/harness.js';
 import { mayBeRefused, type Mishap, mostRefusals, type RandomRun } from './generate.js';
 
-/** A cluster that could take writes does so within this time, ms: attempts are repeated, and workers wake up late. */
-const serviceMs = 5000;
-/** A run that hangs is given up after this time for each group, ms. */
-const endMs = 60_000;
+/**
+ * The longest tolerated write outage while no fault affects a node. Allows for retries and frozen workers.
+ */
+const maxOutageMs = 5000;
+/** The timeout of a run, per group. */
+const timeoutPerGroupMs = 60_000;
 
 export interface Options {
-  /** Whether nodes refuse effects that come late. */
+  /** Whether nodes reject operations with a superseded fencing token. */
   readonly tokens?: boolean;
-  /** Whether what answers is compared with what lies on the host. */
+  /** Whether observations verify that the responding server is the one on the node's host. */
   readonly compares?: boolean;
-  /** Its end is not waited for any more. */
+  /** Returns true to abandon the run. */
   readonly isEnough?: () => boolean;
-  /** Is told the outcome, or `refused`. */
+  /** Receives the outcome, or `refused`. */
   readonly onEnd?: (end: string) => void;
 }
 
-/** @returns what should never happen and did, in words */
+/** Executes a random run on an in-memory model, and returns the invariant violations. */
 export async function runOnModel(
   harness: Harness,
   plan: RandomRun,
@@ -37,7 +39,7 @@ export async function runOnModel(
   model.onEffect = async (effect) => {
     clients.write();
     const [what, node = ''] = effect.split(' ');
-    // Without a primary it is a candidate that may have been asked to take over.
+    // If there is no primary, the node is a candidate whose promotion may already have been requested.
     if (what === 'stop' && model.primaryAround(node) && model.node(node).routed)
       clients.found.push(`${node} is stopped while clients use it`);
     if (what === 'stop' && !model.node(node).silent && (model.leading?.leads.get(node) ?? 0) > 0)
@@ -47,7 +49,7 @@ export async function runOnModel(
   model.afterEffect = () => {
     if (model.transfers) elect(model);
     clients.write();
-    // A switchover that is repaired may have to stop a second node of its own group.
+    // Repairing a switchover can require stopping a second node in the same group.
     const out = model.nodes.filter(
       (n) => (n.ours && !n.running) || (!n.routed && !model.disks.empty.has(n.id)),
     );
@@ -65,9 +67,9 @@ export async function runOnModel(
     storage: () => harness.changeStorage(model, { ...fields, acceptance: true }),
   };
   await world.begin(starts[plan.kind]);
-  // What has gone wrong once is enough.
+  // Stop at the first violation.
   const isOver = (): boolean => clients.found.length > 0 || options.isEnough?.() === true;
-  const state = await operate(world, endMs * model.groups.length, isOver);
+  const state = await operate(world, timeoutPerGroupMs * model.groups.length, isOver);
   clearInterval(timer);
   if (!state && isOver()) {
     await world.run.handle.terminate();
@@ -76,7 +78,7 @@ export async function runOnModel(
   await world.settled();
   const found = [
     ...clients.found,
-    ...(state ? judge(model, state, world.terminated) : [await whereItStands(world.run)]),
+    ...(state ? checkFinalState(model, state, world.terminated) : [await describeStuckRun(world.run)]),
   ];
   const refusals = state?.plan?.refusals.map((r) => r.code) ?? [];
   if (refusals.length > 0 && !mayBeRefused(plan, world.terminated))
@@ -116,7 +118,7 @@ function createModel(plan: RandomRun, options: Options): { model: Model; add: st
 const primariesOf = (model: Model, group: string): ModelNode[] =>
   model.nodes.filter((n) => n.group === group && n.running && n.role === 'primary');
 
-/** Clients that write all the time, to whoever takes it in each group. */
+/** Simulates clients that write to every primary, and records split brain and long outages. */
 function clientsOf(model: Model, standbys: number) {
   const ofGroups = model.groups.map((group) => ({
     group,
@@ -138,27 +140,28 @@ function clientsOf(model: Model, standbys: number) {
         if (by.length > 1) found.push(`${by.join(' and ')} acknowledge writes at the same time`);
         own.waitedMs = by.length > 0 || !couldServe ? 0 : own.waitedMs + elapsedMs;
         if (by.length > 0) own.acknowledged.push(n);
-        if (own.waitedMs > serviceMs) found.push(`nobody of ${own.group} takes writes for ${serviceMs} ms`);
+        if (own.waitedMs > maxOutageMs)
+          found.push(`nobody of ${own.group} takes writes for ${maxOutageMs} ms`);
       }
       n++;
     },
   };
 }
 
-/** Does what an operator would do, until the run has ended, or something has gone wrong. */
+/** Acts as the operator until the run finishes. Returns `undefined` after a violation or timeout. */
 async function operate(
   world: World,
-  patienceMs: number,
+  timeoutMs: number,
   isWrong: () => boolean,
 ): Promise<RunState | undefined> {
   const began = performance.now();
   let [tries, refusals] = [0, 0];
-  while (performance.now() - began < patienceMs && !isWrong()) {
+  while (performance.now() - began < timeoutMs && !isWrong()) {
     const { run } = world;
     const state = await run.status();
     if (run !== world.run) continue;
     if (outcomeOf(state) !== 'running') {
-      // As CI does: most of what a new run is refused for passes.
+      // Retry as a CI pipeline would, because most causes of a refusal are transient.
       const isRefused = world.terminated && failedWith(state)?.code === 'PLAN_REFUSED';
       if (!isRefused || ++refusals > mostRefusals) return run.result();
       await delay(50);
@@ -167,30 +170,30 @@ async function operate(
       continue;
     }
     const { plan, status } = state;
-    if (waitsFor(state)) await ask(run, 'approve', { planHash: plan?.hash });
-    else if (status.kind === 'paused') await ask(run, 'resume');
+    if (waitsFor(state)) await sendControl(run, 'approve', { planHash: plan?.hash });
+    else if (status.kind === 'paused') await sendControl(run, 'resume');
     else if (status.kind === 'blocked' && failedWith(state)?.code !== 'NO_PRIMARY') {
       tries++;
       world.putBack();
       await delay(30);
-      await ask(run, tries < 6 ? 'retry' : tries < 10 ? 'rollback' : 'abort');
+      await sendControl(run, tries < 6 ? 'retry' : tries < 10 ? 'rollback' : 'abort');
     }
     await delay(5);
   }
   return undefined;
 }
 
-async function whereItStands(run: TestRun): Promise<string> {
+async function describeStuckRun(run: TestRun): Promise<string> {
   const { status, timeline } = await run.status();
   const last = timeline.slice(-8).map((e) => e.text);
   return `the run does not end: ${JSON.stringify(status)}; ${last.join('; ')}`;
 }
 
-/** A request that does not fit any more is refused, which is as good. */
-const ask = (run: TestRun, name: string, input?: ControlInput): Promise<unknown> =>
+/** Sends a control request. The run may have moved on, so a rejection is ignored. */
+const sendControl = (run: TestRun, name: string, input?: ControlInput): Promise<unknown> =>
   run.update(name, input).catch(() => undefined);
 
-function judge(model: Model, state: RunState, terminated: boolean): string[] {
+function checkFinalState(model: Model, state: RunState, terminated: boolean): string[] {
   const found: string[] = [];
   for (const group of model.groups) {
     const { length } = primariesOf(model, group);
@@ -199,14 +202,14 @@ function judge(model: Model, state: RunState, terminated: boolean): string[] {
   if (state.leftUndone.length > 0) return found;
   const outcome = outcomeOf(state);
   const isSettled = outcome === 'completed' || outcome === 'rolled-back';
-  // A second storage outlasts a run that has neither accepted it nor gone back.
+  // The second storage remains if the run was neither finalized nor rolled back.
   if (state.borrowed.some((b) => b.kind !== 'storage' || isSettled))
     found.push(`borrowed at the end: ${state.borrowed.map((b) => b.id).join(', ')}`);
   for (const n of model.nodes) {
     const wrongResult = isSettled ? whyWrongResult(model, n, state, terminated) : undefined;
     if (wrongResult !== undefined) found.push(`${n.id} ${wrongResult}`);
     if (model.disks.empty.has(n.id) && outcome !== 'completed') continue;
-    // Without a fence, what a terminated run has stopped is for the operator to start.
+    // In a system without fencing, the operator must start the nodes that a terminated run stopped.
     if (terminated && model.transfers && n.ours && !isSettled) continue;
     const reason = whyOutOfService(model, n, terminated);
     if (reason !== undefined) found.push(`${n.id} ${reason}`);
@@ -243,12 +246,12 @@ function whyWrongResult(
     : undefined;
 }
 
-/** What goes wrong, at its time. */
+/** Injects the planned faults into the model, and performs the operator's manual repairs. */
 class World {
   terminated = false;
   #run: TestRun | undefined;
   #start: () => Promise<TestRun> = () => Promise.reject(new Error('it has not begun'));
-  /** Nodes that something other than rollgate has taken down. */
+  /** The number of nodes that are unavailable because of a fault. */
   down = 0;
   #effects = 0;
   #loseReply = false;
@@ -272,15 +275,15 @@ class World {
     this.#run = await start();
   }
 
-  /** What was only drained when its run was terminated is for the operator to put back. */
+  /** Restores routing to the nodes that a terminated run drained, as the operator must. */
   putBack(): void {
     if (!this.terminated) return;
-    // Its last effect may have come after the next run had made its plan.
+    // The terminated run's last operation may have finished after the next run was planned.
     this.bringUp();
     for (const n of this.model.nodes) n.routed ||= n.running;
   }
 
-  /** Without a fence no guard says that a node is rollgate's to start: after a refusal the operator does it. */
+  /** Starts the nodes that rollgate stopped. Without fencing, no guard tells a new run to do this. */
   bringUp(): void {
     const { model } = this;
     if (!model.transfers) return;
@@ -297,8 +300,8 @@ class World {
   async beforeEffect(): Promise<void> {
     const now = this.#effects++;
     while ((this.#left[0]?.before ?? Infinity) <= now) {
-      const mishap = this.#left.shift();
-      if (mishap) await this.#happen(mishap);
+      const fault = this.#left.shift();
+      if (fault) await this.#happen(fault);
     }
   }
 
@@ -312,8 +315,8 @@ class World {
     await Promise.all(this.#pending);
   }
 
-  async #happen(mishap: Mishap): Promise<void> {
-    switch (mishap.kind) {
+  async #happen(fault: Mishap): Promise<void> {
+    switch (fault.kind) {
       case 'lost-reply':
         this.#loseReply = true;
         return;
@@ -323,53 +326,53 @@ class World {
         return new Promise(() => undefined);
       case 'frozen-worker': {
         loseWorker();
-        const asleep = delay(mishap.ms);
-        // Time for what it does when it wakes up.
+        const asleep = delay(fault.ms);
+        // Allow the resumed worker time to finish its operation.
         this.#pending.push(asleep.then(() => delay(20)));
         return asleep;
       }
       case 'killed-node':
       case 'full-disk': {
-        const node = this.#node(mishap.node);
+        const node = this.#node(fault.node);
         if (!node.running) return;
         [node.running, node.killed, node.frozen] = [false, true, undefined];
-        this.#later(mishap.ms, () => {
+        this.#later(fault.ms, () => {
           start(this.model, node);
         });
         return;
       }
       case 'frozen-node':
       case 'cut-off': {
-        const node = this.#node(mishap.node);
+        const node = this.#node(fault.node);
         if (!node.running || node.silent) return;
         node.silent = true;
-        if (mishap.kind === 'frozen-node') node.frozen = 'frozen';
-        this.#later(mishap.ms, () => {
+        if (fault.kind === 'frozen-node') node.frozen = 'frozen';
+        this.#later(fault.ms, () => {
           if (node.frozen === 'asked') node.running = false;
           [node.silent, node.frozen] = [false, undefined];
         });
         return;
       }
       case 'terminated':
-        // Its first effect may come before whoever starts it has heard of it.
+        // The first operation can happen before the start call returns.
         if (!this.#run) return;
         this.terminated = true;
         await this.run.handle.terminate();
         await this.startAgain();
         return;
       case 'restart-by-hand':
-        start(this.model, this.#node(mishap.node));
+        start(this.model, this.#node(fault.node));
         return;
       case 'moved-by-hand':
-        this.#move(this.#node(mishap.node));
+        this.#move(this.#node(fault.node));
         return;
       case 'operator':
-        // It is not waited for: the effect in progress may be what it waits for.
-        if (this.#run) void ask(this.#run, mishap.asks);
+        // Do not await the request, because it may itself wait for the current operation.
+        if (this.#run) void sendControl(this.#run, fault.asks);
     }
   }
 
-  /** As long as a node is away nobody expects that clients are served. */
+  /** Ends a node fault after `ms`. Until then, a write outage is not a violation. */
   #later(ms: number, happens: () => void): void {
     this.down++;
     this.#pending.push(
@@ -384,7 +387,7 @@ class World {
     return this.model.nodes[index] ?? this.model.node('a');
   }
 
-  /** By the book: the old primary is stopped first, and has sent everything. */
+  /** Performs a clean manual switchover, in which the new primary receives all writes first. */
   #move(to: ModelNode): void {
     const { model } = this;
     const primary = model.primaryAround(to.id);
@@ -397,24 +400,27 @@ class World {
   }
 }
 
-/** A system that needs no fence replaces by itself a primary that was stopped: somebody has moved it there in the last moment. */
+/**
+ * Elects a successor for a stopped primary, as a system without fencing does. This is needed when a manual
+ * switchover promotes a node just before rollgate stops it.
+ */
 function elect(model: Model): void {
   for (const old of model.nodes.filter((n) => n.role === 'primary' && !n.running && n.ours)) {
-    const heir = model
+    const candidate = model
       .around(old.id)
       .find((n) => n.role === 'replica' && n.running && n.log.length === old.log.length);
-    if (!heir) continue;
-    [old.role, heir.role] = ['replica', 'primary'];
-    model.nextEpoch(heir.group);
-    for (const n of model.around(old.id)) n.upstream = n === heir ? undefined : heir.id;
+    if (!candidate) continue;
+    [old.role, candidate.role] = ['replica', 'primary'];
+    model.nextEpoch(candidate.group);
+    for (const n of model.around(old.id)) n.upstream = n === candidate ? undefined : candidate.id;
   }
 }
 
-/** As its data says: a service manager, or a colleague. */
+/** Starts a node in the role that its data dictates, as a service manager or an operator would. */
 function start(model: Model, node: ModelNode): void {
   if (node.running || !canStart(model, node.id)) return;
   if (node.guard) node.role = 'replica';
   [node.running, node.killed, node.version] = [true, false, node.installed];
-  // Otherwise whoever starts it knows whom it follows.
+  // If rollgate did not stop the node, the operator is assumed to attach it.
   if (node.ours) forgetPrimary(model, node);
 }

@@ -11,7 +11,7 @@ import { judgeEnd, type Verdict } from './judge.js';
 import { type ShelfClient, startShelfClient } from './shelf-client.js';
 import { type Servers, succeeds, World } from './world.js';
 
-/** The same run on shards of the sample service. */
+/** Executes a random run on shards of the sample service, shelf, and checks its invariants. */
 export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Promise<Verdict> {
   if (plan.kind === 'major') throw new Error('the sample service has no major upgrade');
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `n${i + 1}`));
@@ -28,7 +28,7 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
   };
   const found = new Set<string>();
   const links = new Map<string, Link>();
-  /** Nodes that may be down by no fault of the run. */
+  /** The nodes that are allowed to be down because they are added, rebuilt or killed. */
   const excused = new Set([...add, ...rebuild]);
   const clients: ShelfClient[] = [];
   const writes = { acknowledged: 0, lost: 0 };
@@ -67,14 +67,14 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
       async during(context) {
         world = new World(context, plan, temporal, serversOf(context, links, excused));
         while (!(await world.isOver())) {
-          const down = (await downOnes(context.sample)).filter((id) => !excused.has(id));
+          const down = (await stoppedNodes(context.sample)).filter((id) => !excused.has(id));
           if (down.length > 1) found.add(`${down.join(' and ')} are down at the same time`);
           await world.goOn();
           await delay(100);
         }
       },
       async after({ sample }, { state: ended }) {
-        for (const wrong of await judgeNodes(sample, plan, ended, world?.terminated === true))
+        for (const wrong of await checkNodes(sample, plan, ended, world?.terminated === true))
           found.add(wrong);
         for (const { acknowledged, lost } of await Promise.all(clients.map((client) => client.verify()))) {
           writes.acknowledged += acknowledged;
@@ -98,10 +98,10 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
   }
 }
 
-/** Empty where it does not answer. */
+/** Returns the node's status fields, which are missing if the node is unreachable. */
 async function statusOf(sample: ShelfCluster, node: string): Promise<Record<string, string | undefined>> {
-  const said = await sample.admin(node, 'status').catch(() => '');
-  return Object.fromEntries(said.split('\n').map((line) => line.split('=', 2) as [string, string]));
+  const output = await sample.admin(node, 'status').catch(() => '');
+  return Object.fromEntries(output.split('\n').map((line) => line.split('=', 2) as [string, string]));
 }
 
 async function moveTo(sample: ShelfCluster, node: string): Promise<void> {
@@ -110,13 +110,13 @@ async function moveTo(sample: ShelfCluster, node: string): Promise<void> {
 }
 
 /** Checks one node at a time, because spawning a process blocks the event loop that also serves the proxies. */
-async function downOnes(sample: ShelfCluster): Promise<string[]> {
+async function stoppedNodes(sample: ShelfCluster): Promise<string[]> {
   const down: string[] = [];
   for (const { id } of sample.cluster.nodes) if ((await sample.node(id, 'status')) === '') down.push(id);
   return down;
 }
 
-async function judgeNodes(
+async function checkNodes(
   sample: ShelfCluster,
   plan: RandomRun,
   state: RunState,
@@ -131,7 +131,7 @@ async function judgeNodes(
     const ids = sample.cluster.nodes.filter((n) => n.group === group).map((n) => n.id);
     const leaders = async () =>
       (await Promise.all(ids.map((id) => statusOf(sample, id)))).filter((s) => s['role'] === 'leader');
-    // The last mishap may have ended just now.
+    // The last fault may have only just ended.
     if (!(await succeeds(() => until('an election', async () => (await leaders()).length === 1))))
       found.push(`not one primary of ${group} at the end`);
     if (
@@ -168,7 +168,7 @@ function serversOf(
   const { sample } = context;
   const changing: readonly string[] = changingActivities;
   const start = (node: string) => succeeds(() => sample.node(node, 'start'));
-  /** A spare node is for its run to start. */
+  /** Identifies the nodes that the test may start. Only the run starts an empty spare node. */
   const hasData = async (node: string) => (await sample.storages(node).catch(() => [])).length > 0;
   return {
     nodes: sample.cluster.nodes.map((node) => node.id),
@@ -177,15 +177,15 @@ function serversOf(
         context.calls().filter((c) => c.node !== undefined && changing.includes(c.activity)).length,
       ),
     async bringUp() {
-      for (const node of await downOnes(sample)) if (await hasData(node)) await start(node);
+      for (const node of await stoppedNodes(sample)) if (await hasData(node)) await start(node);
     },
-    async suffer(mishap, node, later) {
+    async suffer(fault, node, later) {
       const pid = Number(await sample.node(node, 'status'));
-      // Rollgate may have stopped it.
+      // The run may already have stopped the process.
       const signal = (name: NodeJS.Signals) =>
         succeeds(() => Promise.resolve().then(() => pid > 0 && process.kill(pid, name)));
-      switch (mishap.kind) {
-        // It ends when it cannot write.
+      switch (fault.kind) {
+        // The service exits when it cannot write, so a full disk is equivalent to a crash.
         case 'full-disk':
         case 'killed-node':
           if (pid === 0) return;
@@ -198,8 +198,8 @@ function serversOf(
           later(() => signal('SIGCONT'));
           return;
         case 'cut-off':
-          if (!links.has(node)) return this.suffer({ ...mishap, kind: 'frozen-node' }, node, later);
-          links.get(node)?.cut({ kind: mishap.reset ? 'reset' : 'silent' });
+          if (!links.has(node)) return this.suffer({ ...fault, kind: 'frozen-node' }, node, later);
+          links.get(node)?.cut({ kind: fault.reset ? 'reset' : 'silent' });
           later(() => links.get(node)?.mend());
           return;
         case 'restart-by-hand':

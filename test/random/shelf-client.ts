@@ -5,7 +5,7 @@ const writeIntervalMs = 100;
 
 export interface ShelfClient {
   stop(): Promise<void>;
-  /** Stop writing, and read every acknowledged key from the leader. */
+  /** Stops writing, and reads every acknowledged key from the leader. */
   verify(): Promise<{ acknowledged: number; lost: number }>;
 }
 

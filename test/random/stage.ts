@@ -20,14 +20,14 @@ export interface RandomSample extends Sample {
   readonly source: SampleCluster;
   /** Present in a major upgrade. */
   readonly target?: SampleCluster;
-  /** Remove what a terminated major upgrade has left, as `rollgate migrate discard` does. */
+  /** Removes the leftovers of a terminated major upgrade, as `rollgate migrate discard` does. */
   discard?(client: RollgateClient): Promise<unknown>;
 }
 
 /**
- * The real clusters of a random run, and how that run is started.
+ * Returns the fixture that creates the PostgreSQL clusters of a random run and starts the run.
  * @param links receives the proxy of each node
- * @param dataOf the disk of a node that has one of its own
+ * @param dataOf returns the path of a node's dedicated disk, if it has one
  */
 export function stageOf(
   plan: RandomRun,
@@ -124,14 +124,17 @@ function majorStage(
   };
 }
 
-/** Apply the run's settings, and route rollgate and replication through proxies that add latency and can be cut. */
+/**
+ * Applies the run's settings, and routes rollgate and replication through proxies that can add latency and
+ * drop connections.
+ */
 async function behindProxies(
   sample: SampleCluster,
   { settings, add, latencyMs }: RandomRun,
   links: Map<string, Link>,
 ): Promise<ClusterSpec> {
   const { cluster } = sample;
-  // A node that joins takes its port from its address, which is therefore its own.
+  // A joining node listens on the port in its address, so it cannot be behind a proxy.
   const members = cluster.nodes.filter((_, i) => !add.includes(i));
   for (const [i, { id, address }] of members.entries()) links.set(id, await openLink(address, latencyMs[i]));
   const upstream = links.get(cluster.nodes[0]?.id ?? '')?.address.split(':')[1] ?? '';

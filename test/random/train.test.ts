@@ -4,8 +4,8 @@ import { simulate } from './train/simulate.js';
 const first = Number(process.env['ROLLGATE_SEED'] ?? 1);
 const seeds = Number(process.env['ROLLGATE_SEEDS'] ?? 12);
 
-/** So many seeds meet each of these; a simulation that has ceased to meet one shows nothing of it. */
-const toMeet = {
+/** The events that must occur within the given number of seeds, so that lost coverage is noticed. */
+const requiredEvents = {
   12: [
     'halt',
     'write lost',
@@ -62,7 +62,7 @@ const toMeet = {
   ],
 };
 
-it(`R-TRAIN-1, R-TRAIN-2, R-TRAIN-3, failure 16: 300 clusters, six weeks of faults, ${seeds} seeds from ${first}`, async () => {
+it(`R-TRAIN-1, R-TRAIN-2, R-TRAIN-3, failure 16: 300 clusters survive six weeks of faults, ${seeds} seeds from ${first}`, async () => {
   const found: string[] = [];
   const met: Record<string, number> = {};
   const days: number[] = [];
@@ -83,6 +83,8 @@ it(`R-TRAIN-1, R-TRAIN-2, R-TRAIN-3, failure 16: 300 clusters, six weeks of faul
     );
   }
   expect(found).toEqual([]);
-  const wanted = Object.entries(toMeet).flatMap(([least, all]) => (seeds >= Number(least) ? all : []));
+  const wanted = Object.entries(requiredEvents).flatMap(([least, all]) =>
+    seeds >= Number(least) ? all : [],
+  );
   expect(wanted.filter((what) => met[what] === undefined)).toEqual([]);
 });

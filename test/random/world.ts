@@ -8,26 +8,29 @@ import type { Interventions } from './judge.js';
 /** Each status query costs the worker a workflow task, so the status is polled less often than the nodes. */
 const statusIntervalMs = 1000;
 
-/** Real servers and workers take about as many times longer than models. */
-const slower = 20;
+/** Scales fault durations, because real servers and workers are about this much slower than models. */
+const timeScale = 20;
 
-/** What differs between the real systems that random runs are made on. */
+/** The system-specific operations of a random run on real servers. */
 export interface Servers {
   /** The node IDs that the indexes of a fault refer to. */
   readonly nodes: readonly string[];
-  /** How many there have been on the nodes. */
+  /** Returns the number of operations performed on the nodes so far. */
   effects(): Promise<number>;
-  /** @param later does something when the time of the mishap is over */
+  /**
+   * Injects a fault into a node.
+   * @param later schedules a callback for the end of the fault
+   */
   suffer(
-    mishap: Extract<Mishap, { node: number }>,
+    fault: Extract<Mishap, { node: number }>,
     node: string,
     later: (happens: () => unknown) => void,
   ): Promise<void>;
-  /** What an operator does when a run is refused after one that was terminated. */
+  /** Performs the operator's repairs when a plan is refused after a terminated run. */
   bringUp?(): Promise<unknown>;
 }
 
-/** What goes wrong, at its time, and what an operator does about it. */
+/** Injects the planned faults into a run on real servers, and responds as an operator would. */
 export class World {
   terminated = false;
   readonly #injected: Interventions['injected'][number][] = [];
@@ -41,9 +44,9 @@ export class World {
   readonly #pending = new Set<Promise<unknown>>();
   #tries = 0;
   #refusals = 0;
-  /** What was done to the hosts before the run. */
+  /** The number of operations performed on the hosts before the run. */
   #before: number | undefined;
-  /** Of the last `isOver`: each question costs a worker a task. */
+  /** The state from the last `isOver` call, cached because each query costs a workflow task. */
   #state: RunState | undefined;
 
   constructor(
@@ -86,10 +89,10 @@ export class World {
     const all = await this.servers.effects();
     this.#before ??= all;
     const effects = all - this.#before;
-    // What goes wrong before the plan would only have it refused.
+    // A fault injected before planning would only cause the plan to be refused.
     while (this.#isPlanned && (this.#left[0]?.before ?? Infinity) <= effects) {
-      const mishap = this.#left.shift();
-      if (mishap) await this.#happen(mishap);
+      const fault = this.#left.shift();
+      if (fault) await this.#happen(fault);
       this.#state = undefined;
     }
     await this.#operate(this.#state);
@@ -122,7 +125,7 @@ export class World {
     }
   }
 
-  /** A request that does not fit any more is refused, which is as good. */
+  /** Sends a control request. The run may have moved on, so a rejection is ignored. */
   async #ask(
     what: 'approve' | 'resume' | 'retry' | 'rollback' | 'abort' | 'pause',
     input: ControlInput = {},
@@ -130,12 +133,12 @@ export class World {
     await this.context.handle[what](input).catch(() => undefined);
   }
 
-  async #happen(mishap: Mishap): Promise<void> {
+  async #happen(fault: Mishap): Promise<void> {
     const { worker, cluster } = this.context;
     const at = new Date().toISOString();
-    this.#injected.push({ ...mishap, at });
-    console.error(`${at} injected ${JSON.stringify(mishap)}`);
-    switch (mishap.kind) {
+    this.#injected.push({ ...fault, at });
+    console.error(`${at} injected ${JSON.stringify(fault)}`);
+    switch (fault.kind) {
       case 'lost-reply':
       case 'killed-worker':
         worker.kill();
@@ -143,14 +146,14 @@ export class World {
       case 'frozen-worker': {
         const pid = worker.pids.at(-1) ?? 0;
         process.kill(pid, 'SIGSTOP');
-        // Another mishap may have killed it.
-        this.#later(mishap.ms, () =>
+        // Another fault may have killed the worker.
+        this.#later(fault.ms, () =>
           succeeds(() => Promise.resolve().then(() => process.kill(pid, 'SIGCONT'))),
         );
         return;
       }
       case 'killed-temporal':
-        await this.temporal.lose(mishap.ms * slower);
+        await this.temporal.lose(fault.ms * timeScale);
         return;
       case 'terminated':
         this.terminated = true;
@@ -159,7 +162,7 @@ export class World {
         await succeeds(() => this.context.startAgain());
         return;
       case 'operator':
-        await this.#ask(mishap.asks);
+        await this.#ask(fault.asks);
         return;
       case 'killed-node':
       case 'frozen-node':
@@ -167,14 +170,14 @@ export class World {
       case 'full-disk':
       case 'restart-by-hand':
       case 'moved-by-hand':
-        await this.servers.suffer(mishap, this.servers.nodes[mishap.node] ?? '', (happens) => {
-          if ('ms' in mishap) this.#later(mishap.ms, happens);
+        await this.servers.suffer(fault, this.servers.nodes[fault.node] ?? '', (happens) => {
+          if ('ms' in fault) this.#later(fault.ms, happens);
         });
     }
   }
 
   #later(ms: number, happens: () => unknown): void {
-    const pending = delay(ms * slower).then(happens);
+    const pending = delay(ms * timeScale).then(happens);
     this.#pending.add(pending);
   }
 }

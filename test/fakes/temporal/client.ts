@@ -3,7 +3,9 @@ import * as workflows from '../../../workflows/index.js';
 import { type Activity, copied, Execution } from './execution.js';
 import { CancellationScope, ContinueAsNew, inside } from './workflow.js';
 
-/** What the tests use of a workflow's handle; that of Temporal's client has the same. */
+/* A fake Temporal client that runs workflows in the test process. */
+
+/** The subset of Temporal's workflow handle that the tests use. */
 export interface Handle {
   readonly workflowId: string;
   query<T>(name: string): Promise<T>;
@@ -14,24 +16,24 @@ export interface Handle {
   terminate(): Promise<unknown>;
 }
 
-/** One in this process. */
+/** The handle of an in-process workflow. */
 export interface LocalHandle extends Handle {
-  /** How many there were: one more each time that it continued as new. */
+  /** Returns the number of executions. Each continue-as-new adds one. */
   executions(): number;
 }
 
 /**
- * Starts workflows in this process, one at a time of the same id.
- * @param most after so many activities a history is long, and the workflow is told to continue as new
+ * Returns a function that starts a workflow, unless one with the same ID is running.
+ * @param maxActivities the number of activities after which continue-as-new is suggested
  */
-export function createClient(activities: Readonly<Record<string, Activity>>, most = Infinity) {
+export function createClient(activities: Readonly<Record<string, Activity>>, maxActivities = Infinity) {
   const running = new Set<string>();
   return (type: keyof typeof workflows, workflowId: string, input: unknown): Promise<LocalHandle> => {
     if (running.has(workflowId))
       throw new WorkflowExecutionAlreadyStartedError('Workflow execution already started', workflowId, type);
     running.add(workflowId);
     const workflow = workflows[type] as (input: unknown) => Promise<unknown>;
-    let execution = new Execution(workflowId, activities, most);
+    let execution = new Execution(workflowId, activities, maxActivities);
     let executions = 1;
     let scope: CancellationScope;
     const runNow = (given: unknown): Promise<unknown> =>
@@ -45,7 +47,7 @@ export function createClient(activities: Readonly<Record<string, Activity>>, mos
       } catch (error) {
         if (!(error instanceof ContinueAsNew)) throw error;
         execution.end();
-        execution = new Execution(workflowId, activities, most, execution.info.firstExecutionRunId);
+        execution = new Execution(workflowId, activities, maxActivities, execution.info.firstExecutionRunId);
         executions += 1;
         return runToEnd(error.input);
       }
@@ -54,7 +56,7 @@ export function createClient(activities: Readonly<Record<string, Activity>>, mos
       execution.end();
       running.delete(workflowId);
     });
-    // Whoever asks for it is told.
+    // Avoid an unhandled rejection. Callers of `result()` still receive the error.
     result.catch(() => undefined);
 
     const handlerOf = (kind: string, name: string) => {

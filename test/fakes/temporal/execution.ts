@@ -13,12 +13,14 @@ import {
 import { msOptionalToNumber } from '@temporalio/common/lib/time.js';
 import type { ActivityOptions } from '@temporalio/workflow';
 
-/** The part of the usual pause between two attempts that is waited here: models do not recover by themselves. */
-const hurry = 1 / 4;
+/** Shortens the delay between activity attempts, because waiting does not help a model recover. */
+const retryDelayFactor = 1 / 4;
 
 const workers = new AsyncLocalStorage<{ lose(): void }>();
 
-/** The worker in whose activity this is called is gone, or frozen: Temporal gives the effect to another one. */
+/**
+ * Simulates the loss of the calling activity's worker. The activity is retried while this attempt continues.
+ */
 export const loseWorker = (): void => workers.getStore()?.lose();
 
 type Handler = (...args: unknown[]) => unknown;
@@ -30,14 +32,14 @@ interface Wait {
   readonly settle: (held: true) => void;
 }
 
-/** As Temporal hands everything on: `undefined` fields are gone, and nothing is shared. */
+/** Copies a value through JSON, as Temporal does with payloads. This drops `undefined` properties. */
 export const copied = <T>(value: T): T =>
   value === undefined ? value : (JSON.parse(JSON.stringify(value)) as T);
 
-/** The longest time that a timer of Node can take, ms. */
+/** The maximum delay that a Node.js timer supports. */
 const longestMs = 2 ** 31 - 1;
 
-/** One run of a workflow in this process: its activities, its timers, and what it waits for. */
+/** An in-process workflow execution. Runs activities, timers and conditions in place of a Temporal server. */
 export class Execution {
   readonly handlers = new Map<string, { handler: Handler; validator: Handler | undefined }>();
   readonly info;
@@ -48,28 +50,28 @@ export class Execution {
   readonly #open = new Set<AbortController>();
 
   /**
-   * @param most after so many activities its history is long
-   * @param first the run id of the first execution of its chain; default: it is the first
+   * @param maxActivities the number of activities after which continue-as-new is suggested
+   * @param firstRunId the run ID of the first execution in the chain; defaults to this execution's
    */
   constructor(
     workflowId: string,
     private readonly activities: Readonly<Record<string, Activity>>,
-    most: number,
-    first?: string,
+    maxActivities: number,
+    firstRunId?: string,
   ) {
     const runId = randomUUID();
-    const isLong = (): boolean => this.#calls >= most;
+    const isLong = (): boolean => this.#calls >= maxActivities;
     this.info = {
       workflowId,
       runId,
-      firstExecutionRunId: first ?? runId,
+      firstExecutionRunId: firstRunId ?? runId,
       get continueAsNewSuggested() {
         return isLong();
       },
     };
   }
 
-  /** From now on nothing reaches the workflow any more. */
+  /** Cancels the running activities and stops delivering events to the workflow. */
   end(): void {
     this.#over = true;
     for (const call of this.#open) call.abort(new CancelledFailure('the workflow has ended'));
@@ -80,14 +82,14 @@ export class Execution {
     this.wake();
   }
 
-  /** @returns whether it was still waited for */
+  /** Removes a condition, and returns whether it was still pending. */
   forget(wait: Wait): boolean {
     const before = this.#waits.length;
     this.#waits = this.#waits.filter((w) => w !== wait);
     return this.#waits.length < before;
   }
 
-  /** Something may have changed: look at what is waited for, once the workflow's code has come to rest. */
+  /** Reevaluates the pending conditions after the workflow's microtasks have run. */
   wake(): void {
     if (this.#woken) return;
     this.#woken = true;
@@ -112,7 +114,7 @@ export class Execution {
     this.wake();
   }
 
-  /** Call an activity, and again as its options say. */
+  /** Calls an activity, and retries it according to its retry policy. */
   call(
     name: string,
     options: ActivityOptions,
@@ -147,7 +149,7 @@ export class Execution {
   ): Promise<unknown> {
     const activity = this.activities[name];
     if (!activity) throw ApplicationFailure.nonRetryable(`no activity ${name}`);
-    const [most, least] = [
+    const [maxMs, initialMs] = [
       msOptionalToNumber(retry.maximumInterval),
       msOptionalToNumber(retry.initialInterval),
     ];
@@ -191,8 +193,8 @@ export class Execution {
         const failure = ensureApplicationFailure(error);
         if (failure.nonRetryable === true || attempt >= (retry.maximumAttempts ?? Infinity)) throw failure;
         const pause =
-          hurry *
-          Math.min(most ?? Infinity, (least ?? 1000) * (retry.backoffCoefficient ?? 2) ** (attempt - 1));
+          retryDelayFactor *
+          Math.min(maxMs ?? Infinity, (initialMs ?? 1000) * (retry.backoffCoefficient ?? 2) ** (attempt - 1));
         await delay(pause, undefined, { signal }).catch(() => {
           throw new CancelledFailure('cancelled between two attempts');
         });

@@ -5,27 +5,27 @@ import type { ActivityOptions } from '@temporalio/workflow';
 import type { Execution } from './execution.js';
 
 /**
- * Stands in for `@temporalio/workflow` where the saga's tests run workflow code in their own process: what rollgate
- * uses of it, with the same meaning. A run needs no server and no worker. There is no history and no replay; the project
- * `full-saga` runs the same tests on a real server.
+ * Replaces the parts of `@temporalio/workflow` that rollgate uses, so that tests can run workflows without a
+ * server or worker. There is no history or replay. The `full-saga` project runs the same tests against a real
+ * server.
  */
 
 export { ActivityFailure, ApplicationFailure } from '@temporalio/common';
 
-interface Here {
+interface WorkflowContext {
   readonly execution: Execution;
   readonly scope: CancellationScope | undefined;
 }
 
-const storage = new AsyncLocalStorage<Here>();
+const storage = new AsyncLocalStorage<WorkflowContext>();
 
-function here(): Here {
+function currentContext(): WorkflowContext {
   const found = storage.getStore();
   if (!found) throw new Error('called outside of a workflow');
   return found;
 }
 
-/** Run the code of a workflow. */
+/** Runs `body` in the context of a workflow execution. */
 export const inside = <T>(execution: Execution, body: () => T): T =>
   storage.run({ execution, scope: undefined }, body);
 
@@ -44,7 +44,7 @@ export class CancellationScope {
       };
     });
     this.cancelRequested.catch(() => undefined);
-    const parent = here().scope;
+    const parent = currentContext().scope;
     if (parent?.cancellable !== true) return;
     this.#requested = parent.#requested;
     parent.cancelRequested.catch((error: unknown) => {
@@ -57,7 +57,7 @@ export class CancellationScope {
   }
 
   run<T>(body: () => Promise<T>): Promise<T> {
-    return storage.run({ execution: here().execution, scope: this }, async () => body());
+    return storage.run({ execution: currentContext().execution, scope: this }, async () => body());
   }
 
   cancel(): void {
@@ -65,7 +65,7 @@ export class CancellationScope {
   }
 
   static current(): CancellationScope {
-    const { scope } = here();
+    const { scope } = currentContext();
     if (!scope) throw new Error('called outside of a scope');
     return scope;
   }
@@ -75,9 +75,9 @@ export class CancellationScope {
   }
 }
 
-/** Call `cancelled` when the scope of the caller is, now or later. */
+/** Calls `cancelled` when the current scope is canceled, even if that has already happened. */
 function onCancel(cancelled: (error: Error) => void): void {
-  const { scope } = here();
+  const { scope } = currentContext();
   if (scope?.cancellable === true) scope.cancelRequested.catch(cancelled);
 }
 
@@ -98,7 +98,7 @@ export const proxyActivities = (options: ActivityOptions): object =>
       get: (_, name) => ({
         executeWithOptions: (_own: ActivityOptions, args: readonly unknown[]) =>
           new Promise((resolve, reject) => {
-            const { execution, scope } = here();
+            const { execution, scope } = currentContext();
             if (scope?.consideredCancelled === true) {
               scope.cancelRequested.catch(reject);
               return;
@@ -112,10 +112,10 @@ export const proxyActivities = (options: ActivityOptions): object =>
     },
   );
 
-/** Whether it held before the time was over; without a time it is waited for as long as it takes. */
+/** Resolves to whether the condition became true before the timeout. Waits indefinitely without a timeout. */
 export const condition = (holds: () => boolean, timeout?: Duration): Promise<boolean | undefined> =>
   new Promise((resolve, reject) => {
-    const { execution } = here();
+    const { execution } = currentContext();
     const wait = { holds, settle: resolve };
     execution.await(wait);
     onCancel((error) => {
@@ -131,14 +131,14 @@ export const condition = (holds: () => boolean, timeout?: Duration): Promise<boo
 export const sleep = (time: Duration): Promise<void> =>
   new Promise((resolve, reject) => {
     onCancel(reject);
-    here().execution.after(msToNumber(time), resolve);
+    currentContext().execution.after(msToNumber(time), resolve);
   });
 
-export const workflowInfo = (): Execution['info'] => here().execution.info;
+export const workflowInfo = (): Execution['info'] => currentContext().execution.info;
 
 export const allHandlersFinished = (): boolean => true;
 
-/** Ends an execution: the workflow goes on with this input in a new one. */
+/** Ends the current execution, and makes the client start a new one with this input. */
 export class ContinueAsNew extends Error {
   constructor(readonly input: unknown) {
     super('the workflow continues as new');
@@ -156,12 +156,12 @@ export const defineQuery = (name: string): Definition => `query ${name}`;
 type Handler = (...args: unknown[]) => unknown;
 
 export function setHandler(name: Definition, handler: Handler, options?: { validator?: Handler }): void {
-  here().execution.handlers.set(name, { handler, validator: options?.validator });
+  currentContext().execution.handlers.set(name, { handler, validator: options?.validator });
 }
 
 export const upsertSearchAttributes = (): void => undefined;
 
 export const setCurrentDetails = (): void => undefined;
 
-/** What runs here has no history of an earlier release. */
+/** Returns true, because in-process workflows never replay the history of an earlier release. */
 export const patched = (): boolean => true;

@@ -2,7 +2,9 @@ import { type ClusterSpec, WindowSpec } from '../../../core/spec.js';
 import { ReleaseTrainSpec, type WaveSpec } from '../../../core/train/spec.js';
 import { day, type Dice, hour } from './chance.js';
 
-/** What people have written. */
+/* Generates random train and cluster files for the release train simulation, and random edits to them. */
+
+/** The configuration that the operators maintain. */
 export interface Documents {
   readonly spec: ReleaseTrainSpec;
   readonly clusters: readonly ClusterSpec[];
@@ -10,7 +12,7 @@ export interface Documents {
 
 const windows = (...all: unknown[]): WindowSpec[] => all.map((each) => WindowSpec.parse(each));
 
-const ofTrains = [
+const trainWindows = [
   undefined,
   windows({
     days: ['tue', 'wed', 'thu'],
@@ -27,8 +29,8 @@ const ofTrains = [
   ),
 ];
 
-/** Each meets each of those of trains, every week. */
-const ofClusters = [
+/** Each of these schedules overlaps each of `trainWindows` every week. */
+const clusterWindows = [
   windows({ days: ['wed', 'thu', 'sun'], from: '00:00', to: '24:00', timezone: 'Asia/Tokyo' }),
   windows({ from: '06:00', to: '04:00', timezone: 'Europe/Berlin', reserve: '15m' }),
   windows({ from: '13:00', to: '12:00', timezone: 'Europe/London' }),
@@ -58,7 +60,7 @@ export function randomClusters(dice: Dice, count: number, start: number): Cluste
       address: `${id}:1`,
       host: { kind: 'model' },
     })),
-    ...(dice.chance(0.08) && { windows: dice.oneOf(ofClusters) }),
+    ...(dice.chance(0.08) && { windows: dice.oneOf(clusterWindows) }),
     ...(dice.chance(0.02) && { freezes: frozen }),
   }));
 }
@@ -101,10 +103,10 @@ export function randomTrain(
     ),
     ...(dice.chance(0.5) && { deadline: dateOf(start + dice.between(14, 50) * day) }),
   });
-  return { spec: { ...spec, windows: dice.oneOf(ofTrains) }, clusters };
+  return { spec: { ...spec, windows: dice.oneOf(trainWindows) }, clusters };
 }
 
-/** One thing is changed. The train may refuse it. */
+/** Returns the documents with one random edit, which the train may reject. */
 export function changed(dice: Dice, { spec, clusters }: Documents, now: number): Documents {
   const [wave, cluster] = [dice.oneOf(spec.waves), dice.between(0, clusters.length - 1)];
   const inSpec = (to: Partial<ReleaseTrainSpec>) => ({ spec: { ...spec, ...to }, clusters });
@@ -116,7 +118,7 @@ export function changed(dice: Dice, { spec, clusters }: Documents, now: number):
   });
   const { upgrade } = spec;
   return dice.oneOf([
-    () => inSpec({ windows: dice.oneOf(ofTrains) }),
+    () => inSpec({ windows: dice.oneOf(trainWindows) }),
     () => inSpec({ freezes: [...(spec.freezes ?? []), freeze(dice, now)] }),
     () => inSpec({ freezes: [] }),
     () => inSpec({ onHalt: dice.oneOf(['pause', 'finish'] as const) }),
@@ -124,13 +126,13 @@ export function changed(dice: Dice, { spec, clusters }: Documents, now: number):
     () => inWave({ atOnce: dice.between(1, 8) }),
     () => inWave({ soak: dice.between(0, 48) * hour }),
     () => inWave({ approval: !wave.approval }),
-    () => inClusters(() => ({ windows: ofClusters[cluster % ofClusters.length] })),
+    () => inClusters(() => ({ windows: clusterWindows[cluster % clusterWindows.length] })),
     () => inClusters((c) => ({ settings: { edition: Number(c.settings['edition']) + 1 } })),
     () => inClusters((c) => ({ labels: { ...c.labels, tier: '6' } })),
   ])();
 }
 
-/** The first wave that fits. */
+/** Returns the first wave that selects the cluster. */
 export const waveOf = ({ waves }: ReleaseTrainSpec, { name, labels }: ClusterSpec): WaveSpec =>
   waves.find(
     ({ clusters }) =>

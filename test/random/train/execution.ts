@@ -25,18 +25,18 @@ import { createJudge } from './judge.js';
 import { meansIn, unavailable } from './means.js';
 import { befalls, Broken, meet, withWorker, type World } from './world.js';
 
-/** Of 300 clusters, without the documents. */
-const mostBytes = 160 * 1024;
+/** The size limit for the state of a train with 300 clusters, excluding the documents. */
+const maxStateBytes = 160 * 1024;
 
 const throughJson = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 
 /**
- * One execution of a train: the loop of its workflow, with the activities as a worker has them. It does not look every ten seconds,
- * but as soon after anything that a look could see, and at odd times besides.
+ * Simulates one execution of the train workflow, using the real decision and action code. Instead of polling
+ * every ten seconds, it polls within ten seconds of each observable change, and at random other times.
  *
- * @param onNews after each decision
+ * @param onDecision runs after each decision
  */
-export function beginTrain(world: World, id: string, first: Documents, onNews: () => void) {
+export function beginTrain(world: World, id: string, first: Documents, onDecision: () => void) {
   const { clock, dice, sabotage } = world;
   const digests = new Map<string, string>();
   const digest = (text: string): string => {
@@ -83,10 +83,10 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
         (sabotage.takeDecision ?? takeDecision)(state, decision);
         meet(world, 'decision');
         for (const action of decision.actions) dispatch(action);
-        onNews();
+        onDecision();
       }
       if (!state.progress.isOver) {
-        lookAgain(clock.now > at);
+        scheduleNextPoll(clock.now > at);
         return;
       }
       life.isOver = true;
@@ -103,7 +103,7 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
     withWorker(world, take);
   }
 
-  function lookAgain(isOld: boolean): void {
+  function scheduleNextPoll(isOld: boolean): void {
     const { waits, outbox, status, metrics } = state.progress;
     const times = [...waits.flatMap((w) => w.until ?? []), ...outbox.map((m) => m.nextAt)].map(Date.parse);
     const isSoon =
@@ -118,7 +118,7 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
   function continueAsNew(): void {
     const { spec, fleet, packs: kept, ...rest } = state;
     const text = JSON.stringify(rest);
-    if (text.length > mostBytes) throw new Broken('bounded', `the state has ${text.length} bytes`);
+    if (text.length > maxStateBytes) throw new Broken('bounded', `the state has ${text.length} bytes`);
     world.met['most bytes'] = Math.max(world.met['most bytes'] ?? 0, text.length);
     state = { ...(JSON.parse(text) as typeof rest), spec, fleet, packs: kept };
     life.turns = 0;
@@ -161,7 +161,7 @@ export function beginTrain(world: World, id: string, first: Documents, onNews: (
   return {
     judge,
     lookIn,
-    /** As `train status` shows it. */
+    /** Returns the state that `train status` shows. */
     shown: (): TrainState => state,
     documents: (): Documents => documents,
     isOver: (): boolean => life.isOver,

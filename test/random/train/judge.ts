@@ -18,35 +18,38 @@ import { isOpenAt } from './wall-clock.js';
 import { Broken, meet, type Run, type World } from './world.js';
 
 /*
- * The ten invariants, judged from what has happened: what people have written and asked for, what runs did, and what the world has
- * answered. Only 8 and 10 read the train's state, being about it.
+ * Checks the ten invariants of a release train against the simulation's events: configuration, operator
+ * requests, runs and activity results. Only 8 and 10 read the train's state, because they are about it.
  *
- *  1. A cluster has one run in progress, and gets one from a train for each attempt.
- *     Limit: a run that Temporal has deleted before the train heard of it is not known; the next one plans anew.
- *  2. No more runs than `atOnce`, and none together that are to be apart. Runs of others take no place.
- *  3. No step begins outside a window or in a freeze, unless a person said so.
- *     Limit: changed windows bind a run when the request has reached it, which is sent by the first decision that finds the run free.
- *  4. A wave begins after those before it, their soak, and its approval.
- *     Limit: what was approved is what a plan said that was asked for at most 20 minutes before the decision.
- *  5. What is not known starts nothing.
- *  6. Halted or paused, no run starts and those in progress are paused; only a person ends that.
- *  7. The train never rolls back, aborts or terminates a run, and steers none of others.
- *  8. Done is a run of the train that has completed, or a plan with nothing to do.
- *  9. A run has its windows with it, and no train lifts the pause of a person, nor by itself that of a train that has died.
- * 10. Each intention is in the state before its effect.
+ * 1. A cluster has at most one active run, and a train starts one run per attempt. Exception: if Temporal
+ *    deletes a run before the train observes it, the next run plans again.
+ * 2. At most `atOnce` runs are active, and none share an `apart` label. Runs started by others do not count.
+ * 3. No step starts outside a maintenance window or during a freeze, unless an operator allows it. Changed
+ *    windows apply once the request reaches the run. The first decision that finds no pending action for the
+ *    run sends that request.
+ * 4. A wave starts after the earlier waves, their soak time and its own approval. The approved terms match a
+ *    plan that was requested at most 20 minutes before the decision.
+ * 5. No run starts while the state of a run or metric is unknown.
+ * 6. While the train is halted or paused, no run starts and active runs are paused. Only an operator resumes
+ *    it.
+ * 7. The train never rolls back, aborts or terminates a run, and controls only its own runs.
+ * 8. A cluster is done only if the train's run completed or its plan has nothing to do.
+ * 9. Each run enforces its own windows. A train never lifts an operator's pause, and does not automatically
+ *    lift the pause of a terminated train.
+ * 10. Each action is recorded in the state before it is executed.
  *
- * Limit of 2 to 6: they hold at the decision, by its look. Its start is sent within a minute or never, also if a halt, a pause or an
- * update comes in that minute; the next decision pauses that run.
+ * Invariants 2 to 6 hold at the time of a decision, given its observation. The start request is sent within a
+ * minute or never, even if a halt, pause or update arrives meanwhile. The next decision pauses that run.
  */
 
-/** From a decision until its start is sent. */
+/** The maximum delay between a decision and its start request. */
 const startMs = minute;
 const freshMs = 20 * minute;
 
 const bare = (calendars: readonly Calendar[]): string =>
   JSON.stringify(calendars.map(({ windows, freezes = [] }) => [windows, freezes]));
 
-/** One for each execution of a train. */
+/** Creates the invariant checker for one execution of a train. */
 export function createJudge(world: World, id: string, first: Documents) {
   const { name } = first.spec;
   const begunAt = world.clock.now;
@@ -65,27 +68,27 @@ export function createJudge(world: World, id: string, first: Documents) {
   const calendarsOf = (cluster: string): Calendar[] => [spec, memberOf(cluster).document];
   const editionOf = (cluster: string): string =>
     JSON.stringify([memberOf(cluster).document.settings, spec.upgrade.accept]);
-  const isOurs = (run: Run): boolean => run.mark?.train === name;
+  const isTrainRun = (run: Run): boolean => run.mark?.train === name;
 
-  // What people have said.
+  // These variables track operator requests.
   const skipped = new Set<string>();
   const retries = new Map<string, number>();
   const approved = new Map<string, string | undefined>();
   const stop = { isPaused: false, isAborted: false, isHalted: false, hasLost: false, wasLifted: false };
-  // What the train was told.
+  // These variables track the results that the train received.
   const plans = new Map<string, { readonly edition: string; readonly terms: string; readonly at: number }>();
   const troubled = new Set<string>();
   const heardOf = new Set<string>();
   const badSince = new Map<string, number | 'halted'>();
   const answers: { action: TrainAction; outcome: ActionOutcome; at: number; edition: string }[] = [];
-  // What has happened.
+  // These variables track what actually happened.
   const underway = new Map<
     TrainAction,
     { readonly at: number; readonly calendars: Calendar[]; readonly edition: string }
   >();
-  /** When the run ended by which a cluster is on the target; 0: a plan has found it there. */
+  /** The time at which each cluster reached the target version, or 0 if a plan found it there. */
   const finished = new Map<string, number>();
-  /** The waves that were found to be over; anything that could change it empties this. */
+  /** Caches the waves whose predecessors are verified as finished. Any operator request clears the cache. */
   const cleared = new Set<WaveSpec>();
   const texts = new Map<string, string>();
 
@@ -166,7 +169,7 @@ export function createJudge(world: World, id: string, first: Documents) {
       if (at - plan.at > freshMs) fail(4, `${cluster} starts by an old plan`);
     }
     const others = new Set([
-      ...[...world.open].filter(isOurs).map((run) => run.cluster.name),
+      ...[...world.open].filter(isTrainRun).map((run) => run.cluster.name),
       ...[...underway].flatMap(([action, its]) =>
         action.kind === 'start' && at < its.at + startMs ? [action.cluster] : [],
       ),
@@ -180,12 +183,12 @@ export function createJudge(world: World, id: string, first: Documents) {
           fail(2, `${cluster} starts beside ${other.document.name}, with the same ${label}`);
   }
 
-  /** A run that the train has seen, and has nothing to say to, is as it should be. */
+  /** Checks that each observed run without a pending action is paused if required. */
   function judgeRest(look: TrainLook): void {
     for (const run of world.open) {
       const { name: cluster } = run.cluster;
       const seen = Object.hasOwn(look.runs, cluster) ? look.runs[cluster] : undefined;
-      if (!isOurs(run) || seen?.kind !== 'open') continue;
+      if (!isTrainRun(run) || seen?.kind !== 'open') continue;
       if ([...underway.keys()].some((action) => 'cluster' in action && action.cluster === cluster)) continue;
       run.due = calendarsOf(cluster);
       if (mustHold() && !run.pauses.has(`train ${name}`) && !run.isOverruled)
@@ -199,7 +202,10 @@ export function createJudge(world: World, id: string, first: Documents) {
   };
 
   return {
-    /** A request was accepted. @param clusters those that the person was shown, or has named */
+    /**
+     * Records an accepted request.
+     * @param clusters the clusters that the operator named or was shown
+     */
     asked(action: TrainControl, clusters: readonly string[], documents?: Documents): void {
       cleared.clear();
       if (documents) read(documents);
@@ -217,7 +223,7 @@ export function createJudge(world: World, id: string, first: Documents) {
       }
     },
 
-    /** @param decision `undefined`: the look had no news */
+    /** Checks a decision, which is `undefined` if the observation changed nothing. */
     decided(look: TrainLook, decision: TrainDecision | undefined, at: number): void {
       hear(look, at);
       for (const [cluster, { status }] of Object.entries(decision?.progress.clusters ?? {}))
@@ -241,7 +247,7 @@ export function createJudge(world: World, id: string, first: Documents) {
       underway.delete(action);
     },
 
-    /** A start is sent to Temporal. @returns what judges the run, if one comes of it */
+    /** Checks a start request, and returns a function that checks the resulting run. */
     starts(
       action: TrainAction,
       train: Train,
@@ -264,7 +270,7 @@ export function createJudge(world: World, id: string, first: Documents) {
 
     steers(action: TrainAction, train: Train, run: Run, control: string, { owner }: ControlInput): void {
       const { calendars } = intentionOf(action, train);
-      if (!isOurs(run) || !['pause', 'resume', 'reschedule'].includes(control))
+      if (!isTrainRun(run) || !['pause', 'resume', 'reschedule'].includes(control))
         fail(7, `${control} is sent to ${run.id}`);
       if (control === 'reschedule') run.due = calendars;
       if (control !== 'resume') return;
@@ -280,7 +286,7 @@ export function createJudge(world: World, id: string, first: Documents) {
       texts.set(key, text);
     },
 
-    /** A plan has had nothing to do. */
+    /** Records that a cluster's plan had nothing to do. */
     foundDone(cluster: string): void {
       if (!finished.has(cluster)) finished.set(cluster, 0);
     },
@@ -290,14 +296,14 @@ export function createJudge(world: World, id: string, first: Documents) {
         finished.set(cluster.name, endedAt);
     },
 
-    /** The workflow closes. */
+    /** Checks the final state when the workflow closes. */
     closed({ progress: { status } }: Train): void {
       if (status === 'aborted') return stop.isAborted ? undefined : fail(6, 'nobody has aborted the train');
       for (const cluster of members.keys()) {
         if (!finished.has(cluster) && !(status === 'incomplete' && skipped.has(cluster)))
           fail(8, `the train is ${status} without ${cluster}`);
         const run = openRunOf(world.clusters.get(cluster) ?? fail(8, cluster));
-        if (run && isOurs(run)) fail(8, `the train is ${status}, and ${run.id} in progress`);
+        if (run && isTrainRun(run)) fail(8, `the train is ${status}, and ${run.id} in progress`);
       }
     },
   };

@@ -2,8 +2,9 @@ import { spawn } from 'node:child_process';
 import { parseArgs } from 'node:util';
 
 /*
+ * Simulates seeded random release trains on a virtual clock (see simulate.ts).
+ *
  * npm run test:trains -- [--seed 1] [--seeds 1000]
- * Trains made from a number, on a clock that jumps: see simulate.ts.
  */
 const { values } = parseArgs({
   options: { seed: { type: 'string', default: '1' }, seeds: { type: 'string', default: '1' } },

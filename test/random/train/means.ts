@@ -16,7 +16,7 @@ interface Actor {
   readonly packs: readonly (readonly ClusterSpec[])[];
 }
 
-/** The world as the activities of a train reach it, for a look or for one attempt at an action. */
+/** Returns the train's activity dependencies in the simulated world, for one poll or one action attempt. */
 export function meansIn(world: World, { judge, train, packs }: Actor, action?: TrainAction): TrainMeans {
   const { clock, back } = world;
   const clusterOf = (name: string) => world.clusters.get(name) as Cluster;
@@ -63,7 +63,7 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
         if (befalls(world, 'somebody starts between look and start', 0.004))
           startRun(world, cluster, upgrade.to, []);
         if (!befalls(world, 'start arrives after its error', 0.004)) return temporal(arrive);
-        // Temporal is lost while the request is on its way.
+        // Temporal becomes unavailable while the request is in flight.
         back.temporal = Math.max(back.temporal, clock.now + world.dice.oneOf([0, 40 * second]));
         clock.after(world.dice.between(0, 900), arrive);
         return Promise.reject(unavailable);
@@ -71,7 +71,7 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
       async steer(name, runId, control, input) {
         const isLost = befalls(world, 'Temporal is lost at a request', 0.03);
         const lose = (): void => void (back.temporal = Math.max(back.temporal, clock.now + 40 * second));
-        // Before it has arrived, or after.
+        // The outage starts either before or after the request arrives.
         if (isLost && world.dice.chance(0.5)) lose();
         await temporal(() => {
           const run = clusterOf(name).runs.find((each) => each.id === runId && !each.end);

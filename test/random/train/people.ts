@@ -5,11 +5,16 @@ import type { Execution } from './execution.js';
 import { endRun, openRunOf, planOf, reconsider, resumeByHand, startRun } from './runs.js';
 import { type Cluster, meet, type Run, withWorker, type World } from './world.js';
 
-/** Whether what the train shows asks for a person. Nobody comes else, so a train that waits without saying so never ends. */
+/* Simulates the operators of a release train, and the random incidents that affect it. */
+
+/**
+ * Returns whether the status asks for an operator. Operators respond only then, so a train that waits without
+ * reporting it never finishes.
+ */
 export const callsForPeople = (train: Execution): boolean =>
   train.shown().progress.waits.some((w) => ['halt', 'pause', 'approval', 'person'].includes(w.kind));
 
-/** Somebody reads the status, and does what it says, or some of it. */
+/** Simulates an operator who reads the status and takes some or all of the actions it asks for. */
 export function attend(world: World, train: Execution): void {
   const { dice } = world;
   const shown = train.shown();
@@ -34,15 +39,15 @@ interface Scene {
   readonly world: World;
   readonly train: Execution;
   readonly cluster: Cluster;
-  /** One in progress, if there is one. */
+  /** A random active run, if there is one. */
   readonly run: Run | undefined;
-  /** It is terminated, and started again later. */
+  /** Terminates the train and starts it again later. */
   readonly restart: () => void;
 }
 
-/** From a minute up to this, and mostly short. */
-const lasting = ({ clock, dice }: World, most: number): number =>
-  clock.now + dice.between(minute, dice.oneOf([hour, hour, most]));
+/** Returns the end time of an incident that lasts between a minute and `maxMs`, usually under an hour. */
+const randomEndTime = ({ clock, dice }: World, maxMs: number): number =>
+  clock.now + dice.between(minute, dice.oneOf([hour, hour, maxMs]));
 
 const metricIs =
   (verdict: 'bad' | 'unknown') =>
@@ -50,23 +55,23 @@ const metricIs =
     const name = world.dice.oneOf(['burn rate', 'errors']);
     world.metrics.set(name, { verdict, observed: verdict === 'bad' ? '3, above 2' : 'no series' });
     world.changed();
-    world.clock.at(lasting(world, day), () => {
+    world.clock.at(randomEndTime(world, day), () => {
       world.metrics.delete(name);
       world.changed();
     });
   };
 
-/** What happens besides: how often, in relation to the others, and what. */
-const mishaps: Record<string, readonly [number, (scene: Scene) => void]> = {
+/** The possible incidents, each with its relative frequency. */
+const incidents: Record<string, readonly [number, (scene: Scene) => void]> = {
   'workers die': [
     6,
-    ({ world }) => (world.back.workers = Math.max(world.back.workers, lasting(world, 3 * day))),
+    ({ world }) => (world.back.workers = Math.max(world.back.workers, randomEndTime(world, 3 * day))),
   ],
   'Temporal is away': [
     4,
     ({ world }) => (world.back.temporal = world.clock.now + world.dice.between(second, 20 * minute)),
   ],
-  'receivers are away': [3, ({ world }) => (world.back.receivers = lasting(world, 2 * day))],
+  'receivers are away': [3, ({ world }) => (world.back.receivers = randomEndTime(world, 2 * day))],
   'metric is bad': [5, metricIs('bad')],
   'metric is unknown': [5, metricIs('unknown')],
   'run is terminated': [
@@ -83,7 +88,7 @@ const mishaps: Record<string, readonly [number, (scene: Scene) => void]> = {
       if (!run) return;
       run.pauses.add('a person');
       reconsider(world, run);
-      world.clock.at(lasting(world, day), () => resumeByHand(world, run));
+      world.clock.at(randomEndTime(world, day), () => resumeByHand(world, run));
       if (world.dice.chance(0.3)) train.ask('pause');
     },
   ],
@@ -115,7 +120,7 @@ const mishaps: Record<string, readonly [number, (scene: Scene) => void]> = {
   'train may be terminated': [1, ({ world, restart }) => world.dice.chance(0.6) && restart()],
 };
 
-const weighted = Object.entries(mishaps).flatMap(([name, [weight, happen]]) =>
+const weighted = Object.entries(incidents).flatMap(([name, [weight, happen]]) =>
   Array.from({ length: weight }, () => ({ name, happen })),
 );
 
@@ -132,7 +137,7 @@ export function mishap(world: World, train: () => Pick<Scene, 'train' | 'restart
       run: dice.oneOf([...world.open]),
     });
   };
-  // A request needs a worker that takes it.
+  // An operator request needs a worker to process it.
   if (name.startsWith('person')) withWorker(world, now);
   else now();
 }

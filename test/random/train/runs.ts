@@ -5,7 +5,10 @@ import type { RunMark, SeenRun } from '../../../core/train/state.js';
 import { day, hour, minute, second } from './chance.js';
 import { befalls, Broken, type Cluster, meet, type Run, withWorker, type World } from './world.js';
 
-/* The runs of clusters, and Temporal, which keeps them. A run knows nothing of a train. */
+/*
+ * Simulates the upgrade runs of individual clusters and their retention in Temporal. Runs do not depend on
+ * the train that started them.
+ */
 
 const iso = (time: number): string => new Date(time).toISOString();
 
@@ -16,7 +19,7 @@ export function planOf({ minor, isBroken }: Cluster, to: string): 'possible' | '
 
 export const openRunOf = ({ runs }: Cluster): Run | undefined => runs.findLast((run) => !run.end);
 
-/** @returns `undefined`: its workflow id is taken */
+/** Starts a run. Returns `undefined` if the cluster's workflow ID is in use. */
 export function startRun(
   world: World,
   cluster: Cluster,
@@ -42,7 +45,7 @@ export function startRun(
   world.open.add(run);
   later(world, run, world.dice.between(2, 20) * second, () => {
     const plan = planOf(cluster, to);
-    if (plan === 'possible') goOn(world, run);
+    if (plan === 'possible') advance(world, run);
     else endRun(world, run, { outcome: plan === 'done' ? 'completed' : 'failed', plan, why: plan });
   });
   world.started(run);
@@ -61,8 +64,8 @@ function wait(world: World, run: Run, waits: Run['waits']): void {
   world.changed(run);
 }
 
-/** At a safe point. */
-function goOn(world: World, run: Run): void {
+/** Continues a run from a safe point, unless it is paused or outside its maintenance windows. */
+function advance(world: World, run: Run): void {
   const { clock, dice } = world;
   run.turn += 1;
   if (run.pauses.size > 0) {
@@ -74,7 +77,7 @@ function goOn(world: World, run: Run): void {
     wait(world, run, 'waiting-for-window');
     run.mayProceed = befalls(world, 'person says proceed', 0.1);
     const ms = (openness.next?.from ?? Infinity) - clock.now;
-    later(world, run, run.mayProceed ? Math.min(ms, 10 * minute) : ms, () => goOn(world, run));
+    later(world, run, run.mayProceed ? Math.min(ms, 10 * minute) : ms, () => advance(world, run));
     return;
   }
   wait(world, run, undefined);
@@ -94,13 +97,13 @@ function afterStep(world: World, run: Run): void {
   if (isBlocked || befalls(world, 'step needs an approval', 0.001)) {
     wait(world, run, isBlocked ? 'blocked' : 'waiting-for-approval');
     later(world, run, dice.between(5 * minute, dice.oneOf([hour, 3 * day])), () => {
-      if (dice.chance(0.6)) goOn(world, run);
+      if (dice.chance(0.6)) advance(world, run);
       else endRun(world, run, { outcome: dice.oneOf(['rolled-back', 'aborted'] as const) });
     });
     return;
   }
   if (--run.stepsLeft > 0) {
-    goOn(world, run);
+    advance(world, run);
     return;
   }
   run.cluster.minor = Number(run.to.slice(3));
@@ -133,9 +136,9 @@ export function endRun(
   world.changed(run);
 }
 
-/** Its pauses or its calendars are others now. */
+/** Wakes a waiting run after its pauses or calendars have changed. */
 export function reconsider(world: World, run: Run): void {
-  if (!run.end && (run.waits === 'paused' || run.waits === 'waiting-for-window')) goOn(world, run);
+  if (!run.end && (run.waits === 'paused' || run.waits === 'waiting-for-window')) advance(world, run);
 }
 
 export function resumeByHand(world: World, run: Run): void {
@@ -147,7 +150,7 @@ export function resumeByHand(world: World, run: Run): void {
 export const isDeleted = ({ clock, retentionMs }: World, { endedAt = Infinity }: Run): boolean =>
   endedAt + retentionMs < clock.now;
 
-/** What `TrainRuns.look` promises. */
+/** Returns a cluster's run as the train observes it in Temporal. */
 export function seenOf(world: World, cluster: Cluster, { runId, since }: RunAsk, mark: RunMark): SeenRun {
   const kept = cluster.runs.filter((run) => !isDeleted(world, run));
   const isMarked = (run: Run): boolean =>

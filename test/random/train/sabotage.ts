@@ -5,12 +5,14 @@ import { takeDecision, type Train } from '../../../core/train/state.js';
 import { day } from './chance.js';
 import type { Broken } from './world.js';
 
-/** What stands in for a part of the train, or of Temporal. */
+/* Deliberate bugs that prove that the release train simulation detects a violation of each invariant. */
+
+/** Faulty replacements for parts of the train or of Temporal. */
 export interface Sabotage {
   readonly decide?: typeof decide;
   readonly act?: typeof act;
   readonly takeDecision?: typeof takeDecision;
-  /** The runs of each starter have workflow ids of their own. */
+  /** Gives each initiator separate workflow IDs, so Temporal allows concurrent runs on one cluster. */
   readonly ownIds?: true;
 }
 
@@ -29,7 +31,7 @@ const without = (kind: string): Sabotage => ({
   act: (means, input) => (input.action.kind === kind ? Promise.resolve({ kind: 'done' }) : act(means, input)),
 });
 
-/** Each is a mistake that somebody could make, and the check that must find it. */
+/** Each entry has the invariant that must fail, a description of the bug, and its implementation. */
 export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] = [
   [1, 'a train has workflow ids of its own', { ownIds: true }],
   [

@@ -8,33 +8,36 @@ import { hasClockChange } from './wall-clock.js';
 import { Broken, meet, withWorker, type World } from './world.js';
 
 const faultsMs = 42 * day;
-/** One at a time, in windows of a few hours a week, 300 clusters take months. */
+/** The time allowed after the faults end. Upgrading 300 clusters serially in short windows takes months. */
 const calmMs = 300 * day;
 
-/** The train of one name. */
-interface Line {
+/** The current execution of a named train. */
+interface TrainSlot {
   readonly train: Execution;
-  /** It is being terminated, and will be started again. */
+  /** Whether the train is being terminated and restarted. */
   isAway: boolean;
-  /** Somebody is on the way to it. */
+  /** Whether an operator's response is already scheduled. */
   isAttended: boolean;
 }
 
 interface Simulated {
-  /** How often each thing has happened. */
+  /** The number of occurrences of each event. */
   readonly met: Readonly<Record<string, number>>;
   readonly days: number;
   readonly broken?: { readonly rule: Broken['rule']; readonly text: string };
 }
 
-/** A fleet of 300 clusters and its train, from one number: six weeks in which things go wrong, and then until the train has ended. */
+/**
+ * Simulates a release train over 300 clusters from a seed. Faults are injected for six weeks, and the
+ * simulation then continues until the train finishes.
+ */
 export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<Simulated> {
   const dice = createDice(seed);
-  // Before the clocks are changed, in spring or in autumn.
+  // Start shortly before a daylight saving time change.
   const start = Date.parse(dice.oneOf(['2027-03-04', '2027-09-28'])) + dice.between(0, 10 * day);
   const clock = createClock(start);
   const clusters = randomClusters(dice, 300, start);
-  const lines: Line[] = [];
+  const lines: TrainSlot[] = [];
   const world: World = {
     dice,
     clock,
@@ -64,8 +67,8 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
       }
     },
     steps: (run) => judgeStep(world, run),
-    // Most of six weeks is waiting, and what goes wrong then meets no run.
-    started: () => dice.chance(0.1) && clock.after(dice.between(0, 10 * minute), somethingHappens),
+    // The train is idle most of the time, so add incidents that coincide with a run.
+    started: () => dice.chance(0.1) && clock.after(dice.between(0, 10 * minute), causeIncident),
   };
 
   let executions = 0;
@@ -73,19 +76,19 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
     const train = beginTrain(world, `train-${++executions}`, documents, () => {
       if (line.isAttended || !callsForPeople(train)) return;
       line.isAttended = true;
-      clock.after(dice.between(minute, dice.oneOf([hour, hour, day])), () => withWorker(world, come));
+      clock.after(dice.between(minute, dice.oneOf([hour, hour, day])), () => withWorker(world, respond));
     });
-    const line: Line = { train, isAway: false, isAttended: false };
+    const line: TrainSlot = { train, isAway: false, isAttended: false };
     lines[index] = line;
-    const come = (): void => {
+    const respond = (): void => {
       if (train.isOver()) return;
       line.isAttended = callsForPeople(train);
       if (!line.isAttended) return;
       attend(world, train);
-      clock.after(dice.between(minute, 3 * hour), () => withWorker(world, come));
+      clock.after(dice.between(minute, 3 * hour), () => withWorker(world, respond));
     };
   }
-  function somethingHappens(): void {
+  function causeIncident(): void {
     mishap(world, () => {
       const line = dice.oneOf(lines);
       const { train } = line;
@@ -114,15 +117,15 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
       begin(randomTrain(dice, 'other', dice.oneOf(['17.7', '17.11']), some, start));
     });
   }
-  for (let i = 0; i < 25; i++) clock.at(start + dice.between(0, faultsMs), somethingHappens);
+  for (let i = 0; i < 25; i++) clock.at(start + dice.between(0, faultsMs), causeIncident);
 
-  const goesOn = (): boolean => lines.some(({ train, isAway }) => isAway || !train.isOver());
+  const isRunning = (): boolean => lines.some(({ train, isAway }) => isAway || !train.isOver());
   const result = (): Simulated => ({ met: world.met, days: (clock.now - start) / day });
   try {
     await clock.runWhile(
-      () => goesOn() && clock.now < world.calmAt + calmMs && (world.met['decision'] ?? 0) < 30_000,
+      () => isRunning() && clock.now < world.calmAt + calmMs && (world.met['decision'] ?? 0) < 30_000,
     );
-    if (goesOn())
+    if (isRunning())
       throw new Broken(
         'ends',
         `it has not ended: ${JSON.stringify(lines.map((l) => l.train.shown().progress.waits))}`,

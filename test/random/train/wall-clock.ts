@@ -3,8 +3,9 @@ import type { WindowSpec } from '../../../core/spec.js';
 import { day, hour } from './chance.js';
 
 /*
- * Whether a calendar is open, as somebody would say it who looks at the clock on the wall. It shares nothing with `opennessAt`, which
- * goes the other way: from the wall to the instant. No window of the simulation begins or ends in an hour that the clock skips or repeats.
+ * An independent check of maintenance windows that converts instants to local time. It shares no code with
+ * the product, which converts in the opposite direction. No simulated window starts or ends in an hour that a
+ * daylight saving time change skips or repeats.
  */
 
 const zones = new Map<
@@ -12,7 +13,7 @@ const zones = new Map<
   { readonly format: Intl.DateTimeFormat; readonly offsets: Map<number, number> }
 >();
 
-/** What the wall shows, as if it were UTC. */
+/** Returns the local time in a time zone, encoded as if it were UTC. */
 function wallAt(time: number, timeZone: string): number {
   const zone = zones.get(timeZone) ?? {
     format: new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'medium' }),
@@ -48,6 +49,6 @@ export const isOpenAt = (calendars: readonly Calendar[], time: number): boolean 
       }),
   );
 
-/** Whether a clock of one of these windows was changed between two times. */
+/** Returns whether the UTC offset of any window's time zone differs between two times. */
 export const hasClockChange = ({ windows = [] }: Calendar, from: number, to: number): boolean =>
   windows.some(({ timezone }) => wallAt(from, timezone) - from !== wallAt(to, timezone) - to);

@@ -4,40 +4,40 @@ import type { RunMark, SeenRun } from '../../../core/train/state.js';
 import type { Clock, Dice } from './chance.js';
 import type { Sabotage } from './sabotage.js';
 
-/** What is true, whatever a train believes. */
+/** The actual state of the release train simulation, independent of the train's view of it. */
 export interface World {
   readonly dice: Dice;
   readonly clock: Clock;
   readonly sabotage: Sabotage;
   readonly clusters: ReadonlyMap<string, Cluster>;
-  /** The runs in progress. */
+  /** The active runs. */
   readonly open: Set<Run>;
-  /** Nothing goes wrong anew after this. */
+  /** The time after which no new faults are injected. */
   readonly calmAt: number;
-  /** For how long Temporal keeps a run that has ended. */
+  /** The time for which Temporal retains a finished run. */
   readonly retentionMs: number;
-  /** Until when each is away. */
+  /** The time at which each component's outage ends. */
   readonly back: { workers: number; temporal: number; receivers: number };
-  /** Those that are not fine. */
+  /** The metrics that are bad or unknown. */
   readonly metrics: Map<string, MetricVerdict>;
-  /** How often each thing has happened. */
+  /** The number of occurrences of each event. */
   readonly met: Record<string, number>;
-  /** Something has changed that a look would see. */
+  /** Reports a change that a train can observe. */
   changed(run?: Run): void;
-  /** A step that disturbs clients begins. */
+  /** Reports the start of a disruptive step. */
   steps(run: Run): void;
   started(run: Run): void;
 }
 
 export interface Cluster {
   readonly name: string;
-  /** `17.5` is 5. */
+  /** The minor version, such as 5 for `17.5`. */
   minor: number;
-  /** Its plan is refused. */
+  /** Whether the cluster's plan is refused. */
   isBroken: boolean;
-  /** Its plan opens a window of loss. */
+  /** Whether the cluster's plan has a risk of data loss. */
   isRisky: boolean;
-  /** The oldest first. */
+  /** The cluster's runs, oldest first. */
   readonly runs: Run[];
 }
 
@@ -45,23 +45,23 @@ export interface Run {
   readonly id: string;
   readonly cluster: Cluster;
   readonly to: string;
-  /** Absent: a person has started it. */
+  /** Identifies the train that started the run. Absent if an operator started it. */
   readonly mark?: RunMark;
   readonly startedAt: number;
   calendars: readonly Calendar[];
-  /** Those that its people's documents have, as far as they bind it yet. */
+  /** The configured calendars that the run is required to obey by now. */
   due: readonly Calendar[];
   stepsLeft: number;
   waits?: 'blocked' | 'paused' | 'waiting-for-window' | 'waiting-for-approval';
-  /** Owners, and `a person`. */
+  /** The owners of the active pauses. An operator's pause has the owner `a person`. */
   readonly pauses: Set<string>;
-  /** The id of the train that has paused it last. */
+  /** The ID of the train that last paused the run. */
   heldBy?: string;
-  /** A person has resumed it since a train has last paused it. */
+  /** Whether an operator has resumed the run since a train last paused it. */
   isOverruled?: boolean;
-  /** A person has said `proceed`. */
+  /** Whether an operator has sent `proceed`. */
   mayProceed?: boolean;
-  /** Grows with each plan for what it does next, and makes the former ones void. */
+  /** A generation counter. Incrementing it cancels the run's scheduled continuation. */
   turn: number;
   end?: Extract<SeenRun, { kind: 'ended' }>;
   endedAt?: number;
@@ -71,14 +71,14 @@ export function meet({ met }: World, what: string): void {
   met[what] = (met[what] ?? 0) + 1;
 }
 
-/** Whether this goes wrong now. */
+/** Decides randomly whether a fault occurs now, and counts it if so. */
 export function befalls(world: World, what: string, share: number): boolean {
   const does = world.clock.now < world.calmAt && world.dice.chance(share);
   if (does) meet(world, what);
   return does;
 }
 
-/** Workflows and activities wait for a worker. */
+/** Runs `work` as soon as a worker is available. */
 export function withWorker(world: World, work: () => unknown): unknown {
   const { clock, back } = world;
   if (clock.now >= back.workers) return work();
@@ -86,7 +86,7 @@ export function withWorker(world: World, work: () => unknown): unknown {
   return undefined;
 }
 
-/** `rule`: the number of an invariant, or what else is promised. */
+/** A failed check. `rule` is the number of an invariant in judge.ts, or the name of another guarantee. */
 export class Broken extends Error {
   constructor(
     readonly rule: number | 'ends' | 'bounded' | 'messages',

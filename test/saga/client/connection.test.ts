@@ -10,7 +10,7 @@ let directory: string;
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'rollgate-connection-'));
   for (const name of Object.keys(process.env)) if (name.startsWith('TEMPORAL_')) vi.stubEnv(name, undefined);
-  // No file of the user's who runs the tests.
+  // Ignore the configuration file of the user who runs the tests.
   vi.stubEnv('XDG_CONFIG_HOME', directory);
 });
 afterEach(() => {
@@ -18,7 +18,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true });
 });
 
-describe('R-SAFE-1: Temporal by the standard environment configuration', () => {
+describe('R-SAFE-1: standard Temporal environment configuration', () => {
   it('connects to TEMPORAL_ADDRESS and TEMPORAL_NAMESPACE', async () => {
     vi.stubEnv('TEMPORAL_ADDRESS', temporalAddress());
     const first = await connectTemporal();
@@ -40,17 +40,17 @@ describe('R-SAFE-1: Temporal by the standard environment configuration', () => {
     });
   });
 
-  it('an API key turns TLS on and is in no error message', async () => {
+  it('enables TLS for an API key and omits the key from errors', async () => {
     vi.stubEnv('TEMPORAL_ADDRESS', temporalAddress().replace('127.0.0.1', 'localhost'));
     vi.stubEnv('TEMPORAL_API_KEY', 'canary-api-key');
     expect(nativeConnectOptions()).toMatchObject({ apiKey: 'canary-api-key', tls: true });
-    // The server of the tests speaks no TLS: had the key gone out in the clear, this would connect.
+    // The test server has no TLS, so the connection would succeed only if the key were sent in plaintext.
     const failure: unknown = await connectTemporal().catch((error: unknown) => error);
     expect(failure).toMatchObject({ code: 'TEMPORAL_UNREACHABLE' });
     expect(`${String(failure)} ${JSON.stringify(failure)}`).not.toContain('canary-api-key');
   });
 
-  it('reads certificates for mTLS from the files that TEMPORAL_TLS_* name', () => {
+  it('reads mTLS certificates from the TEMPORAL_TLS_* paths', () => {
     const at = (name: string): string => join(directory, name);
     for (const name of ['client.pem', 'client.key', 'ca.pem']) writeFileSync(at(name), name);
     vi.stubEnv('TEMPORAL_TLS_CLIENT_CERT_PATH', at('client.pem'));
@@ -65,7 +65,7 @@ describe('R-SAFE-1: Temporal by the standard environment configuration', () => {
     expect(Buffer.from(tls.serverRootCACertificate ?? []).toString()).toBe('ca.pem');
   });
 
-  it('reads a profile of a temporal.toml; the environment overrides it', () => {
+  it('reads a temporal.toml profile and lets the environment override it', () => {
     const file = join(directory, 'temporal.toml');
     writeFileSync(file, '[profile.prod]\naddress = "temporal.example:7233"\nnamespace = "ops"\n');
     vi.stubEnv('TEMPORAL_CONFIG_FILE', file);
@@ -75,7 +75,7 @@ describe('R-SAFE-1: Temporal by the standard environment configuration', () => {
     expect(nativeConnectOptions().address).toBe('other.example:7233');
   });
 
-  it('a configuration that cannot be read is a mistake of usage', async () => {
+  it('reports an unreadable configuration as a usage error', async () => {
     const file = join(directory, 'temporal.toml');
     writeFileSync(file, 'this is no TOML');
     vi.stubEnv('TEMPORAL_CONFIG_FILE', file);

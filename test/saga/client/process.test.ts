@@ -19,8 +19,8 @@ afterAll(() => stage.close());
 const program = (argv: readonly string[], env: Record<string, string> = {}) =>
   programOf(argv, { ROLLGATE_TASK_QUEUE: stage.taskQueue, ...env });
 
-describe('the built program', () => {
-  it('follows and steers a real run, and its exit codes say how it stands', async () => {
+describe('the built CLI', () => {
+  it('watches and controls a real run, and reports its status in the exit code', async () => {
     const name = stage.cluster.name;
     const run = await client.start({
       cluster: stage.cluster,
@@ -54,7 +54,7 @@ describe('the built program', () => {
     expect((await program(['status', 'no-such-cluster']).ended).code).toBe(6);
   });
 
-  it('SIGINT ends watch with 130 and leaves the run alone', async () => {
+  it('watch exits with 130 on SIGINT without affecting the run', async () => {
     const run = await client.start({
       cluster: stage.cluster,
       upgrade: stage.upgrade({ to: '1.2', approvals: { before: ['start'] } }),
@@ -70,7 +70,7 @@ describe('the built program', () => {
     expect(outcomeOf(await run.result())).toBe('aborted');
   });
 
-  it('worker serves until it is told to stop, then ends with 0', async () => {
+  it('worker polls until SIGTERM, then exits with 0', async () => {
     const queue = `test-${randomUUID()}`;
     const worker = program(['worker', '--task-queue', queue]);
     const served = createRollgateClient({ connection: stage.connection, taskQueue: queue });
@@ -82,7 +82,7 @@ describe('the built program', () => {
     expect(await worker.ended).toMatchObject({ code: 0, stdout: '' });
   });
 
-  it('doctor is content with this Temporal, and says what to do where there is none', async () => {
+  it('doctor passes on a working setup and reports a missing worker, namespace or server', async () => {
     const fine = await program(['doctor']).ended;
     expect(fine).toMatchObject({ code: 0, stderr: '' });
     expect(fine.stdout.match(/^ok /gm)).toHaveLength(4);
@@ -101,7 +101,7 @@ describe('the built program', () => {
     expect(none.stdout).toMatch(/^FAIL {2}temporal: could not connect .+\n {6}Fix: .*TEMPORAL_ADDRESS/);
   });
 
-  it('is quiet when its reader goes away', async () => {
+  it('exits silently when stdout is closed', async () => {
     const list = program(['schema']);
     list.child.stdout.destroy();
     expect(await list.ended).toMatchObject({ code: 0, stderr: '' });

@@ -27,8 +27,8 @@ const formation = () =>
     expand: ['b'],
   });
 
-describe('R-FORM-1: formations of the client', () => {
-  it('are looked at and planned by a worker, which changes nothing', async () => {
+describe('R-FORM-1: cluster formation through the client', () => {
+  it('inspects and plans on a worker without changing anything', async () => {
     await stage.startWorker();
     const view = await client.inspectFormation(stage.cluster, formation());
     expect(view.mode.kind).toBe('known');
@@ -38,15 +38,15 @@ describe('R-FORM-1: formations of the client', () => {
     expect(stage.model.effects).toEqual([]);
   });
 
-  it('without a worker fail at once and name the queue', async () => {
+  it('fails immediately without a worker and names the task queue', async () => {
     const noWorker = { code: 'NO_WORKER', message: expect.stringContaining(stage.taskQueue) as string };
     await expect(client.inspectFormation(stage.cluster, formation())).rejects.toMatchObject(noWorker);
     await expect(client.planFormation(stage.cluster, formation(), ['init'])).rejects.toMatchObject(noWorker);
   });
 
-  it('R-SAGA-2: are runs: one at a time beside upgrades, found by cluster, and listed', async () => {
+  it('R-SAGA-2: excludes concurrent runs, and finds and lists the run by cluster', async () => {
     const input = { cluster: stage.cluster, formation: formation(), stages: formationStages };
-    // Without a worker the first one stays where it is.
+    // Without a worker, the first run stays open.
     const run = await client.startFormation({ ...input, expectPlan: 'feedfeedfeedfeed' });
     const second = { code: 'RUN_ALREADY_RUNNING', exitCode: 6 };
     await expect(client.startFormation(input)).rejects.toMatchObject(second);

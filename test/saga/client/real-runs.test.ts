@@ -60,7 +60,7 @@ it('the events of a switchover are printed once, while its activity is still run
 });
 
 describe('R-PLAN-1: plan', () => {
-  it('is made by a worker and changes nothing', async () => {
+  it('runs on a worker and changes nothing', async () => {
     await stage.startWorker();
     const plan = await client.plan(stage.cluster, stage.upgrade());
     expect(plan).toMatchObject({ kind: 'possible', target: '1.1', cluster: stage.cluster.name });
@@ -69,7 +69,7 @@ describe('R-PLAN-1: plan', () => {
     expect((await client.plan(stage.cluster, stage.upgrade({ to: '1.0' }))).kind).toBe('done');
   });
 
-  it('without a worker fails and names the queue', async () => {
+  it('fails without a worker and names the task queue', async () => {
     await expect(client.plan(stage.cluster, stage.upgrade())).rejects.toMatchObject({
       code: 'NO_WORKER',
       message: expect.stringContaining(stage.taskQueue) as string,
@@ -81,12 +81,12 @@ describe('R-PLAN-1: plan', () => {
     await stage.startWorker();
     await client.plan(stage.cluster, stage.upgrade());
     await stage.stopWorker();
-    // Temporal still lists the poller that has gone.
+    // Temporal still lists the stopped worker as a poller.
     await expect(client.plan(stage.cluster, stage.upgrade())).rejects.toMatchObject({ code: 'NO_WORKER' });
     await expect.poll(openWorkflows).toEqual([]);
   });
 
-  it('says what workers say that cannot read it, and leaves no workflow behind', async () => {
+  it("reports a worker's decoding error and leaves no workflow behind", async () => {
     await stage.startWorker();
     const codec = inCheckout('test/support/codec.mjs');
     const encoding = createRollgateClient({
@@ -102,7 +102,7 @@ describe('R-PLAN-1: plan', () => {
     await expect.poll(openWorkflows).toEqual([]);
   });
 
-  it('a namespace that no worker has ever served refuses a start, and diagnose says what is missing', async () => {
+  it('rejects a start in a namespace that never had a worker, and diagnoses the cause', async () => {
     const namespace = `n-${randomUUID()}`;
     await stage.connection.workflowService.registerNamespace({
       namespace,
@@ -125,7 +125,7 @@ describe('R-PLAN-1: plan', () => {
     expect(checks[2]?.remedy).toContain('--name RollgateCluster --type Keyword');
   });
 
-  it('tells the failure of the observation by its own code and remedy', async () => {
+  it('reports a failed observation with its original code and remedy', async () => {
     await stage.startWorker();
     const view = await client.inspect(stage.cluster);
     expect(view.groups[0]?.nodes.map((n) => n.id)).toEqual(['a', 'b', 'c']);
@@ -138,8 +138,8 @@ describe('R-PLAN-1: plan', () => {
   });
 });
 
-describe('R-SAGA-2: one run a cluster at a time', () => {
-  it('the second start is refused with exit code 6 while the first runs, and possible when it is over', async () => {
+describe('R-SAGA-2: one run per cluster at a time', () => {
+  it('rejects a second start with exit code 6 until the first run finishes', async () => {
     await stage.startWorker();
     const input = { cluster: stage.cluster, upgrade: stage.upgrade(approval) };
     const first = await client.start(input);
@@ -150,7 +150,7 @@ describe('R-SAGA-2: one run a cluster at a time', () => {
     const second = await client.start({ ...input, upgrade: stage.upgrade() });
     expect(outcomeOf(await second.result())).toBe('completed');
     expect(second.runId).not.toBe(first.runId);
-    // The handle of the first stays with the first.
+    // The first handle still refers to the first run.
     const left = await first.status();
     expect([left.run.id, outcomeOf(left)]).toEqual([first.runId, 'aborted']);
     await expect(first.pause()).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
@@ -161,8 +161,8 @@ describe('R-SAGA-2: one run a cluster at a time', () => {
   });
 });
 
-describe('R-SAGA-3: controls of the client', () => {
-  it('approves by step and hash; a stale hash and a control without object are refused with the reason', async () => {
+describe('R-SAGA-3: client controls', () => {
+  it('approves by step and hash, and rejects a stale hash or an inapplicable control', async () => {
     await stage.startWorker();
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade(approval) });
     const state = await until(run, (s) => waitsFor(s) !== undefined);
@@ -189,14 +189,14 @@ describe('R-SAGA-3: controls of the client', () => {
     });
   });
 
-  it('a run that is not there is not found, exit code 6', async () => {
+  it('reports a missing run with exit code 6', async () => {
     await expect(client.get('no-such-cluster')).rejects.toMatchObject({ code: 'RUN_NOT_FOUND', exitCode: 6 });
     await expect(client.get('no-such-cluster', '7f3c1c1e-0000-4000-8000-000000000001')).rejects.toMatchObject(
       { code: 'RUN_NOT_FOUND' },
     );
   });
 
-  it('without a worker a control and the status fail as NO_WORKER, which is retryable', async () => {
+  it('fails controls and status queries with a retryable NO_WORKER if there is no worker', async () => {
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade() });
     await expect(run.pause()).rejects.toMatchObject({ code: 'NO_WORKER', retryable: true });
     await expect(run.status()).rejects.toMatchObject({ code: 'NO_WORKER', retryable: true });
@@ -205,8 +205,8 @@ describe('R-SAGA-3: controls of the client', () => {
   });
 });
 
-describe('R-SAGA-6: what a run shows', () => {
-  it('a run that is over tells its state without a worker', async () => {
+describe('R-SAGA-6: run status', () => {
+  it('returns the state of a finished run without a worker', async () => {
     await stage.startWorker();
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade() });
     await run.result();
@@ -216,7 +216,7 @@ describe('R-SAGA-6: what a run shows', () => {
     expect([over.run.id, outcomeOf(over)]).toEqual([run.runId, 'completed']);
   });
 
-  it('a workflow that was terminated in Temporal is a failed run with its compensation undone', async () => {
+  it('reports a terminated workflow as failed, with its pending undo actions', async () => {
     await stage.startWorker();
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade(approval) });
     await until(run, (s) => waitsFor(s) !== undefined);
@@ -234,7 +234,7 @@ describe('R-SAGA-6: what a run shows', () => {
     });
   });
 
-  it('is listed by cluster and phase', async () => {
+  it('lists runs by cluster and phase', async () => {
     await stage.startWorker();
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade() });
     await run.result();
@@ -259,7 +259,7 @@ describe('R-SAGA-6: what a run shows', () => {
     await expect(client.list({ cluster: "x' OR '1'='1" })).rejects.toMatchObject({ code: 'USAGE' });
   });
 
-  it('a wait ends by timeout or signal while the run goes on', async () => {
+  it('stops waiting on a timeout or abort signal while the run continues', async () => {
     await stage.startWorker();
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade(approval) });
     await expect(run.wait({ timeoutMs: 300 })).rejects.toMatchObject({
@@ -274,7 +274,7 @@ describe('R-SAGA-6: what a run shows', () => {
     expect(outcomeOf(await run.wait())).toBe('aborted');
   });
 
-  it('a run whose expected plan differs changes nothing', async () => {
+  it('changes nothing if the plan differs from the expected plan', async () => {
     await stage.startWorker();
     const run = await client.start({
       cluster: stage.cluster,

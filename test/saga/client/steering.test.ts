@@ -23,10 +23,14 @@ async function until(run: RunHandle, what: string, holds: (s: RunState) => boole
   }
 }
 
-type Way = (cluster: string, action: ControlAction, state: RunState) => Promise<{ code: number | null }>;
+type SendControl = (
+  cluster: string,
+  action: ControlAction,
+  state: RunState,
+) => Promise<{ code: number | null }>;
 
-/** As an operator types it. */
-const byProgram: Way = (cluster, action, state) =>
+/** Sends a control with the rollgate CLI. */
+const byCli: SendControl = (cluster, action, state) =>
   program(
     [
       action,
@@ -40,8 +44,8 @@ const byProgram: Way = (cluster, action, state) =>
     { ROLLGATE_TASK_QUEUE: stage.taskQueue },
   ).ended;
 
-/** With Temporal's own CLI and nothing of ours: a signal without input. */
-const bySignal: Way = async (cluster, action) => {
+/** Sends a control with the Temporal CLI alone, as a signal without input. */
+const bySignal: SendControl = async (cluster, action) => {
   const temporal = await findTemporal(() => undefined);
   const target = ['--address', temporalAddress(), '--namespace', 'default'];
   const names = ['--workflow-id', `rollgate/${cluster}`, '--name', action];
@@ -49,31 +53,31 @@ const bySignal: Way = async (cluster, action) => {
 };
 
 describe.each([
-  ['rollgate itself', byProgram],
+  ['rollgate itself', byCli],
   ['temporal workflow signal', bySignal],
-] as const)('R-SAGA-3: a run is steered by %s', (_name, steer) => {
-  it('pause, resume, approve, reject, retry and abort', async () => {
+] as const)('R-SAGA-3: controlling a run with %s', (_name, steer) => {
+  it('supports pause, resume, approve, reject, retry and abort', async () => {
     const { name } = stage.cluster;
     const client = createRollgateClient({ connection: stage.connection, taskQueue: stage.taskQueue });
     const upgrade = stage.upgrade({ approvals: { before: ['start', 'switchover'] } });
     const run = await client.start({ cluster: stage.cluster, upgrade });
-    const say = async (action: ControlAction): Promise<void> => {
+    const send = async (action: ControlAction): Promise<void> => {
       expect(await steer(name, action, await run.status())).toMatchObject({ code: 0 });
     };
     await until(run, 'waits before it starts', (s) => waitsFor(s)?.step === 'prepare');
-    await say('pause');
+    await send('pause');
     await until(run, 'is to pause', isToPause);
-    await say('approve');
+    await send('approve');
     await until(run, 'is paused', (s) => s.status.kind === 'paused');
     expect(stage.model.effects.filter((e) => e.startsWith('drain'))).toEqual([]);
-    await say('resume');
+    await send('resume');
     await until(run, 'waits before the switchover', (s) => waitsFor(s)?.step === 'switchover/default');
-    await say('reject');
+    await send('reject');
     const rejected = await until(run, 'is blocked', (s) => s.status.kind === 'blocked');
     expect(failedWith(rejected)?.code).toBe('APPROVAL_REJECTED');
-    await say('retry');
+    await send('retry');
     await until(run, 'waits again', (s) => waitsFor(s)?.step === 'switchover/default');
-    await say('abort');
+    await send('abort');
     const state = await run.result();
     expect(outcomeOf(state)).toBe('aborted');
     expect(state.borrowed).toEqual([]);
@@ -88,7 +92,7 @@ describe.each([
     expect(stage.model.effects).not.toContain('fence a');
   });
 
-  it('rollback', async () => {
+  it('supports rollback', async () => {
     const client = createRollgateClient({ connection: stage.connection, taskQueue: stage.taskQueue });
     const upgrade = stage.upgrade({ approvals: { before: ['switchover'] } });
     const run = await client.start({ cluster: stage.cluster, upgrade });

@@ -28,7 +28,7 @@ async function until<T>(ask: () => Promise<T>, holds: (seen: T) => boolean): Pro
   }
 }
 
-/** Of the one cluster of the stage, after an approval. */
+/** Returns a train that upgrades the fixture's only cluster after an approval. */
 function specs(fields: Record<string, unknown> = {}): TrainSpecs {
   const timeouts = { gate: '1m', drain: '1m', rejoin: '1m', start: '1m', switchover: '1m' };
   const train = ReleaseTrainSpec.parse({
@@ -42,8 +42,8 @@ function specs(fields: Record<string, unknown> = {}): TrainSpecs {
   return { train, clusters: [stage.cluster] };
 }
 
-describe('R-SAGA-6: a release train by the client', () => {
-  it('is planned, started once, approved, and found with its run when it is over', async () => {
+describe('R-SAGA-6: release trains through the client', () => {
+  it('plans, starts and approves a train, then lists it and its run', async () => {
     const { name } = specs().train;
     const cluster = stage.cluster.name;
     expect(await client.planTrain(specs())).toMatchObject({
@@ -83,7 +83,7 @@ describe('R-SAGA-6: a release train by the client', () => {
     expect(runs.map((run) => run.workflow)).toEqual(['completed']);
   });
 
-  it('tells how it has ended, also after a failure, a termination, and another train of its name', async () => {
+  it("reports the outcome after a failure, a termination or reuse of the train's name", async () => {
     const skipped = await client.startTrain(specs());
     await skipped.skip({ cluster: stage.cluster.name, reason: 'next month' });
     expect((await skipped.wait()).progress.status).toBe('incomplete');
