@@ -219,7 +219,7 @@ export const mayBeRefused = ({ swapped }: RandomRun, terminated: boolean): boole
 
 export const describeRun = ({ seed, nodes, commits, settings, ...run }: RandomRun): string =>
   [
-    `${run.kind}, seed ${seed}: ${nodes} nodes in ${[...new Set(run.groups)].join(', ')}${run.transfers ? ` ${JSON.stringify(run.transfers)}` : ''}${run.kind === 'growth' ? ` (added [${run.add.join()}], made anew [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
+    `${run.kind}, seed ${seed}: ${nodes} nodes in ${[...new Set(run.groups)].join(', ')}${run.transfers ? ` ${JSON.stringify(run.transfers)}` : ''}${run.kind === 'growth' ? ` (added [${run.add.join()}], rebuilt [${run.rebuild.join()}])` : ''}, commits wait for ${commits}, ${JSON.stringify(settings)}, on failure ${run.onFailure}, approvals before ${run.approvals.join(', ') || 'nothing'}${run.swapped ? ', two directories swapped' : ''}`,
     `  ${JSON.stringify({ client: run.client, latencyMs: run.latencyMs, major: run.major })}`,
     ...run.mishaps.map(({ before, ...what }) => `  before effect ${before}: ${JSON.stringify(what)}`),
   ].join('\n');

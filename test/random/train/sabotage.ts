@@ -33,7 +33,7 @@ const without = (kind: string): Sabotage => ({
 
 /** Each entry has the invariant that must fail, a description of the bug, and its implementation. */
 export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] = [
-  [1, 'a train has workflow ids of its own', { ownIds: true }],
+  [1, 'a train uses separate workflow IDs', { ownIds: true }],
   [
     1,
     'a cluster that is done gets another attempt',
@@ -48,18 +48,18 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
   ],
   [
     2,
-    'a start does not look for its run first',
+    'a start does not check for an existing run',
     withRuns(() => ({ look: () => Promise.resolve({ kind: 'none' }) })),
   ],
-  [2, 'atOnce is not heeded', withWaves({ atOnce: 25 })],
-  [2, 'apart is not heeded', withWaves({ apart: [] })],
-  [3, 'the decision knows no windows', believing(({ spec }) => ({ spec: { ...spec, windows: undefined } }))],
+  [2, 'atOnce is ignored', withWaves({ atOnce: 25 })],
+  [2, 'apart is ignored', withWaves({ apart: [] })],
+  [3, 'decisions ignore windows', believing(({ spec }) => ({ spec: { ...spec, windows: undefined } }))],
   [3, 'new windows do not reach the runs', without('reschedule')],
-  [4, 'no wave soaks', withWaves({ soak: 0 })],
-  [4, 'nobody is asked', withWaves({ approval: false })],
+  [4, 'soak times are ignored', withWaves({ soak: 0 })],
+  [4, 'approvals are skipped', withWaves({ approval: false })],
   [
     5,
-    'a metric that is not known passes for fine',
+    'an unknown metric counts as healthy',
     {
       decide(train, look, ...rest) {
         const metrics = Object.entries(look.metrics).map(
@@ -71,13 +71,13 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
   ],
   [
     6,
-    'a halt ends by itself',
+    'a halt ends automatically',
     believing(({ wanted, progress }) => ({ wanted: { ...wanted, endedHalt: progress.halt?.number ?? 0 } })),
   ],
   [6, 'runs in progress are not paused', without('hold')],
   [
     6,
-    'a start that has lain in the queue is sent',
+    'a start is sent after its deadline',
     {
       act: (means, input) =>
         act(
@@ -99,7 +99,7 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
   ],
   [
     8,
-    'a run that has ended passes for done',
+    'an unsuccessful run counts as done',
     {
       decide(train, look, ...rest) {
         const runs = Object.entries(look.runs).map(
@@ -115,7 +115,7 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
   ],
   [
     9,
-    'runs leave their windows to the train',
+    'runs start without their windows',
     withRuns((runs) => ({
       start: (input, mark, notAfter) =>
         runs.start({ ...input, upgrade: { ...input.upgrade, windows: undefined } }, mark, notAfter),
@@ -123,7 +123,7 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
   ],
   [
     9,
-    'the train resumes as a person does',
+    'the train resumes runs as an operator',
     withRuns((runs) => ({
       steer: (cluster, id, control, input) =>
         runs.steer(cluster, id, control, control === 'resume' ? { ...input, owner: undefined } : input),
@@ -131,13 +131,13 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
   ],
   [
     10,
-    'actions are not noted',
+    'actions are not recorded',
     { takeDecision: (train, decision) => takeDecision(train, { ...decision, actions: [] }) },
   ],
-  ['ends', 'a soak is never over', withWaves({ soak: 400 * day })],
+  ['ends', 'a soak never ends', withWaves({ soak: 400 * day })],
   [
     'bounded',
-    'each decision leaves something in the state',
+    'the state grows with each decision',
     {
       takeDecision(train, decision) {
         takeDecision(train, decision);

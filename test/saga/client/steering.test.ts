@@ -53,7 +53,7 @@ const bySignal: SendControl = async (cluster, action) => {
 };
 
 describe.each([
-  ['rollgate itself', byCli],
+  ['the rollgate CLI', byCli],
   ['temporal workflow signal', bySignal],
 ] as const)('R-SAGA-3: controlling a run with %s', (_name, steer) => {
   it('supports pause, resume, approve, reject, retry and abort', async () => {

@@ -33,8 +33,8 @@ const are =
   (train: Train): boolean =>
     statusesOf(train).join() === statuses.join();
 
-/** The first attempt of the start has its effect, and fails when the test says so. */
-async function withLostAnswer(cluster: FleetCluster) {
+/** Starts a train whose first start attempt takes effect, and then fails when the test calls `lose`. */
+async function withLostReply(cluster: FleetCluster) {
   const answer = barrier();
   const train = await stage.start([cluster], undefined, {
     async around({ action, attempt }, next) {
@@ -48,11 +48,11 @@ async function withLostAnswer(cluster: FleetCluster) {
   return { train, lose: () => answer.open() };
 }
 
-describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
-  it('failure 1: the answer to a start is lost while the run is in progress', async ({ expect }) => {
+describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
+  it('failure 1: finds an active run after the start reply is lost', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
     const looks = cluster.holdLooks();
-    const { train, lose } = await withLostAnswer(cluster);
+    const { train, lose } = await withLostReply(cluster);
     lose();
     const found = await train.until(are('running'));
     expect(progressIn(found, cluster.name).runId).toBe((await run(cluster).describe()).runId);
@@ -61,9 +61,9 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     expect(await endedRuns(stage.client, cluster)).toHaveLength(1);
   });
 
-  it('failure 1: the run has ended by then', async ({ expect }) => {
+  it('failure 1: finds a finished run after the start reply is lost', async ({ expect }) => {
     const cluster = stage.cluster();
-    const { train, lose } = await withLostAnswer(cluster);
+    const { train, lose } = await withLostReply(cluster);
     await endOf(cluster);
     lose();
     const end = await train.result();
@@ -76,11 +76,11 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
   });
 
   it.for(['is in progress', 'has ended too'])(
-    "failure 1: it was refused, and somebody else's run has followed it, which %s",
+    'failure 1: finds its refused run although a later, unrelated run %s',
     async (how, { expect }) => {
       const cluster = stage.cluster();
       cluster.model.brokenArtifacts.add('a/1.1');
-      const { train, lose } = await withLostAnswer(cluster);
+      const { train, lose } = await withLostReply(cluster);
       const ours = await endOf(cluster);
       const looks = cluster.holdLooks();
       const theirs = await stage.startRun(cluster, '1.0');
@@ -95,7 +95,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     },
   );
 
-  it('failure 2: somebody starts a run between look and start', async ({ expect }) => {
+  it('failure 2: waits for a run that an operator starts just before the train', async ({ expect }) => {
     const cluster = stage.cluster();
     const [step, start] = [cluster.holdStep(), barrier()];
     const train = await stage.start([cluster], undefined, {
@@ -111,9 +111,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     expect(cluster.model.effects.filter((e) => e.startsWith('install '))).toHaveLength(2);
   });
 
-  it('failure 3: a worker that has stood still since it looked at its clock starts nothing late', async ({
-    expect,
-  }) => {
+  it('failure 3: a stalled worker starts no run after the deadline', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
     const input = { cluster: cluster.document, upgrade: upgradeOf(trainSpec('late'), cluster.name, false) };
     const mark = { train: 'late', trainId: 'late', to: '1.1', attempt: 1 };
@@ -123,9 +121,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     expect((await endedRuns(stage.client, cluster)).map((r) => r.runId)).toEqual([runId]);
   });
 
-  it('failure 8: a run is terminated, and another one deleted before anybody has looked', async ({
-    expect,
-  }) => {
+  it('failure 8: halts if runs are terminated or deleted between polls', async ({ expect }) => {
     const [terminated, deleted, later] = [stage.cluster('1.1'), stage.cluster('1.1'), stage.cluster('1.1')];
     const looks = [terminated.holdLooks(), deleted.holdLooks()];
     const away = barrier();
@@ -135,7 +131,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
       around: async (_, next) => (isAway && (await away.pass()), next()),
     });
     await train.until(are('running', 'running', 'pending'));
-    // The watch that may look once more is cancelled, and the next one does not begin.
+    // The update cancels the current watch activity, and the barrier blocks the next one.
     isAway = true;
     const updated = train.update({ lookEvery: '200ms' });
     await away.reached;
@@ -167,9 +163,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     expect([end.progress.status, statusesOf(end)]).toEqual(['incomplete', ['already', 'failed', 'already']]);
   });
 
-  it('failure 11: the train is terminated; its runs end well, and a new one of its name finds them', async ({
-    expect,
-  }) => {
+  it('failure 11: runs survive a terminated train, and its successor adopts them', async ({ expect }) => {
     const [alone, found] = [stage.cluster('1.1'), stage.cluster()];
     const [looks, step] = [alone.holdLooks(), found.holdStep()];
     const fields = { waves: [{ clusters: 'others', atOnce: 2 }] };
@@ -185,9 +179,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     expect(await endedRuns(stage.client, found)).toHaveLength(1);
   });
 
-  it('failure 15: two trains over one cluster; that to the older version comes late, and changes nothing', async ({
-    expect,
-  }) => {
+  it('failure 15: a second train to an older version leaves the cluster unchanged', async ({ expect }) => {
     const cluster = stage.cluster();
     const step = cluster.holdStep();
     const newer = await stage.start([cluster], { to: '1.2' });
@@ -203,9 +195,7 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
     await older.result();
   });
 
-  it('failure 15: a Cluster document is changed while its cluster waits; the approval is asked for anew', async ({
-    expect,
-  }) => {
+  it("failure 15: requests a new approval if a waiting cluster's file changes", async ({ expect }) => {
     const cluster = stage.cluster();
     const train = await stage.start([cluster], { waves: [{ clusters: 'others', approval: true }] });
     const before = (await train.until((t) => t.progress.approval !== undefined)).progress.approval?.hash;
@@ -225,8 +215,8 @@ describe('R-TRAIN-1: a train finds its runs, and starts none twice', () => {
   });
 });
 
-describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
-  it('failure 5: a new freeze reaches a run in progress, and so does its end', async ({ expect }) => {
+describe('R-TRAIN-2, R-TRAIN-3: a train controls its runs', () => {
+  it('failure 5: propagates an added or removed freeze to an active run', async ({ expect }) => {
     const cluster = stage.cluster();
     const step = cluster.holdStep();
     const train = await stage.start([cluster]);
@@ -242,9 +232,7 @@ describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
     expect(statusesOf(await train.result())).toEqual(['done']);
   });
 
-  it('failure 6: a person pauses a run, then the train halts and is resumed: the run stays paused', async ({
-    expect,
-  }) => {
+  it("failure 6: resuming a halted train keeps an operator's pause of a run", async ({ expect }) => {
     const [cluster, bad] = [stage.cluster(), stage.cluster()];
     bad.model.brokenArtifacts.add('a/1.1');
     const [step, looks] = [cluster.holdStep(), bad.holdLooks()];
@@ -271,7 +259,7 @@ describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
     expect(statusesOf(await train.result())).toEqual(['done', 'refused']);
   });
 
-  it('a worker that comes back late does not lift a later pause of the train', async ({ expect }) => {
+  it("a delayed resume does not lift the train's later pause", async ({ expect }) => {
     const cluster = stage.cluster('1.1');
     const [looks, frozen] = [cluster.holdLooks(), barrier()];
     let late: Promise<unknown> | undefined;
@@ -295,16 +283,14 @@ describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
     expect(statusesOf(await train.result())).toEqual(['already']);
   });
 
-  it('failure 7: a lost write; three runs stop at their next safe point, nothing starts, one message', async ({
-    expect,
-  }) => {
+  it('failure 7: a lost write pauses all runs, starts none and notifies once', async ({ expect }) => {
     const [loser, later] = [stage.cluster(), stage.cluster()];
     const three = [stage.cluster(), stage.cluster(), stage.cluster()];
     loser.model.lost = 2;
     const [first, steps] = [loser.holdStep(), three.map((c) => c.holdStep())];
     const hook = stage.receiver();
     const train = await stage.start([loser, ...three, later], {
-      // Neither of these two counts for a lost write.
+      // A lost write overrides both `onHalt` and `halt.failed`.
       onHalt: 'finish',
       halt: { failed: 5 },
       waves: [{ clusters: 'others', atOnce: 4 }],
@@ -318,7 +304,7 @@ describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
       (t) => three.every((c) => waitsOf(t, c) === 'paused') && t.progress.outbox.length === 0,
     );
     expect(halted.progress).toMatchObject({ status: 'halted', halt: { hasLost: true } });
-    // The node that was out is back, and the next one was not begun.
+    // The first node is back in service, and the second is untouched.
     for (const { model } of three)
       expect(model.nodes.map((n) => [n.version, n.running, n.routed])).toEqual([
         ['1.0', true, true],
@@ -329,7 +315,7 @@ describe('R-TRAIN-2, R-TRAIN-3: a train steers its runs', () => {
     await train.control('abort');
     await train.result();
     expect(actionsIn(await train.histories())).not.toContain(`start ${later.name}`);
-    // Its end leaves them as they are.
+    // Aborting the train leaves the runs paused.
     for (const c of three) expect(phaseOf(await statusOf<RunState>(run(c)))).toBe('paused');
     await Promise.all(three.map((c) => run(c).terminate()));
   });

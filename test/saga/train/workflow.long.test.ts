@@ -31,8 +31,11 @@ const failedTasks = (histories: readonly History[]) =>
     .flatMap((h) => h.events ?? [])
     .flatMap((e) => e.workflowTaskFailedEventAttributes?.failure?.message ?? []);
 
-/** Each request is a turn. @returns how many it took until a new history began */
-async function turnUntilNew(train: TestTrain, request: (i: number) => Promise<unknown>): Promise<number> {
+/** Sends requests until the workflow continues as new, and returns their number. */
+async function requestUntilContinued(
+  train: TestTrain,
+  request: (i: number) => Promise<unknown>,
+): Promise<number> {
   const first = await executionOf(train);
   let count = 0;
   while (count < 200 && (await executionOf(train)) === first) await request(count++);
@@ -48,8 +51,8 @@ async function replayed(name: string, train: TestTrain): Promise<History[]> {
   return histories;
 }
 
-describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
-  it('failure 13: a halt, an update, a pause, an approval and a new history replay', async ({ expect }) => {
+describe('R-TRAIN-1: the long-running train workflow', () => {
+  it('failure 13: replays a halt, update, pause, approval and continue-as-new', async ({ expect }) => {
     const [bad, good] = [stage.cluster(), stage.cluster()];
     bad.model.brokenArtifacts.add('a/1.1');
     const hook = stage.receiver();
@@ -62,8 +65,8 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     await train.handle.signal('skip', { by: 'grace', cluster: bad.name, reason: 'its artifact' });
     await train.control('resume');
     await train.until(isWaitingForApproval);
-    await turnUntilNew(train, (i) => train.update({ deadline: `${2100 + i}-01-01` }));
-    // No decision of this history has changed it.
+    await requestUntilContinued(train, (i) => train.update({ deadline: `${2100 + i}-01-01` }));
+    // The memo must carry over, because no decision in this execution has set it.
     expect((await train.handle.describe()).memo).toMatchObject({ status: 'waiting', needsPerson: true });
     const { currentDetails } = await train.handle.query<{ currentDetails: string }>(
       '__temporal_workflow_metadata',
@@ -82,14 +85,14 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     expect(await replayed('incomplete', train)).toHaveLength(2);
   });
 
-  it('failure 13: a plan that hangs keeps no history from ending, and is made in the next one', async ({
-    expect,
-  }) => {
+  it('failure 13: continues as new while a plan hangs, and then plans again', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
     const looks = cluster.holdLooks();
     const train = await stage.start([cluster], { waves: [{ clusters: 'others', approval: true }] });
     await looks.reached;
-    const requests = await turnUntilNew(train, (i) => train.update({ deadline: `${2100 + i}-01-01` }));
+    const requests = await requestUntilContinued(train, (i) =>
+      train.update({ deadline: `${2100 + i}-01-01` }),
+    );
     expect(requests).toBeLessThan(100);
     expect((await train.status()).wanted.revision).toBe(requests);
     looks.open();
@@ -101,7 +104,7 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     ]);
   });
 
-  it('failure 12: a new history with 20 runs in progress loses no run and no request; no payload of 300 clusters has 512 KiB', async ({
+  it('failure 12: continue-as-new loses none of 20 runs and no request, and payloads for 300 clusters stay below 512 KiB', async ({
     expect,
   }) => {
     const clusters = Array.from({ length: 300 }, () => stage.cluster('1.1'));
@@ -113,8 +116,8 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     });
     const before = await train.until((t) => statusesOf(t).filter((s) => s === 'running').length === 20);
     const skip = (i: number) => ({ cluster: rest[i]?.name, reason: 'later' });
-    // A signal and an update at a time, so that some meet the end of the history.
-    const pairs = await turnUntilNew(train, (i) =>
+    // Send a signal and an update concurrently, so that some race with continue-as-new.
+    const pairs = await requestUntilContinued(train, (i) =>
       Promise.all([train.handle.signal('skip', skip(2 * i)), train.control('skip', skip(2 * i + 1))]),
     );
     const after = await train.status();
@@ -134,9 +137,7 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     expect(largest).toBeLessThan(512 * 1024);
   });
 
-  it('a cancellation in Temporal is an abort: the run in progress ends, and no other starts', async ({
-    expect,
-  }) => {
+  it('aborts on cancellation, letting the active run finish and starting no other', async ({ expect }) => {
     const [first, second] = [stage.cluster('1.1'), stage.cluster('1.1')];
     const looks = first.holdLooks();
     const train = await stage.start([first, second]);
@@ -168,7 +169,7 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     expect((await train.result()).progress.status).toBe('completed');
   });
 
-  it('signals and updates with nonsense hold nothing up', async ({ expect }) => {
+  it('is not blocked by malformed signals and updates', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
     const looks = cluster.holdLooks();
     const train = await stage.start([cluster]);
@@ -208,9 +209,7 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     expect(failedTasks(await train.histories())).toEqual([]);
   });
 
-  it('a watch that fails for good does not end the train, which says so and goes on at the next request', async ({
-    expect,
-  }) => {
+  it('reports a non-retryable watch failure and resumes on the next request', async ({ expect }) => {
     let isBroken = true;
     const train = await stage.start([stage.cluster('1.1')], undefined, {
       around: (_, next) =>
@@ -226,9 +225,7 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     await replayed('watch-failed', train);
   });
 
-  it('an action of a later release is refused by this one with the reason, and the train goes on', async ({
-    expect,
-  }) => {
+  it('rejects an action from a newer release with the reason, and continues', async ({ expect }) => {
     const failures: string[] = [];
     let isAdded = false;
     const train = await stage.start([stage.cluster('1.1')], undefined, {
@@ -248,9 +245,7 @@ describe('R-TRAIN-1: the workflow of a train lives for weeks', () => {
     expect(failures[0]).toMatch(/too old .*: page somebody/);
   });
 
-  it('R-SPEC-3: no history has the secrets of receivers and metrics, also where they fail', async ({
-    expect,
-  }) => {
+  it('R-SPEC-3: keeps webhook and metric secrets out of histories, even on errors', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
     const [signed, slack] = [stage.receiver(), stage.receiver(500)];
     const secrets = {

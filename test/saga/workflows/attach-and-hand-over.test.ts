@@ -21,7 +21,7 @@ function expectEnd(state: RunState, outcome = 'completed'): void {
   expect(state).toMatchObject({ borrowed: [], leftUndone: [] });
 }
 
-/** As a caller does it. */
+/** Restarts a node on the given version, as an external caller would. */
 function restart(model: Model, node: string, version: string): void {
   forgetPrimary(model, Object.assign(model.node(node), { version, installed: version }));
 }
@@ -33,11 +33,11 @@ function refuse({ attaching }: Model, which: (node: ModelNode) => boolean): void
 const followed = (model: Model): (string | undefined)[] => model.nodes.map((n) => n.upstream);
 
 describe.concurrent.each(['replica', 'primary'] as const)(
-  'R-OWN-1: nodes that start as a %s of nobody',
+  'R-OWN-1: nodes that start as a detached %s',
   (attaches) => {
     const detached = (): Model => new Model('1.0', ids, { attaches });
 
-    it('are attached after each start and after the move, before they have clients', async () => {
+    it('attaches nodes after each start and the switchover, before restoring routing', async () => {
       const model = detached();
       expectEnd(await (await harness.start(model)).result());
       expect(did(model, /^(start|attach|restore|transfer)/)).toEqual([
@@ -55,7 +55,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       ]);
     });
 
-    it('R-SAGA-5: and on the way back', async () => {
+    it('R-SAGA-5: attaches nodes during a rollback', async () => {
       const model = detached();
       const run = await harness.start(model, { approvals: { before: ['finish'] } });
       await run.until('the end', (s) => waitsFor(s) !== undefined);
@@ -64,14 +64,14 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       expect(followed(model)).toEqual([undefined, 'a', 'a']);
     });
 
-    it('and when each is restarted', async () => {
+    it('attaches nodes during a rolling restart', async () => {
       const model = detached();
       expectEnd(await (await harness.start(model, { restart: true })).result());
       expect(did(model, /^start/)).toHaveLength(6);
       expect(followed(model)).toEqual([undefined, 'a', 'a']);
     });
 
-    it('one that refuses gets no clients, and is not started again for the retry', async () => {
+    it('keeps a node drained if attaching fails, and retries without restarting it', async () => {
       const model = detached();
       refuse(model, () => true);
       const run = await harness.start(model);
@@ -88,7 +88,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       expect(did(model, /^start b/)).toHaveLength(1);
     });
 
-    it('a move after which one refuses is not made twice', async () => {
+    it('does not repeat a switchover if attaching fails afterward', async () => {
       const model = detached();
       refuse(model, () => model.node('b').role === 'primary' && model.node('a').role === 'replica');
       const run = await harness.start(model);
@@ -100,7 +100,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       expect(state.switchovers).toMatchObject([{ from: 'a', to: 'b', result: 'done' }]);
     });
 
-    it('an abort attaches the one that was started, before it has clients', async () => {
+    it('attaches a started node on abort, before restoring routing', async () => {
       const model = detached();
       refuse(model, () => true);
       const run = await harness.start(model);
@@ -111,7 +111,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       expect(did(model, /^(attach|restore)/)).toEqual(['attach b a', 'restore b']);
     });
 
-    it('a drained one is attached on whichever version its caller brings it back', async () => {
+    it('attaches a drained node on whichever version the caller installed', async () => {
       const model = detached();
       const run = await harness.drain(model, 'b');
       await handedOut(run, 'b');
@@ -126,7 +126,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       expect(did(model, / b/)).toEqual(['drain b', 'attach b a', 'restore b']);
     });
 
-    it('one that its caller has still is left alone by an abort', async () => {
+    it('does not touch a node on abort while the caller is working on it', async () => {
       const model = detached();
       const run = await harness.drain(model, 'b');
       await handedOut(run, 'b');
@@ -136,7 +136,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       expect(did(model, / b/)).toEqual(['drain b']);
     });
 
-    it('an upgrade by its caller attaches each', async () => {
+    it('attaches each node in an upgrade installed by the caller', async () => {
       const model = detached();
       const run = await harness.start(model, { install: 'by-caller' });
       for (const node of ['b', 'c', 'a']) {
@@ -158,7 +158,7 @@ describe.concurrent('R-SAGA-5: a release that cannot be attached', () => {
     expect(model.node('b')).toMatchObject({ version: '1.0', upstream: 'a', routed: true });
   });
 
-  it('gets no clients while it is a second primary, also when the run ends', async () => {
+  it('stays drained while it is a second primary, even after the run ends', async () => {
     const model = new Model('1.0', ids, { attaches: 'primary' });
     refuse(model, (n) => n.version === '1.1');
     const state = await (await harness.start(model, { onFailure: 'rollback' })).result();
@@ -168,25 +168,25 @@ describe.concurrent('R-SAGA-5: a release that cannot be attached', () => {
   });
 });
 
-describe.concurrent('R-OWN-1: nodes that lead further groups', () => {
+describe.concurrent('R-OWN-1: nodes that lead additional groups', () => {
   const leading = (): Model => new Model('1.0', ids, { handsOver: true });
   const turn = (id: string): string[] => [`hand-over ${id}`, `stop ${id}`, `allow ${id}`];
-  const told = (model: Model): string[] => did(model, /^(hand-over|stop|allow)/);
+  const leadershipEffects = (model: Model): string[] => did(model, /^(hand-over|stop|allow)/);
 
-  it('hand them over before each stop, also for a restart, and may lead again after it', async () => {
+  it('hands over leadership before each stop or restart, and allows it again afterward', async () => {
     const model = leading();
     expectEnd(await (await harness.start(model, { restart: true })).result());
-    expect(told(model)).toEqual(['b', 'c', 'a', 'a', 'c', 'b'].flatMap(turn));
+    expect(leadershipEffects(model)).toEqual(['b', 'c', 'a', 'a', 'c', 'b'].flatMap(turn));
   });
 
-  it('R-SAGA-5: and on the way back from a release that does not start', async () => {
+  it('R-SAGA-5: allows leadership again after rolling back a release that fails to start', async () => {
     const model = leading();
     model.dyingVersions.add('1.1');
     expectEnd(await (await harness.start(model, { onFailure: 'rollback' })).result(), 'rolled-back');
-    expect(told(model)).toEqual(turn('b'));
+    expect(leadershipEffects(model)).toEqual(turn('b'));
   });
 
-  it('R-ROLL-4: one that is elected again is not stopped', async () => {
+  it('R-ROLL-4: does not stop a node that is reelected', async () => {
     const model = leading();
     const { leads } = model.leading ?? {};
     const view = model.view.bind(model);
@@ -198,31 +198,31 @@ describe.concurrent('R-OWN-1: nodes that lead further groups', () => {
       await harness.start(model, { onFailure: 'rollback', timeouts: { drain: '200ms' } })
     ).result();
     expect(state.cause?.message).toMatch(/in-flight-finished.* b .* 1 group/);
-    expect(told(model)).toEqual(['hand-over b', 'allow b']);
+    expect(leadershipEffects(model)).toEqual(['hand-over b', 'allow b']);
   });
 
   it.each([true, false])(
-    'a drain that fails lets it lead again, and leaves its routing (routed: %s)',
+    'a failed drain allows leadership again and preserves routing (routed: %s)',
     async (routed) => {
       const model = leading();
       model.leading?.clinging.add('b');
       model.node('b').routed = routed;
       const state = await (await harness.drain(model, 'b')).result();
       expect((failedWith(state) ?? state.cause)?.message).toContain('b has not handed over');
-      expect(told(model).at(-1)).toBe('allow b');
+      expect(leadershipEffects(model).at(-1)).toBe('allow b');
       expect(model.node('b').routed).toBe(routed);
     },
   );
 
-  it.each([true, false])('so does a rejoin (routed: %s)', async (routed) => {
+  it.each([true, false])('a rejoin allows leadership and preserves routing (routed: %s)', async (routed) => {
     const model = leading();
     model.node('b').routed = routed;
     const run = await harness.drain(model, 'b');
     await handedOut(run, 'b');
-    expect(told(model)).toEqual(['hand-over b']);
+    expect(leadershipEffects(model)).toEqual(['hand-over b']);
     await run.update('rejoin');
     expectEnd(await run.result());
-    expect(told(model)).toEqual(['hand-over b', 'allow b']);
+    expect(leadershipEffects(model)).toEqual(['hand-over b', 'allow b']);
     expect(model.node('b').routed).toBe(routed);
   });
 });

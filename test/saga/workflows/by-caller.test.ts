@@ -12,21 +12,21 @@ afterAll(() => harness.close());
 
 const byCaller = { install: 'by-caller' };
 
-/** Effects on nodes, without our own objects. */
+/** Returns the recorded operations, except those on test data and the probe. */
 const onNodes = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 
 const waitsFor = (run: TestRun, node: string): Promise<RunState> =>
   run.until(`${node} is its caller's`, (s) => drainedIn(s) === node);
 
-/** What an updater does with a node that it has. */
+/** Upgrades a drained node and requests its rejoin, as an external updater would. */
 async function update(model: Model, run: TestRun, node: string, version = '1.1'): Promise<void> {
   await waitsFor(run, node);
   Object.assign(model.node(node), { version, installed: version });
   await run.update('rejoin', { node });
 }
 
-describe.concurrent('R-ROLL: an upgrade whose nodes are installed by its caller', () => {
-  it('has the order, the switchover and the proof of any other, and needs no artifact', async () => {
+describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
+  it('uses the usual order, switchover and write verification, and needs no artifact', async () => {
     const model = new Model();
     for (const id of ['a', 'b', 'c']) model.brokenArtifacts.add(`${id}/1.1`).add(`${id}/1.0`);
     const run = await harness.start(model, byCaller);
@@ -62,7 +62,7 @@ describe.concurrent('R-ROLL: an upgrade whose nodes are installed by its caller'
     await run.result();
   });
 
-  it('R-ROLL-5: a node that does not report the target is waited for again', async () => {
+  it('R-ROLL-5: waits for the caller again if a node does not report the target version', async () => {
     const model = new Model();
     const run = await harness.start(model, byCaller);
     await waitsFor(run, 'b');
@@ -74,7 +74,7 @@ describe.concurrent('R-ROLL: an upgrade whose nodes are installed by its caller'
     await run.result();
   });
 
-  it('R-ROLL-8: a node that comes back as a second primary gets no clients, and no other one is taken out', async () => {
+  it('R-ROLL-8: keeps a node drained if it returns as a second primary, and drains no other', async () => {
     const model = new Model();
     const run = await harness.start(model, byCaller);
     await waitsFor(run, 'b');
@@ -88,7 +88,7 @@ describe.concurrent('R-ROLL: an upgrade whose nodes are installed by its caller'
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-SAGA-5: a rollback asks the caller for the former version', async () => {
+  it('R-SAGA-5: a rollback asks the caller to install the previous version', async () => {
     const model = new Model();
     const run = await harness.start(model, byCaller);
     await update(model, run, 'b');
@@ -106,7 +106,7 @@ describe.concurrent('R-ROLL: an upgrade whose nodes are installed by its caller'
     ]);
   });
 
-  it('R-SAGA-5: an abort says how the node is left', async () => {
+  it('R-SAGA-5: an abort reports the node that is left out of service', async () => {
     const model = new Model();
     const run = await harness.start(model, byCaller);
     await waitsFor(run, 'b');

@@ -17,8 +17,8 @@ const upgrade = {
   strategy: 'by-membership',
   replacements: { a: 'd', b: 'e', c: 'f' },
 };
-const unasked = { switch: { approval: false } };
-const quiet = { probe: { enabled: false } };
+const noApproval = { switch: { approval: false } };
+const noProbe = { probe: { enabled: false } };
 
 const effects = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 const joins = (id: string, version = high): string[] => [
@@ -40,15 +40,15 @@ const everything = [
 ];
 const voters = (model: Model): string[] =>
   [...model.member.list].flatMap(([id, m]) => (m.role === 'voter' ? [id] : [])).sort();
-const asked = (run: TestRun, step: string): Promise<RunState> =>
+const untilApproval = (run: TestRun, step: string): Promise<RunState> =>
   run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
 const blocked = (run: TestRun): Promise<RunState> => run.until('blocked', (s) => s.status.kind === 'blocked');
 
-describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
-  it('one at a time, the former leader last, the approval of the switch before the last removal', async () => {
+describe.concurrent('R-ROLL-11: an upgrade by member replacement', () => {
+  it('replaces one member at a time, and removes the old leader last, after the switch approval', async () => {
     const model = members();
     const run = await harness.start(model, upgrade);
-    const waits = await asked(run, 'switch/default');
+    const waits = await untilApproval(run, 'switch/default');
     expect(effects(model)).toEqual(everything.slice(0, -2));
     expect(model.level.active).toBe('3.5');
     expect(waits.switches).toMatchObject([{ from: '3.5', to: '3.6', how: 'by-last-node' }]);
@@ -64,7 +64,7 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
     expect(state).toMatchObject({ borrowed: [], compensations: [], leftUndone: [], writes: { lost: 0 } });
   });
 
-  it('R-ROUTE-1: a router sends clients to new members, and no longer to those that leave', async () => {
+  it('R-ROUTE-1: routes clients to new members and drains members before removal', async () => {
     const model = members();
     model.routing = { kind: 'model' };
     for (const id of ['d', 'e', 'f']) model.node(id).routed = false;
@@ -72,7 +72,7 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
     model.onEffect = (effect) => {
       if (effect === 'restore d' && down) throw new RollgateError('ROUTER_REFUSED', 'it is full', 'Wait.');
     };
-    const run = await harness.start(model, { ...upgrade, ...unasked, ...quiet, onFailure: 'wait' });
+    const run = await harness.start(model, { ...upgrade, ...noApproval, ...noProbe, onFailure: 'wait' });
     await blocked(run);
     expect(model.node('d').routed).toBe(false);
     down = false;
@@ -96,36 +96,36 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
     expect(state).toMatchObject({ borrowed: [], compensations: [], leftUndone: [] });
   });
 
-  it('every step is in the plan, in its order', async () => {
+  it('executes exactly the planned steps, in order', async () => {
     const model = members();
-    const state = await (await harness.start(model, { ...upgrade, ...unasked, ...quiet })).result();
+    const state = await (await harness.start(model, { ...upgrade, ...noApproval, ...noProbe })).result();
     expect(state.steps.map((s) => s.id)).toEqual(state.plan?.steps.map((s) => s.id));
     expect(state.plan?.pointOfNoReturn).toBe('switch/default');
   });
 
-  it('a second run finds it done', async () => {
+  it('has nothing to do in a second run', async () => {
     const model = members();
-    await (await harness.start(model, { ...upgrade, ...unasked, ...quiet })).result();
+    await (await harness.start(model, { ...upgrade, ...noApproval, ...noProbe })).result();
     const before = [...model.effects];
-    const again = await (await harness.start(model, { ...upgrade, ...unasked, ...quiet })).result();
+    const again = await (await harness.start(model, { ...upgrade, ...noApproval, ...noProbe })).result();
     expect(again.plan?.kind).toBe('done');
     expect(model.effects).toEqual(before);
   });
 
-  it('R-SAGA-1: an effect whose outcome nobody learns of is observed, not repeated', async () => {
+  it('R-SAGA-1: does not repeat an operation whose reply is lost', async () => {
     const model = members();
     const lost = new Set(everything);
     model.afterEffect = (effect) => {
       if (lost.delete(effect)) throw new Error('the answer is lost');
     };
-    const state = await (await harness.start(model, { ...upgrade, ...unasked, ...quiet })).result();
+    const state = await (await harness.start(model, { ...upgrade, ...noApproval, ...noProbe })).result();
     expect([...lost]).toEqual([]);
     expect(failedWith(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model)).toEqual(everything);
   });
 
-  it('R-ROLL-8: a leader that moves by itself is seen, and goes last', async () => {
+  it('R-ROLL-8: detects an unplanned election and removes the new leader last', async () => {
     const model = members();
     model.onEffect = (e) => {
       if (e !== 'learner e') return;
@@ -134,7 +134,7 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
       model.node('c').role = 'primary';
       for (const n of model.present) n.upstream = n.id === 'c' ? undefined : 'c';
     };
-    const state = await (await harness.start(model, { ...upgrade, ...unasked, ...quiet })).result();
+    const state = await (await harness.start(model, { ...upgrade, ...noApproval, ...noProbe })).result();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model).filter((e) => /^(remove|transfer)/.test(e))).toEqual([
       'remove a',
@@ -145,13 +145,13 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
     expect(voters(model)).toEqual(['d', 'e', 'f']);
   });
 
-  it('an abort leaves no learner', async () => {
+  it('removes the learner on abort', async () => {
     const model = members();
     model.member.learnerLag = 500;
     const run = await harness.start(model, {
       ...upgrade,
-      ...unasked,
-      ...quiet,
+      ...noApproval,
+      ...noProbe,
       timeouts: { gate: '10m', start: '10m', rejoin: '10m' },
     });
     await run.until('held', (s) =>
@@ -165,20 +165,20 @@ describe.concurrent('R-ROLL-11: new members join, old ones are removed', () => {
   });
 });
 
-describe.concurrent('R-SAGA-5: rolling back by membership', () => {
+describe.concurrent('R-SAGA-5: rolling back a member replacement', () => {
   const back = (id: string): string[] => [`learner ${id}`, `start ${id} ${low}`, `vote ${id}`];
 
-  it('before the switch: the old ones join again, the new ones leave', async () => {
+  it('restores the old members and removes the new ones before the switch', async () => {
     const model = members();
-    const run = await harness.start(model, { ...upgrade, ...quiet });
-    await asked(run, 'switch/default');
+    const run = await harness.start(model, { ...upgrade, ...noProbe });
+    await untilApproval(run, 'switch/default');
     await run.update('rollback', { by: 'ann', reason: 'not today' });
     const state = await run.result();
     expect(failedWith(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('rolled-back');
     const forth = everything.slice(0, -2);
     expect(effects(model).slice(forth.length)).toEqual([
-      // e leads: it goes last, and a is there still.
+      // Node e is the leader, so it is removed last. Node a is still a member.
       'remove d',
       ...back('c'),
       'remove f',
@@ -191,13 +191,13 @@ describe.concurrent('R-SAGA-5: rolling back by membership', () => {
     expect(state.leftUndone).toEqual([]);
   });
 
-  it('while a new one is a learner: it is removed, and nothing is left to undo', async () => {
+  it('removes a new learner and leaves nothing to undo', async () => {
     const model = members();
     model.member.learnerLag = 500;
     const run = await harness.start(model, {
       ...upgrade,
-      ...unasked,
-      ...quiet,
+      ...noApproval,
+      ...noProbe,
       timeouts: { gate: '10m', start: '10m', rejoin: '10m' },
     });
     await run.until('held', (s) =>
@@ -216,15 +216,15 @@ describe.concurrent('R-SAGA-5: rolling back by membership', () => {
     expect(state).toMatchObject({ leftUndone: [], compensations: [] });
   });
 
-  it('R-SWITCH-3: after the switch it is refused as the plan says, and the members stay as they are', async () => {
+  it('R-SWITCH-3: fails after the switch and leaves the members unchanged', async () => {
     const model = members();
     const run = await harness.start(model, {
       ...upgrade,
-      ...unasked,
-      ...quiet,
+      ...noApproval,
+      ...noProbe,
       approvals: { before: ['finish'] },
     });
-    await asked(run, 'finish');
+    await untilApproval(run, 'finish');
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
     expect(failedWith(state)).toMatchObject({
@@ -237,7 +237,7 @@ describe.concurrent('R-SAGA-5: rolling back by membership', () => {
     expect(voters(model)).toEqual(['d', 'e', 'f']);
   });
 
-  it('R-PLAN-2: a downgrade by membership is refused', async () => {
+  it('R-PLAN-2: rejects a downgrade by member replacement', async () => {
     const model = new Model(high, ['a', 'b', 'c'], { spares: ['d', 'e', 'f'] });
     const state = await (await harness.start(model, { ...upgrade, to: low })).result();
     expect(state.plan?.refusals.map((r) => r.code)).toEqual(['DOWNGRADE_IN_PLACE_ONLY']);

@@ -13,31 +13,31 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** Every node runs the release that knows both behaviours. */
+/** Returns a model whose nodes, by default, support both feature levels. */
 const commanded = ({ lowers = true, version = '1.1' } = {}): Model =>
   new Model(version, undefined, { commanded: { lowers } });
 
-/** Effects without our own objects. */
+/** Returns the recorded operations, except those on test data and the probe. */
 const effects = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 const levels = (model: Model): (string | undefined)[] => model.nodes.map((n) => n.level);
 
-const unasked = { approval: false };
-const soon = { timeouts: { gate: '400ms' } };
+const noApproval = { approval: false };
+const shortTimeout = { timeouts: { gate: '400ms' } };
 
-const asked = (run: TestRun, step = 'switch'): Promise<RunState> =>
+const untilApproval = (run: TestRun, step = 'switch'): Promise<RunState> =>
   run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
 const blocked = (run: TestRun): Promise<RunState> => run.until('blocked', (s) => s.status.kind === 'blocked');
 
 async function approve(run: TestRun, step = 'switch'): Promise<void> {
-  const { plan } = await asked(run, step);
+  const { plan } = await untilApproval(run, step);
   await run.update('approve', { step, planHash: plan?.hash, by: 'ann' });
 }
 
-describe.concurrent('R-SWITCH: a version switch is one command', () => {
-  it('R-SWITCH-1, R-SWITCH-2: predicates, approval, one entry, and every node on the feature level', async () => {
+describe.concurrent('R-SWITCH: a version switch by command', () => {
+  it('R-SWITCH-1, R-SWITCH-2: checks predicates, awaits approval and switches all nodes at one entry', async () => {
     const model = commanded();
     const run = await harness.switch(model);
-    const waits = await asked(run);
+    const waits = await untilApproval(run);
     expect(effects(model)).toEqual([]);
     expect(waits.switches).toMatchObject([
       {
@@ -67,12 +67,12 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     expect([model.scratch, model.probing]).toEqual([false, false]);
   });
 
-  it('R-SWITCH-1: a node that does not say what it understands holds the run before anybody is asked', async () => {
+  it('R-SWITCH-1: blocks before the approval if a node does not report its supported levels', async () => {
     const model = commanded();
     model.onEffect = (e) => {
       if (e === 'scratch') model.commanded.mute.add('c');
     };
-    const run = await harness.switch(model, soon);
+    const run = await harness.switch(model, shortTimeout);
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({ code: 'GATE_HELD', step: 'switch' });
     expect(failedWith(held)?.message).toMatch(/feature-level-understood could not .* c .*mute/);
@@ -82,10 +82,10 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-SWITCH-1: what was true before the approval is looked at once more directly before the command', async () => {
+  it('R-SWITCH-1: checks the predicates again immediately before the command', async () => {
     const model = commanded();
-    const run = await harness.switch(model, soon);
-    await asked(run);
+    const run = await harness.switch(model, shortTimeout);
+    await untilApproval(run);
     model.node('c').version = '1.0';
     await approve(run);
     expect(failedWith(await blocked(run))?.message).toMatch(/: c .*level 2 \(supported: 1\)/);
@@ -97,12 +97,12 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     expect(state.decisions.map((d) => d.action)).toEqual(['approve', 'retry']);
   });
 
-  it('R-SWITCH-1: during the burn-in every node must hold', async () => {
+  it('R-SWITCH-1: requires every node to stay healthy during the burn-in', async () => {
     const model = commanded();
     model.onEffect = (e) => {
       if (e === 'scratch') model.node('c').inSync = false;
     };
-    const run = await harness.switch(model, { ...unasked, ...soon, burnIn: '300ms' });
+    const run = await harness.switch(model, { ...noApproval, ...shortTimeout, burnIn: '300ms' });
     expect(failedWith(await blocked(run))?.message).toMatch(/soak-held .*c is not in sync/);
     expect(effects(model)).toEqual([]);
     model.node('c').inSync = true;
@@ -118,35 +118,35 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     ]);
   });
 
-  it('R-SAGA-3: a rejection changes nothing, and with onFailure rollback the run ends there', async () => {
+  it('R-SAGA-3: a rejection with onFailure: rollback ends the run without changes', async () => {
     const model = commanded();
     const run = await harness.switch(model, { onFailure: 'rollback' });
-    await asked(run);
+    await untilApproval(run);
     await run.update('reject', { by: 'ann', reason: 'not today' });
     const state = await run.result();
     expect([outcomeOf(state), state.cause?.code]).toEqual(['rolled-back', 'APPROVAL_REJECTED']);
     expect([effects(model), levels(model)]).toEqual([[], ['1', '1', '1']]);
   });
 
-  it('R-PLAN-3: nothing is done where every node is on the feature level', async () => {
+  it('R-PLAN-3: does nothing if every node is already at the feature level', async () => {
     const model = commanded();
     model.commanded.active = '2';
     const state = await (await harness.switch(model)).result();
     expect([outcomeOf(state), state.plan?.kind, model.effects]).toEqual(['completed', 'done', []]);
   });
 
-  it('a feature level below the active one is reached by the way down', async () => {
+  it('lowers the feature level if the target is below the active level', async () => {
     const model = commanded();
     model.commanded.active = '2';
-    const state = await (await harness.switch(model, { ...unasked, to: '1' })).result();
+    const state = await (await harness.switch(model, { ...noApproval, to: '1' })).result();
     expect(outcomeOf(state)).toBe('completed');
     expect([effects(model), levels(model)]).toEqual([['lower 1'], ['1', '1', '1']]);
   });
 
-  it('R-SWITCH-2: a node that stays on the former feature level is an error, and nothing else is switched for it', async () => {
+  it('R-SWITCH-2: blocks without repeating the command if a node stays at the previous level', async () => {
     const model = commanded();
     model.commanded.stuck.add('c');
-    const run = await harness.switch(model, { ...unasked, ...soon });
+    const run = await harness.switch(model, { ...noApproval, ...shortTimeout });
     expect(failedWith(await blocked(run))).toMatchObject({
       code: 'GATE_HELD',
       step: 'switch',
@@ -164,19 +164,19 @@ describe.concurrent('R-SWITCH: a version switch is one command', () => {
     expect(effects(model)).toEqual(['raise 2']);
   });
 
-  it('R-SWITCH-2: nodes whose feature level changed at different entries are an error', async () => {
+  it('R-SWITCH-2: blocks if nodes changed their feature level at different log entries', async () => {
     const model = commanded();
     model.onEffect = (e) => {
       if (e === 'raise 2') model.commanded.astray.add('b');
     };
-    const run = await harness.switch(model, { ...unasked, ...soon });
+    const run = await harness.switch(model, { ...noApproval, ...shortTimeout });
     expect(failedWith(await blocked(run))?.message).toMatch(/feature-level-position .*: b .* 18,.* 17/);
     await run.update('abort');
     expect(outcomeOf(await run.result())).toBe('aborted');
   });
 });
 
-describe.concurrent('R-SAGA-1: what came of the command is seen, whatever was answered', () => {
+describe.concurrent('R-SAGA-1: the outcome of the command is observed, regardless of the reply', () => {
   const lost = (): never => {
     throw new RollgateError('SYSTEM_UNREACHABLE', 'the connection was cut', 'Look again.');
   };
@@ -193,21 +193,21 @@ describe.concurrent('R-SAGA-1: what came of the command is seen, whatever was an
   };
 
   it.each([
-    ['it was not sent', 'onEffect', lost],
-    ['its reply was lost', 'afterEffect', lost],
-    ['it was refused, and committed all the same', 'afterEffect', refused],
-    ['its worker is gone before it', 'onEffect', loseWorker],
-    ['its worker is gone after it', 'afterEffect', loseWorker],
-  ] as const)('%s', async (_, when, then) => {
+    ['the command is not sent', 'onEffect', lost],
+    ['the reply is lost', 'afterEffect', lost],
+    ['the command commits despite an error', 'afterEffect', refused],
+    ['the worker dies before the command', 'onEffect', loseWorker],
+    ['the worker dies after the command', 'afterEffect', loseWorker],
+  ] as const)('switches exactly once if %s', async (_, when, then) => {
     const model = commanded();
     model[when] = once('raise 2', then);
-    const state = await (await harness.switch(model, unasked)).result();
+    const state = await (await harness.switch(model, noApproval)).result();
     expect(failedWith(state)).toBeUndefined();
     expect([outcomeOf(state), effects(model)]).toEqual(['completed', ['raise 2']]);
     expect([state.leftUndone, state.compensations]).toEqual([[], []]);
   });
 
-  it('refused, it has changed nothing, and nothing is taken back', async () => {
+  it('has nothing to undo if the system rejects the command', async () => {
     const model = commanded();
     model.onEffect = once('raise 2', refused);
     const run = await harness.switch(model);
@@ -221,25 +221,25 @@ describe.concurrent('R-SAGA-1: what came of the command is seen, whatever was an
     expect([outcomeOf(state), effects(model)]).toEqual(['completed', ['raise 2']]);
   });
 
-  it('R-SWITCH-3: how to undo it is on record before it is sent', async () => {
+  it('R-SWITCH-3: records the undo action before sending the command', async () => {
     const model = commanded();
     const seen: unknown[] = [];
     model.onEffect = async (e) => {
       if (e === 'raise 2') seen.push((await run.status()).compensations.at(-1));
     };
-    const run = await harness.switch(model, unasked);
+    const run = await harness.switch(model, noApproval);
     await run.result();
     expect(seen).toEqual([{ id: 'feature-level', kind: 'restore-level', level: '1' }]);
   });
 });
 
-describe.concurrent('R-SWITCH-3: the way back from a commanded switch', () => {
+describe.concurrent('R-SWITCH-3: rolling back a version switch by command', () => {
   const last = { approvals: { before: ['finish'] } };
 
-  it('is the same command to the former feature level', async () => {
+  it('restores the previous feature level by command', async () => {
     const model = commanded();
-    const run = await harness.switch(model, { ...unasked, ...last });
-    expect(describeUndo(await asked(run, 'finish'))).toMatch(/^Rollback: changes .*2 to 1/);
+    const run = await harness.switch(model, { ...noApproval, ...last });
+    expect(describeUndo(await untilApproval(run, 'finish'))).toMatch(/^Rollback: changes .*2 to 1/);
     await run.update('rollback', { by: 'ann', reason: 'the application has errors' });
     const state = await run.result();
     expect(failedWith(state)).toBeUndefined();
@@ -250,22 +250,22 @@ describe.concurrent('R-SWITCH-3: the way back from a commanded switch', () => {
     ]);
   });
 
-  it('does not wait for a node that has not followed', async () => {
+  it('does not wait for a node that has not applied the switch', async () => {
     const model = commanded();
     model.commanded.stuck.add('c');
     const state = await (
-      await harness.switch(model, { ...unasked, ...soon, onFailure: 'rollback' })
+      await harness.switch(model, { ...noApproval, ...shortTimeout, onFailure: 'rollback' })
     ).result();
     expect([state.cause?.code, effects(model)]).toEqual(['GATE_HELD', ['raise 2', 'lower 1']]);
-    // The node that follows nothing has not said that it is there again.
+    // The stuck node never confirms the rollback.
     expect(outcomeOf(state)).toBe('failed');
     expect(state.leftUndone).toMatchObject([{ what: /could not confirm.*level 1/ }]);
   });
 
-  it('where there is none the switch is the point of no return, and a failure waits for somebody', async () => {
+  it('waits for an operator after a failure if the level cannot be lowered', async () => {
     const model = commanded({ lowers: false });
     model.commanded.stuck.add('c');
-    const run = await harness.switch(model, { ...unasked, ...soon, onFailure: 'rollback' });
+    const run = await harness.switch(model, { ...noApproval, ...shortTimeout, onFailure: 'rollback' });
     const held = await blocked(run);
     expect(held.plan?.pointOfNoReturn).toBe('switch');
     expect(describeUndo(held)).toMatch(/not possible.*2 to 1/);
@@ -276,23 +276,23 @@ describe.concurrent('R-SWITCH-3: the way back from a commanded switch', () => {
     expect([outcomeOf(state), effects(model)]).toEqual(['completed', ['raise 2']]);
   });
 
-  it('before the command there is always one', async () => {
+  it('is always possible before the command', async () => {
     const model = commanded({ lowers: false });
     const run = await harness.switch(model);
-    await asked(run);
+    await untilApproval(run);
     await run.update('rollback', { by: 'ann' });
     expect([outcomeOf(await run.result()), effects(model)]).toEqual(['rolled-back', []]);
   });
 });
 
-describe.concurrent('R-TRUTH-1: others switch the feature level while the run goes on', () => {
-  it('to the same one: nothing is done for it, and a rollback leaves it', async () => {
+describe.concurrent('R-TRUTH-1: an external feature level change during the run', () => {
+  it('is neither repeated nor rolled back if it sets the target level', async () => {
     const model = commanded();
     const run = await harness.switch(model, { approvals: { before: ['finish'] } });
-    await asked(run);
+    await untilApproval(run);
     model.commanded.active = '2';
     await approve(run);
-    expect(describeUndo(await asked(run, 'finish'))).toContain('nothing to undo');
+    expect(describeUndo(await untilApproval(run, 'finish'))).toContain('nothing to undo');
     await run.update('rollback', { by: 'ann' });
     expect([outcomeOf(await run.result()), effects(model), levels(model)]).toEqual([
       'rolled-back',
@@ -301,10 +301,10 @@ describe.concurrent('R-TRUTH-1: others switch the feature level while the run go
     ]);
   });
 
-  it('to another one: the run says so, and does not overrule them', async () => {
+  it('is reported and not overridden if it sets another level', async () => {
     const model = commanded();
     const run = await harness.switch(model);
-    await asked(run);
+    await untilApproval(run);
     model.commanded.active = '3';
     await approve(run);
     expect(failedWith(await blocked(run))).toMatchObject({ code: 'STUCK', message: /feature level 3/ });
@@ -317,9 +317,9 @@ describe.concurrent('R-TRUTH-1: others switch the feature level while the run go
 describe.concurrent('R-SWITCH-5: expand, switch, contract', () => {
   const stages = ['1.1', 'level 2', '1.2'];
 
-  it('one pipeline brings the cluster to the release that knows the new behaviour alone', async () => {
+  it('upgrades in one pipeline to a release that supports only the new level', async () => {
     const model = commanded({ version: '1.0' });
-    const state = await (await harness.pipe(model, stages, { versionSwitch: unasked })).result();
+    const state = await (await harness.pipe(model, stages, { versionSwitch: noApproval })).result();
     expect(failedWith(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(model.nodes.map((n) => [n.version, n.level])).toEqual([
@@ -334,13 +334,13 @@ describe.concurrent('R-SWITCH-5: expand, switch, contract', () => {
     ]);
   });
 
-  it('onFailure rollback: all of it is taken back, newest first', async () => {
+  it('undoes all stages in reverse order with onFailure: rollback', async () => {
     const model = commanded({ version: '1.0' });
     model.dyingVersions.add('1.2');
     const run = await harness.pipe(model, stages, {
       pipeline: { onFailure: 'rollback' },
       upgrade: { onFailure: 'rollback' },
-      versionSwitch: unasked,
+      versionSwitch: noApproval,
     });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('rolled-back');
@@ -357,13 +357,13 @@ describe.concurrent('R-SWITCH-5: expand, switch, contract', () => {
     ]);
   });
 
-  it('without a way down it goes back to the switch, and no further', async () => {
+  it('rolls back only as far as the switch if the level cannot be lowered', async () => {
     const model = commanded({ version: '1.0', lowers: false });
     model.dyingVersions.add('1.2');
     const run = await harness.pipe(model, stages, {
       pipeline: { onFailure: 'rollback' },
       upgrade: { onFailure: 'rollback' },
-      versionSwitch: unasked,
+      versionSwitch: noApproval,
     });
     const state = await run.result();
     expect(state.pipeline).toMatchObject({ pointOfNoReturn: 'level-2' });
@@ -375,21 +375,21 @@ describe.concurrent('R-SWITCH-5: expand, switch, contract', () => {
   });
 });
 
-describe.concurrent('R-PLAN-2: no release is installed that does not understand the feature level', () => {
-  it('the plan is refused', async () => {
+describe.concurrent('R-PLAN-2: a release that does not support the feature level', () => {
+  it('is rejected by the plan', async () => {
     const model = commanded();
     const state = await (await harness.start(model, { to: '1.2' })).result();
     expect(state.plan?.refusals.map((r) => r.code)).toEqual(['LEVEL_NOT_UNDERSTOOD']);
     expect(model.effects).toEqual([]);
   });
 
-  it('others switch it in the middle: the next node is not touched', async () => {
+  it('is not installed on the next node if the level changes during the run', async () => {
     const model = commanded();
     model.commanded.active = '2';
     model.afterEffect = (e) => {
       if (e === 'restore b') model.commanded.active = '1';
     };
-    const run = await harness.start(model, { to: '1.2', ...soon });
+    const run = await harness.start(model, { to: '1.2', ...shortTimeout });
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({
       step: 'replace/c',
@@ -401,10 +401,10 @@ describe.concurrent('R-PLAN-2: no release is installed that does not understand 
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('nor does a rollback install one', async () => {
+  it('is not installed by a rollback', async () => {
     const model = commanded({ version: '1.0' });
-    const run = await harness.start(model, { to: '1.1', approvals: { before: ['finish'] }, ...soon });
-    await asked(run, 'finish');
+    const run = await harness.start(model, { to: '1.1', approvals: { before: ['finish'] }, ...shortTimeout });
+    await untilApproval(run, 'finish');
     model.commanded.active = '2';
     await run.update('rollback', { by: 'ann' });
     const held = await blocked(run);

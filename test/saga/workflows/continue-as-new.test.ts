@@ -11,11 +11,11 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-it('R-SAGA-1: a history that has become long is exchanged for a new one, and the run goes on', async () => {
+it('R-SAGA-1: a run with a long history continues as new and completes', async () => {
   const model = new Model();
   const run = await harness.start(model, { approvals: { before: ['switchover', 'finish'] } });
   const first = await run.until('waits before the switchover', (s) => waitsFor(s) !== undefined);
-  // The request and the approval are given to whichever execution is the newest.
+  // Queries and signals go to the latest execution.
   await run.handle.signal('approve', { by: 'ann', planHash: first.plan?.hash });
   const last = await run.until('waits before the end', (s) => waitsFor(s)?.step === 'finish');
   expect(last.run.id).toBe(first.run.id);
@@ -38,7 +38,7 @@ it('R-SAGA-1: a history that has become long is exchanged for a new one, and the
   ]);
 });
 
-it('R-SAGA-3: a rollback asked for in a later execution undoes what an earlier one did', async () => {
+it('R-SAGA-3: a rollback undoes the changes of an earlier execution', async () => {
   const model = new Model();
   const run = await harness.start(model, { approvals: { before: ['finish'] } });
   await run.until('waits before the end', (s) => waitsFor(s)?.step === 'finish');
@@ -50,7 +50,7 @@ it('R-SAGA-3: a rollback asked for in a later execution undoes what an earlier o
   expect(state.borrowed).toEqual([]);
 });
 
-it("R-SAGA-1: a node is its caller's in a later execution as well, however often it has not come back", async () => {
+it('R-SAGA-1: a drained node stays with its caller across executions and failed rejoins', async () => {
   const model = new Model();
   const run = await harness.drain(model, 'b');
   const since = (s: RunState) => s.nodes.find((n) => n.id === 'b')?.withCaller;
@@ -71,7 +71,7 @@ it("R-SAGA-1: a node is its caller's in a later execution as well, however often
   expect(model.effects.filter((e) => e.endsWith(' b'))).toEqual(['drain b', 'restore b']);
 });
 
-it('R-MIG-2: a migration goes on in a later execution, and its cut-back undoes what an earlier one did', async () => {
+it("R-MIG-2: a migration continues as new, and its failback undoes an earlier execution's changes", async () => {
   const model = new MigrationModel();
   const run = await harness.migrate(model, {
     cutover: { approval: true },
@@ -101,7 +101,7 @@ it('R-MIG-2: a migration goes on in a later execution, and its cut-back undoes w
     expect(model.effects.filter((e) => e === effect)).toEqual([effect]);
 });
 
-it('R-MIG-7: the rollback over several stages undoes what earlier executions did', async () => {
+it('R-MIG-7: a pipeline rollback undoes the stages of earlier executions', async () => {
   const model = new MigrationModel();
   model.definitions = ['table orders: column note is missing on the destination'];
   const run = await harness.pipe(model, ['17.11', 'B'], {

@@ -14,7 +14,7 @@ afterAll(() => harness.close());
 const waiting = { approvals: { before: ['switchover'] } };
 
 describe.concurrent('R-SAGA-3: controls', () => {
-  it('pause holds at the next safe point, resume goes on', async () => {
+  it('pauses at the next safe point until resumed', async () => {
     const model = new Model();
     model.onEffect = async (e) => {
       if (e === 'drain b') await run.update('pause', { by: 'ann', reason: 'lunch' });
@@ -28,7 +28,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('approve needs the hash of the plan that is followed', async () => {
+  it('requires the current plan hash for an approval', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
     const state = await run.until('waits', (s) => waitsFor(s)?.step === 'switchover/default');
@@ -42,7 +42,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(end.decisions).toMatchObject([{ action: 'approve', by: 'ann', step: 'switchover/default' }]);
   });
 
-  it('a bare approve signal approves what waits; a signal with a stale hash is recorded without effect', async () => {
+  it('accepts an approve signal without input, and only records one with a stale hash', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
     await run.until('waits', (s) => waitsFor(s) !== undefined);
@@ -94,7 +94,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     },
   );
 
-  it('a bare approve signal that comes before anything waits is not kept for later', async () => {
+  it('does not keep an early approve signal for a later step', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
     await run.handle.signal('approve');
@@ -104,7 +104,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     await run.result();
   });
 
-  it('an approval that nobody gives is a rejection', async () => {
+  it('treats an expired approval as a rejection', async () => {
     const model = new Model();
     const run = await harness.start(model, {
       approvals: { before: ['switchover'], expireAfter: '300ms' },
@@ -117,7 +117,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
   });
 
-  it('reject blocks the run; retry asks again', async () => {
+  it('blocks on reject, and requests approval again on retry', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
     await run.until('waits', (s) => waitsFor(s) !== undefined);
@@ -132,8 +132,8 @@ describe.concurrent('R-SAGA-3: controls', () => {
 
   it.each([
     ['waits for an approval', waiting],
-    ['takes a node out', {}],
-  ])('a cancellation in Temporal while it %s is an abort', async (_, upgrade) => {
+    ['drains a node', {}],
+  ])('aborts if the run is canceled in Temporal while it %s', async (_, upgrade) => {
     const model = new Model();
     model.onEffect = async (e) => {
       if (upgrade !== waiting && e === 'drain b') await run.handle.cancel();
@@ -150,7 +150,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(model.nodes.every((n) => n.routed && n.running)).toBe(true);
   });
 
-  it('abort as a bare signal ends the run where it is, with nothing borrowed', async () => {
+  it('aborts on a signal without input and leaves no temporary overrides', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
     await run.until('waits', (s) => waitsFor(s) !== undefined);
@@ -162,7 +162,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.1', '1.1']);
   });
 
-  it('R-TRUTH-2: the old primary is a replica again before anybody is asked for its replacement', async () => {
+  it('R-TRUTH-2: rejoins the old primary as a replica before requesting approval to upgrade it', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['replace/a'] } });
     await run.until('waits', (s) => waitsFor(s)?.step === 'replace/a');
@@ -176,7 +176,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(state.borrowed).toEqual([]);
   });
 
-  it('an approval can be asked for before the finish, and a rollback given instead', async () => {
+  it('accepts a rollback while the finish step awaits approval', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['finish'] } });
     const waits = await run.until('waits', (s) => waitsFor(s)?.step === 'finish');
@@ -190,7 +190,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(model.primary?.id).toBe('a');
   });
 
-  it('abort leaves a gate at once instead of waiting for its timeout', async () => {
+  it('aborts immediately instead of waiting for a gate to time out', async () => {
     const model = new Model();
     model.node('c').inSync = true;
     const run = await harness.start(model, { timeouts: { gate: '10m' } });
@@ -202,7 +202,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(outcomeOf(await run.result())).toBe('aborted');
   });
 
-  it('skip leaves a node alone and the run says that it did not complete', async () => {
+  it('leaves a skipped node unchanged and reports the run as failed', async () => {
     const model = new Model();
     model.brokenArtifacts.add('c/1.1');
     model.brokenArtifacts.delete('c/1.1');
@@ -222,7 +222,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(model.node('a').version).toBe('1.1');
   });
 
-  it('skip is refused for a node that has been stopped', async () => {
+  it('rejects skip for a node that has been stopped', async () => {
     const model = new Model();
     model.dyingVersions.add('1.1');
     const run = await harness.start(model);
@@ -232,7 +232,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     expect(outcomeOf(await run.result())).toBe('rolled-back');
   });
 
-  it('controls that make no sense now are refused, and none is possible after the end', async () => {
+  it('rejects inapplicable controls, and controls after the run has finished', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
     await run.until('waits', (s) => waitsFor(s) !== undefined);

@@ -11,8 +11,8 @@ afterAll(() => harness.close());
 
 const compared = (): Model => new Model('1.0', undefined, { compared: true });
 
-describe.concurrent('R-OWN-1: copies that an adapter program lets a run compare', () => {
-  it('a backup that nobody has restored is never said to be verified', async () => {
+describe.concurrent('R-OWN-1: backups and data comparison through an external adapter', () => {
+  it('does not report a backup as verified without a test restore', async () => {
     const run = await harness.start(compared());
     const state = await run.result();
     expect(outcomeOf(state)).toBe('completed');
@@ -23,7 +23,7 @@ describe.concurrent('R-OWN-1: copies that an adapter program lets a run compare'
     expect(state.timeline.map((e) => e.text).join('\n')).toContain('without a test restore');
   });
 
-  it('copies that differ once every node is on the target hold the end', async () => {
+  it('blocks the finish step if the data of the upgraded nodes differs', async () => {
     const model = compared();
     model.afterEffect = (effect) => {
       if (effect.startsWith('promote')) model.copies = { verdict: 'hold', observed: 'b differs' };

@@ -13,9 +13,9 @@ afterAll(() => harness.close());
 const version = '3.6.0';
 const standalone = (): Model => new Model(version, ['a', 'b', 'c'], { standalone: true });
 const whole = { leader: 'b', remove: ['a'] };
-const quiet = { probe: { enabled: false } };
+const noProbe = { probe: { enabled: false } };
 
-/** Effects without the probe and our own objects. */
+/** Returns the recorded operations, except those on test data and the probe. */
 const effects = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 
 const seeding = [
@@ -46,16 +46,16 @@ const everything = [...seeding, ...serving, backup, ...joining('b'), ...joining(
 const voters = (model: Model): string[] =>
   [...model.member.list].filter(([, m]) => m.role === 'voter').map(([id]) => id);
 const blocked = (run: TestRun): Promise<RunState> => run.until('blocked', (s) => s.status.kind === 'blocked');
-const asked = (run: TestRun, step: string): Promise<RunState> =>
+const untilApproval = (run: TestRun, step: string): Promise<RunState> =>
   run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
 
 async function approve(run: TestRun, step: string): Promise<void> {
-  const { plan } = await asked(run, step);
+  const { plan } = await untilApproval(run, step);
   await run.update('approve', { planHash: plan?.hash, step });
 }
 
-describe.concurrent('R-FORM-1: from a standalone to a cluster', () => {
-  it('every stage in order, each milestone written when it has been reached', async () => {
+describe.concurrent('R-FORM-1: forming a cluster from a standalone node', () => {
+  it('runs the stages in order and records each checkpoint', async () => {
     const model = standalone();
     const state = await (await harness.form(model, whole)).result();
     expect(failedWith(state)).toBeUndefined();
@@ -102,7 +102,7 @@ describe.concurrent('R-FORM-1: from a standalone to a cluster', () => {
     ]);
   });
 
-  it('R-FORM-3: a second run of the same finds it done and touches nothing', async () => {
+  it('R-FORM-3: has nothing to do in a second run', async () => {
     const model = standalone();
     await (await harness.form(model, whole)).result();
     const before = [...model.effects];
@@ -112,19 +112,19 @@ describe.concurrent('R-FORM-1: from a standalone to a cluster', () => {
     expect(model.effects).toEqual(before);
   });
 
-  it('stage by stage, each in a run of its own, it is the same as in one', async () => {
+  it('gives the same result with a separate run for each stage', async () => {
     const model = standalone();
     for (const stage of formationStages) {
       const state = await (await harness.form(model, whole, { stages: [stage] })).result();
       expect(failedWith(state), stage).toBeUndefined();
       expect(outcomeOf(state), stage).toBe('completed');
     }
-    // Each later run makes its own backup before it begins.
+    // Each later run takes its own initial backup.
     expect(effects(model).filter((e) => e !== backup)).toEqual(everything.filter((e) => e !== backup));
     expect(voters(model)).toEqual(['b', 'c']);
   });
 
-  it('a stage that comes too early is refused, and nothing is touched', async () => {
+  it('rejects a premature stage without changing anything', async () => {
     const model = standalone();
     const state = await (await harness.form(model, whole, { stages: ['expand'] })).result();
     expect(outcomeOf(state)).toBe('failed');
@@ -132,14 +132,14 @@ describe.concurrent('R-FORM-1: from a standalone to a cluster', () => {
     expect(model.effects).toEqual([]);
   });
 
-  it('a plan that is not the one that was read stops the run before it changes anything', async () => {
+  it('changes nothing if the plan differs from the expected plan', async () => {
     const model = standalone();
     const state = await (await harness.form(model, whole, { expectPlan: 'another' })).result();
     expect(failedWith(state)?.code).toBe('PLAN_CHANGED');
     expect(model.effects).toEqual([]);
   });
 
-  it('the member that leads switches over before it is removed', async () => {
+  it('transfers leadership before removing the leader', async () => {
     const model = standalone();
     const state = await (await harness.form(model, { remove: ['a'] })).result();
     expect(outcomeOf(state)).toBe('completed');
@@ -149,57 +149,57 @@ describe.concurrent('R-FORM-1: from a standalone to a cluster', () => {
   });
 });
 
-it('R-SAGA-1: an effect whose outcome nobody learns of is observed, not repeated', async () => {
+it('R-SAGA-1: does not repeat an operation whose reply is lost', async () => {
   const model = standalone();
   const lost = new Set(everything);
   model.afterEffect = (effect) => {
     if (lost.delete(effect)) throw new Error('the answer is lost');
   };
-  const state = await (await harness.form(model, { ...whole, ...quiet })).result();
+  const state = await (await harness.form(model, { ...whole, ...noProbe })).result();
   expect([...lost]).toEqual([]);
   expect(failedWith(state)).toBeUndefined();
   expect(outcomeOf(state)).toBe('completed');
   expect(effects(model)).toEqual(everything);
 });
 
-describe.concurrent('R-SAGA-3: a formation is steered like every run', () => {
-  it('approvals hold a stage, and nothing of it has been done before', async () => {
+describe.concurrent('R-SAGA-3: formation controls', () => {
+  it('starts no part of a stage before its approval', async () => {
     const model = standalone();
     const before = ['start', 'serve/a', 'expand/b', 'remove-member/a', 'finish'];
-    const run = await harness.form(model, { ...whole, ...quiet, approvals: { before } });
-    await asked(run, 'init/a');
+    const run = await harness.form(model, { ...whole, ...noProbe, approvals: { before } });
+    await untilApproval(run, 'init/a');
     expect(model.effects).toEqual([]);
     await approve(run, 'init/a');
-    await asked(run, 'serve/a');
+    await untilApproval(run, 'serve/a');
     expect(effects(model)).toEqual(seeding);
     await approve(run, 'serve/a');
-    await asked(run, 'expand/b');
+    await untilApproval(run, 'expand/b');
     expect(effects(model)).toEqual([...seeding, ...serving, backup]);
     await approve(run, 'expand/b');
-    await asked(run, 'remove-member/a');
+    await untilApproval(run, 'remove-member/a');
     expect(effects(model)).toEqual(everything.slice(0, -leaving.length));
     await approve(run, 'remove-member/a');
-    await asked(run, 'finish');
+    await untilApproval(run, 'finish');
     await approve(run, 'finish');
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('a pause holds between two stages', async () => {
+  it('pauses between stages', async () => {
     const model = standalone();
     model.onEffect = async (e) => {
       if (e === 'learner b') await run.update('pause', { by: 'ann' });
     };
-    const run = await harness.form(model, { ...whole, ...quiet });
+    const run = await harness.form(model, { ...whole, ...noProbe });
     await run.until('paused', (s) => s.status.kind === 'paused');
     expect(effects(model)).toEqual([...seeding, ...serving, backup, ...joining('b')]);
     await run.update('resume', { by: 'ann' });
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-FORM-3: a failed init says where it stands and what goes on, and a retry goes on from there', async () => {
+  it('R-FORM-3: reports the checkpoint and resume command of a failed init, and resumes on retry', async () => {
     const model = standalone();
     model.member.seedVerdict = { verdict: 'hold', observed: 'hash 8' };
-    const run = await harness.form(model, { ...whole, ...quiet });
+    const run = await harness.form(model, { ...whole, ...noProbe });
     const state = await blocked(run);
     expect(failedWith(state)).toMatchObject({
       code: 'BACKUP_UNVERIFIED',
@@ -220,26 +220,26 @@ describe.concurrent('R-SAGA-3: a formation is steered like every run', () => {
     ]);
   });
 
-  it('R-FORM-3: aborted at a checkpoint, the next run goes on from it', async () => {
+  it('R-FORM-3: resumes from the checkpoint of an aborted run', async () => {
     const model = standalone();
     model.member.seedVerdict = { verdict: 'unknown', observed: 'it did not answer' };
-    const first = await harness.form(model, { ...whole, ...quiet });
+    const first = await harness.form(model, { ...whole, ...noProbe });
     await blocked(first);
     await first.update('abort');
     const aborted = await first.result();
     expect(outcomeOf(aborted)).toBe('aborted');
-    // What goes on from here is told after the end as well.
+    // The resume hint remains available after the run ends.
     expect(aborted.resumeHint).toContain('rollgate form init');
     expect(model.modes.get('a')?.mode).toBe('preparing');
     model.member.seedVerdict = { verdict: 'pass', observed: 'hash 7' };
-    const second = await (await harness.form(model, { ...whole, ...quiet })).result();
+    const second = await (await harness.form(model, { ...whole, ...noProbe })).result();
     expect(outcomeOf(second)).toBe('completed');
     expect(effects(model).filter((e) => !e.startsWith('mode a preparing'))).toEqual(
       everything.filter((e) => !e.startsWith('mode a preparing')),
     );
   });
 
-  it('R-FORM-4: an abort before a member has its vote leaves no ghost of it', async () => {
+  it('R-FORM-4: removes an unpromoted learner on abort', async () => {
     const model = standalone();
     model.member.learnerLag = 500;
     const run = await harness.form(model, {
@@ -257,19 +257,19 @@ describe.concurrent('R-SAGA-3: a formation is steered like every run', () => {
     expect(model.node('b').running).toBe(false);
     expect(model.effects).not.toContain('vote b');
     expect(state).toMatchObject({ leftUndone: [], compensations: [], borrowed: [] });
-    // The way on is known, and taken by the next run.
+    // The next run completes the formation.
     model.member.learnerLag = 0;
     expect(outcomeOf(await (await harness.form(model, whole)).result())).toBe('completed');
     expect(voters(model)).toEqual(['b', 'c']);
   });
 
-  it('R-FORM-4: a learner whose start has failed is gone on with by a retry, and is entered once', async () => {
+  it("R-FORM-4: retries a learner's failed start without adding the learner again", async () => {
     const model = standalone();
     let broken = true;
     model.onEffect = (e) => {
       if (e === `start b ${version}` && broken) throw new Error('no such file');
     };
-    const run = await harness.form(model, { ...whole, ...quiet });
+    const run = await harness.form(model, { ...whole, ...noProbe });
     const state = await blocked(run);
     expect(failedWith(state)).toMatchObject({ step: 'expand/b', node: 'b' });
     expect(state.nodes.find((n) => n.id === 'b')?.status).toBe('failed');
@@ -280,7 +280,7 @@ describe.concurrent('R-SAGA-3: a formation is steered like every run', () => {
   });
 });
 
-describe.concurrent('R-FORM-2, R-SAGA-5: the rollback to the standalone', () => {
+describe.concurrent('R-FORM-2, R-SAGA-5: rolling back to the standalone node', () => {
   const broken = (): Model => {
     const model = standalone();
     model.member.seedVerdict = { verdict: 'hold', observed: 'hash 8' };
@@ -288,9 +288,9 @@ describe.concurrent('R-FORM-2, R-SAGA-5: the rollback to the standalone', () => 
   };
   const undone = ['discard a', 'mode a standalone', `start a ${version}`];
 
-  it('onFailure rollback: it serves again, and nothing of ours is left', async () => {
+  it('restarts the node and removes all changes with onFailure: rollback', async () => {
     const model = broken();
-    const state = await (await harness.form(model, { ...quiet, onFailure: 'rollback' })).result();
+    const state = await (await harness.form(model, { ...noProbe, onFailure: 'rollback' })).result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(effects(model).slice(-3)).toEqual(undone);
     expect(model.modes.size).toBe(0);
@@ -299,56 +299,56 @@ describe.concurrent('R-FORM-2, R-SAGA-5: the rollback to the standalone', () => 
     expect(state.resumeHint).toBe('');
   });
 
-  it('one that did not run before does not run afterwards', async () => {
+  it('does not start a node that was stopped before the run', async () => {
     const model = broken();
     model.node('a').running = false;
-    const state = await (await harness.form(model, { ...quiet, onFailure: 'rollback' })).result();
+    const state = await (await harness.form(model, { ...noProbe, onFailure: 'rollback' })).result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(effects(model).slice(-2)).toEqual(undone.slice(0, 2));
     expect(model.node('a').running).toBe(false);
   });
 
-  it('in a run of its own, after one that was aborted', async () => {
+  it('works as a separate run after an abort', async () => {
     const model = broken();
-    const first = await harness.form(model, quiet);
+    const first = await harness.form(model, noProbe);
     await blocked(first);
     await first.update('abort');
     expect(outcomeOf(await first.result())).toBe('aborted');
     expect(model.node('a').running).toBe(false);
-    const second = await (await harness.form(model, quiet, { rollback: true })).result();
+    const second = await (await harness.form(model, noProbe, { rollback: true })).result();
     expect(failedWith(second)).toBeUndefined();
     expect(outcomeOf(second)).toBe('rolled-back');
     expect(effects(model).slice(-3)).toEqual(undone);
   });
 
-  it('by the operator, in a run that goes on from another', async () => {
+  it('works on request in a run that resumes an aborted run', async () => {
     const model = broken();
-    const first = await harness.form(model, quiet);
+    const first = await harness.form(model, noProbe);
     await blocked(first);
     await first.update('abort');
     await first.result();
-    const second = await harness.form(model, quiet);
+    const second = await harness.form(model, noProbe);
     await blocked(second);
     await second.update('rollback', { by: 'ann' });
     expect(outcomeOf(await second.result())).toBe('rolled-back');
     expect(effects(model).slice(-3)).toEqual(undone);
   });
 
-  it('its outcome being lost, it is observed and ends the same', async () => {
+  it('gives the same result if replies are lost', async () => {
     const model = broken();
     const lost = new Set(undone);
     model.afterEffect = (effect) => {
       if (lost.delete(effect)) throw new Error('the answer is lost');
     };
-    const state = await (await harness.form(model, { ...quiet, onFailure: 'rollback' })).result();
+    const state = await (await harness.form(model, { ...noProbe, onFailure: 'rollback' })).result();
     expect(lost.size).toBe(0);
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(effects(model).slice(-3)).toEqual(undone);
   });
 
-  it('of an ordinary standalone nothing is changed', async () => {
+  it('changes nothing on an untouched standalone node', async () => {
     const model = standalone();
-    const state = await (await harness.form(model, quiet, { rollback: true })).result();
+    const state = await (await harness.form(model, noProbe, { rollback: true })).result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(model.effects).toEqual([]);
   });
@@ -356,10 +356,10 @@ describe.concurrent('R-FORM-2, R-SAGA-5: the rollback to the standalone', () => 
   it.each([
     ['seeded', ['serve/a'], seeding],
     ['cluster', ['expand/b'], [...seeding, ...serving, backup]],
-  ] as const)('refused once it is %s: nothing of it is undone', async (mode, before, done) => {
+  ] as const)('fails in mode %s and undoes nothing', async (mode, before, done) => {
     const model = standalone();
-    const run = await harness.form(model, { ...whole, ...quiet, approvals: { before } });
-    await asked(run, before[0]);
+    const run = await harness.form(model, { ...whole, ...noProbe, approvals: { before } });
+    await untilApproval(run, before[0]);
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
     expect(failedWith(state)).toMatchObject({
@@ -371,7 +371,7 @@ describe.concurrent('R-FORM-2, R-SAGA-5: the rollback to the standalone', () => 
     expect(outcomeOf(await run.result())).toBe('aborted');
     expect(effects(model)).toEqual(done);
     expect(model.modes.get('a')?.mode).toBe(mode);
-    const again = await (await harness.form(model, { ...whole, ...quiet })).result();
+    const again = await (await harness.form(model, { ...whole, ...noProbe })).result();
     expect(outcomeOf(again)).toBe('completed');
     expect(voters(model)).toEqual(['b', 'c']);
   });

@@ -12,26 +12,26 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 interface Case {
-  /** Bring the model into a state in which the gate must hold. */
+  /** Puts the model into a state in which the gate must block. */
   disturb(model: Model): void;
-  /** The effect directly after which it happens; without it, while an approval is waited for. */
+  /** The operation after which `disturb` runs. By default, it runs while the approval is pending. */
   after?: string;
-  /** Of the approval; default: before anything has changed. */
+  /** The step that requires approval. Defaults to `start`. */
   before?: string;
-  /** The effect that must not happen while the gate holds. */
+  /** The operation that must not happen while the gate blocks. */
   mustNot: string;
   heal(model: Model): void;
-  /** A model with feature levels, from this version to that; default: one without, from 1.0 to 1.1. */
+  /** The versions for a model with feature levels. The default model has none and goes from 1.0 to 1.1. */
   leveled?: { from: string; to: string };
-  /** A model whose feature level a command has brought to 2, or brings there from 1; its versions are those of `leveled`. */
+  /** Whether a command raised the feature level to 2 before the run, or the run does so. */
   commanded?: 'before' | 'now';
-  /** Of a formation from a standalone; its version is that of `leveled`. */
+  /** Whether the run forms a cluster from a standalone node, on the version in `leveled`. */
   forming?: true;
-  /** What the failure is called where it does not name the gate. */
+  /** The expected failure, if it does not name the gate. */
   says?: RegExp;
 }
 
-/** The same of a gate that only a migration has. */
+/** A case for a gate that only migrations have. */
 interface MigratingCase {
   migrating: {
     disturb(model: MigrationModel): void;
@@ -167,10 +167,10 @@ const cases: Record<
   },
   'all-on-target': {
     before: 'finish',
-    // Somebody puts the former version back on a node that was done.
+    // An operator reinstalls the previous version on an upgraded node.
     disturb: (m) => void (m.node('c').version = m.node('c').installed = '1.0'),
     mustNot: 'drop scratch',
-    // The run itself does, when it observes again.
+    // The retry upgrades the node again.
     heal: () => undefined,
   },
   'copies-identical': {
@@ -280,7 +280,7 @@ const cases: Record<
   },
 };
 
-/** `then` is called directly after the first effect of this name. */
+/** Calls `then` immediately after the first occurrence of an operation. */
 function onceAfter(effects: string[], effect: string, then: () => void): void {
   let happened = false;
   const push = effects.push.bind(effects);
@@ -294,7 +294,7 @@ function onceAfter(effects: string[], effect: string, then: () => void): void {
   };
 }
 
-async function holdsAndHeals(
+async function expectBlockAndRecovery(
   run: TestRun,
   name: string,
   test: { mustNot: string; says?: RegExp; heal(): void; effects: readonly string[] },
@@ -320,10 +320,10 @@ async function migrate(name: string, { migrating, after, ...test }: MigratingCas
   const heal = (): void => {
     migrating.heal(model);
   };
-  await holdsAndHeals(run, name, { ...test, effects: model.effects, heal });
+  await expectBlockAndRecovery(run, name, { ...test, effects: model.effects, heal });
 }
 
-describe('R-ROLL-3: every gate holds a run', () => {
+describe('R-ROLL-3: every gate can block a run', () => {
   it.concurrent.each(Object.entries(cases))('%s', async (name, test) => {
     if ('migrating' in test) return migrate(name, test);
     const { from, to } = test.leveled ?? { from: '1.0', to: '1.1' };
@@ -355,13 +355,13 @@ describe('R-ROLL-3: every gate holds a run', () => {
     const heal = (): void => {
       test.heal(model);
     };
-    await holdsAndHeals(run, name, { ...test, effects: model.effects, heal });
+    await expectBlockAndRecovery(run, name, { ...test, effects: model.effects, heal });
     expect(model.nodes.map((n) => n.version)).toEqual([to, to, to]);
   });
 });
 
-describe.concurrent('R-ROLL-3: what is not known never passes', () => {
-  it('an observation that fails holds every gate', async () => {
+describe.concurrent('R-ROLL-3: an unknown state never passes a gate', () => {
+  it('blocks if the observation fails', async () => {
     const model = new Model();
     const run = await harness.start(model, {
       approvals: { before: ['switchover'] },
@@ -377,7 +377,7 @@ describe.concurrent('R-ROLL-3: what is not known never passes', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('a stale observation holds', async () => {
+  it('blocks if the observation is stale', async () => {
     const model = new Model();
     const run = await harness.start(model, {
       approvals: { before: ['switchover'] },

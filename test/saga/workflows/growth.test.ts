@@ -29,8 +29,8 @@ function failOnce(model: Model, effect: string): void {
   };
 }
 
-describe.concurrent('R-FORM-5: a running cluster grows', () => {
-  it('one node after the other, each by its checkpoints, and with clients only when it counts', async () => {
+describe.concurrent('R-FORM-5: growing a running cluster', () => {
+  it('adds one node at a time, records checkpoints, and routes clients only after admission', async () => {
     const model = single();
     model.node('c').installed = '1.1';
     model.obstacles = [{ code: 'ALONE', message: 'commits wait for nobody', remedy: 'Grow.' }];
@@ -90,7 +90,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     },
   );
 
-  it('a replica that is down is made anew, and the run says where its data is', async () => {
+  it('rebuilds a stopped replica and reports where its old data is kept', async () => {
     const model = new Model();
     Object.assign(model.node('c'), { running: false, inSync: false });
     const state = await grown(model, { rebuild: ['c'] });
@@ -100,7 +100,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect(state.plan?.pointOfNoReturn).toBe('rebuild/c');
   });
 
-  it('a retry, and a run after one that was terminated, make no second copy', async () => {
+  it('does not copy the data again on retry or after a terminated run', async () => {
     const model = single();
     failOnce(model, 'admit b');
     const run = await harness.grow(model, { add });
@@ -114,7 +114,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect(did(model, /^(fill|retire)/)).toEqual(['fill b', 'fill c']);
   });
 
-  it('R-FORM-4: an abort leaves nobody half joined', async () => {
+  it('R-FORM-4: leaves no partially joined node on abort', async () => {
     const model = single();
     model.node('c').lag = 50;
     const run = await harness.grow(model, { add, catchUp: '200ms' });
@@ -135,7 +135,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     ['rollback', 'add/b', [/ b partially joined/]],
     ['abort', 'add/c', []],
     ['rollback', 'add/c', []],
-  ])('R-FORM-4: %s before %s, after a run that was terminated, leaves %j', async (control, step, left) => {
+  ])('R-FORM-4: %s before %s, after a terminated run, leaves %j', async (control, step, left) => {
     const model = single();
     failOnce(model, 'start b 1.0');
     const first = await harness.grow(model, { add });
@@ -149,7 +149,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
   });
 
   it.each(['add/c', 'restart/c', 'return/default', 'finish'])(
-    'a rollback before %s leaves the single node',
+    'returns to a single node on a rollback before %s',
     async (step) => {
       const model = single();
       const run = await harness.grow(model, { add, approvals: { before: [step] } });
@@ -168,7 +168,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     },
   );
 
-  it('a node that was not made anew to the end cannot be started, and the run says so', async () => {
+  it('reports a partially rebuilt node and prevents it from starting', async () => {
     const model = new Model();
     failOnce(model, 'fill c');
     const state = await grown(model, { rebuild: ['c'], onFailure: 'rollback' });
@@ -179,14 +179,14 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect((await grown(model, { rebuild: ['c'] })).nodes.at(-1)?.kept).toBe(state.nodes.at(-1)?.kept);
   });
 
-  it('R-PLAN-2: no upgrade stops a node that was mended by hand and is still noted as half made', async () => {
+  it('R-PLAN-2: rejects an upgrade if a manually repaired node is still marked as preparing', async () => {
     const model = new Model();
     model.modes.set('c', { mode: 'preparing', checkpoint: 'cleared', runId: 'r', at: '', resumeHint: '' });
     const { plan } = await (await harness.start(model)).result();
     expect(plan?.refusals).toMatchObject([{ code: 'HOST_PREPARING', node: 'c' }]);
   });
 
-  it('R-PLAN-2: no upgrade stops a node whose mode file cannot be understood', async () => {
+  it("R-PLAN-2: rejects an upgrade if a node's mode file is invalid", async () => {
     const model = new Model();
     model.modes.get = (id) => {
       if (id === 'c') throw new RollgateError('FORMAT_UNKNOWN', 'it is no JSON', 'put it back');
@@ -196,7 +196,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect(plan?.refusals).toMatchObject([{ code: 'FORMAT_UNKNOWN', node: 'c' }]);
   });
 
-  it('data that has come onto a new node since the plan is left alone', async () => {
+  it('does not touch data that appeared on a new node after planning', async () => {
     const model = single();
     model.afterEffect = (effect) => {
       if (effect === 'admit b') model.disks.empty.delete('c');
@@ -223,14 +223,14 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
       { add },
       (m) => (single(m).disks.obstacles = [{ code: 'NO_ROOM', node: 'b', message: '', remedy: '' }]),
     ],
-  ])('R-PLAN-2: %s is refused, and nothing changes', async (code, growth, arrange) => {
+  ])('R-PLAN-2: rejects the plan with %s and changes nothing', async (code, growth, arrange) => {
     const model = new Model();
     arrange(model);
     expect((await grown(model, growth)).plan?.refusals.map((r) => r.code)).toEqual([code]);
     expect(model.effects).toEqual([]);
   });
 
-  it('R-PLAN-2: a node without data that is not named is refused for that alone', async () => {
+  it('R-PLAN-2: reports one blocker for an empty node that is not being added', async () => {
     const model = single();
     model.obstacles = [{ code: 'SILENT', node: 'c', message: 'it is silent', remedy: 'Start it.' }];
     const refusals = (await grown(model, { add: ['b'] })).plan?.refusals;
@@ -238,7 +238,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     expect(refusals?.[0]?.remedy).toContain('--add c');
   });
 
-  it('R-PLAN-2: what fails on a machine for lack of rights is said once', async () => {
+  it('R-PLAN-2: reports missing host permissions only once', async () => {
     const model = single();
     const blind = (node: string) => notTried(node, `node ${node}: ${machineUnasked}: sudo wants a password`);
     const rights = { code: 'HOST_RIGHTS', node: 'b', message: 'may not', remedy: 'Give them.' };
@@ -250,7 +250,7 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
     ]);
   });
 
-  it('it goes on as a new workflow', async () => {
+  it('completes across continue-as-new', async () => {
     const forgetful = await createForgetfulHarness();
     try {
       const run = await forgetful.grow(single(), { add });
@@ -262,14 +262,14 @@ describe.concurrent('R-FORM-5: a running cluster grows', () => {
   });
 });
 
-describe.concurrent('R-PROOF-3: every node is restarted from what lies on its disk', () => {
+describe.concurrent('R-PROOF-3: restart verification of every node', () => {
   const downs = /^(stop|fence) /;
 
   it.each([
     ['a fence', () => new Model(), ['stop b', 'stop c', 'fence a', 'fence b']],
     ['a transfer', () => new Model('3.6.0', undefined, { levels: true }), ['stop b', 'stop c', 'stop a']],
   ])(
-    'after a growth, by %s: one at a time, and the primary ends where it was',
+    'restarts one node at a time after a growth, using %s, and restores the original primary',
     async (_by, make, stopped) => {
       const model = single(make());
       const state = await grown(model);
@@ -280,7 +280,7 @@ describe.concurrent('R-PROOF-3: every node is restarted from what lies on its di
     },
   );
 
-  it('a node that does not come up again keeps the others from being stopped', async () => {
+  it('stops no other node if a node fails to restart', async () => {
     const model = single();
     model.dyingVersions.add('1.0');
     const run = await harness.grow(model, { add });
@@ -294,7 +294,7 @@ describe.concurrent('R-PROOF-3: every node is restarted from what lies on its di
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('a run that has ended before the proof leaves it to the next', async () => {
+  it('performs the restarts that an aborted run did not reach', async () => {
     const model = new Model();
     const run = await harness.grow(model, { rebuild: ['c'], approvals: { before: ['restart/b'] } });
     await run.until('it waits', (s) => waitsFor(s) !== undefined);
@@ -304,7 +304,7 @@ describe.concurrent('R-PROOF-3: every node is restarted from what lies on its di
     expect(did(model, /^(fill|stop) /)).toEqual(['fill c', 'stop b', 'stop c']);
   });
 
-  it('after an upgrade, on request', async () => {
+  it('restarts the nodes after an upgrade if requested', async () => {
     const model = new Model();
     const state = await (await harness.start(model, { restart: true })).result();
     expect(outcomeOf(state)).toBe('completed');
@@ -313,7 +313,7 @@ describe.concurrent('R-PROOF-3: every node is restarted from what lies on its di
     expect(state.plan?.steps.map((s) => s.id)).toEqual(expect.arrayContaining(state.steps.map((s) => s.id)));
   });
 
-  it('after an upgrade by new members, those are', async () => {
+  it('restarts the new members after a member replacement', async () => {
     const model = new Model('3.6.0', undefined, { spares: ['d', 'e', 'f'] });
     const replacements = { a: 'd', b: 'e', c: 'f' };
     const state = await (

@@ -34,35 +34,40 @@ import type { Handle, LocalHandle } from '../../fakes/temporal/client.js';
 import { recordHistory } from '../../support/recorded-history.js';
 import { connectWorker, countActivities, settled, workerOptions } from '../../support/temporal-worker.js';
 
+/*
+ * Runs the real workflows and activities against in-memory models. Workflows run in the test process by
+ * default, or on a Temporal server with `ROLLGATE_TEST_ENGINE=temporal`.
+ */
+
 export interface Harness {
-  /** Start a run on the model. */
+  /** Starts a rolling upgrade, by default to version 1.1. */
   start(model: Model, upgrade?: Record<string, unknown>, input?: Record<string, unknown>): Promise<TestRun>;
-  /** Start a version switch by command on the model, by default to feature level 2. */
+  /** Starts a version switch by command, by default to feature level 2. */
   switch(
     model: Model,
     versionSwitch?: Record<string, unknown>,
     input?: { expectPlan?: string },
   ): Promise<TestRun>;
-  /** Start a formation on the model, from its first node. Runs on the same model are runs of the same cluster. */
+  /** Starts a formation from the model's first node. Runs on the same model share a cluster name. */
   form(
     model: Model,
     formation?: Record<string, unknown>,
     input?: { stages?: readonly FormationStage[]; rollback?: boolean; expectPlan?: string },
   ): Promise<TestRun>;
   grow(model: Model, growth: Record<string, unknown>): Promise<TestRun>;
-  /** With no approval but those asked for. */
+  /** Starts a storage change, by default without approvals. */
   changeStorage(model: Model, storageChange?: Record<string, unknown>): Promise<TestRun>;
-  /** Take a node of the model out of service for its caller. */
+  /** Starts a run that drains a node and waits for `rejoin`. */
   drain(model: Model, node: string, drain?: Record<string, unknown>): Promise<TestRun>;
-  /** Start a migration from the source of the model to its destination, with no approvals but those asked for. */
+  /** Starts a migration from the model's source to its target, by default without approvals. */
   migrate(
     model: MigrationModel,
     migration?: Record<string, unknown>,
     input?: { expectPlan?: string; state?: RunState },
   ): Promise<TestRun>;
   /**
-   * Start a pipeline on the model: of upgrades, one a target, of a version switch where the target is `level 2`, and of its migration
-   * where it is `B`.
+   * Starts a pipeline with one stage per target. A version is an upgrade, `level 2` is a version switch, and
+   * `B` is the migration to the model's target cluster.
    */
   pipe(
     model: Model | MigrationModel,
@@ -75,22 +80,22 @@ export interface Harness {
       expectPlan?: string;
     },
   ): Promise<TestRun>;
-  /** Ends a harness with options of its own; the shared one ends with its process. */
+  /** Closes a dedicated harness. The shared harness stays open until the process exits. */
   close(): Promise<void>;
 }
 
 export interface TestRun {
   readonly handle: Handle;
   status(): Promise<RunState>;
-  /** Poll the status until it holds. */
+  /** Polls the status until the predicate is true. */
   until(what: string, holds: (state: RunState) => boolean): Promise<RunState>;
   result(): Promise<RunState>;
   update(name: string, input?: ControlInput): Promise<unknown>;
-  /** Whether its workflow has continued as new. */
+  /** Returns whether the workflow has continued as new. */
   continued(): Promise<boolean>;
 }
 
-/** The suite must pass with 0 as well, where every task replays the whole history. */
+/** The workflow cache size. The suite must also pass with 0, where every task replays the whole history. */
 const cachedByEnvironment =
   process.env.ROLLGATE_MAX_CACHED_WORKFLOWS === undefined
     ? undefined
@@ -101,8 +106,8 @@ interface HarnessOptions {
   readonly address?: string;
 }
 
-/** Nothing waits for these in a run that goes well, so that a busy machine makes it slow and nothing else. */
-const patient = {
+/** Long timeouts, so that a busy host slows tests down without failing them. */
+const longTimeouts = {
   timeouts: { gate: '1m', drain: '1m', rejoin: '1m', start: '1m', switchover: '1m' },
   maxObservationAge: '1m',
 };
@@ -117,7 +122,7 @@ type WorkflowType =
   | 'storageMigration'
   | 'pipeline';
 
-/** Where runs are: in this process, or on a Temporal server with a worker in this process. */
+/** Executes workflows, either in this process or on a Temporal server with an in-process worker. */
 interface Engine {
   start(type: WorkflowType, workflowId: string, input: unknown): Promise<Handle>;
   close(): Promise<void>;
@@ -125,16 +130,16 @@ interface Engine {
 
 let shared: Promise<Harness> | undefined;
 
-/** Whether the saga's tests run on a real server: everything in this process otherwise. */
+/** Whether the tests use a real Temporal server instead of the in-process fake. */
 const onTemporal = process.env['ROLLGATE_TEST_ENGINE'] === 'temporal';
 
-/** Runs over the models' ports, one harness for all test files of a process. */
+/** Returns the harness that all test files of a process share. */
 export function createHarness(): Promise<Harness> {
   shared ??= onTemporal ? createTemporalHarness() : createLocalHarness();
   return shared.then((harness) => ({ ...harness, close: () => Promise.resolve() }));
 }
 
-/** Runs whose histories are soon so long that they continue as new; the default would take thousands of events. */
+/** Creates a harness whose workflows continue as new early, instead of after thousands of events. */
 export async function createForgetfulHarness(): Promise<Harness> {
   if (!onTemporal) return createLocalHarness(15);
   const { TEMPORAL_ADDRESS: usual } = process.env;
@@ -153,17 +158,17 @@ export async function createForgetfulHarness(): Promise<Harness> {
   };
 }
 
-async function createLocalHarness(most?: number): Promise<Harness> {
+async function createLocalHarness(maxActivities?: number): Promise<Harness> {
   const { createClient } = await import('../../fakes/temporal/client.js');
   return harnessOn((activities) =>
     Promise.resolve({
-      start: createClient({ ...activities } as never, most),
+      start: createClient({ ...activities } as never, maxActivities),
       close: () => Promise.resolve(),
     }),
   );
 }
 
-/** On a real server, for what is about Temporal itself. */
+/** Creates a harness on a real server, for tests that depend on Temporal's own behavior. */
 export async function createTemporalHarness(
   options: HarnessOptions = {},
 ): Promise<Harness & { readonly client: Client }> {
@@ -179,7 +184,7 @@ export async function createTemporalHarness(
       connection: native,
       taskQueue,
       ...workerOptions,
-      // A context for each workflow takes half of the time, unless it is made for each task anew.
+      // A separate context per workflow is twice as fast, unless a disabled cache recreates it per task.
       reuseV8Context: options.maxCachedWorkflows === 0,
       interceptors: { activity: [countActivities] },
       maxCachedWorkflows: options.maxCachedWorkflows ?? cachedByEnvironment,
@@ -211,8 +216,8 @@ interface Task {
   notAfter?: number;
 }
 
-const throughQueue = (
-  taken: (name: string, input: Task) => void | Promise<void>,
+const withTaskHook = (
+  onTask: (name: string, input: Task) => void | Promise<void>,
   all: Activities,
 ): Activities =>
   Object.fromEntries(
@@ -220,7 +225,7 @@ const throughQueue = (
       ([name, activity]) => [
         name,
         async (input: Task) => {
-          await taken(name, input);
+          await onTask(name, input);
           return activity(input);
         },
       ],
@@ -237,13 +242,13 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
   const byRun = (runId: string): ActivityDependencies => of({ name: runOf.get(runId) ?? '' });
   const runOf = new Map<string, string>();
   const names = new Map<Model, string>();
-  const taken = (name: string, input: Task): void | Promise<void> =>
+  const onTask = (name: string, input: Task): void | Promise<void> =>
     [...names]
       .find(([, its]) => its === (input.cluster ?? input.pair?.source)?.name)?.[0]
       .onTask(name, input);
   const engine = await begin(
-    throughQueue(
-      taken,
+    withTaskHook(
+      onTask,
       createActivities({
         system: (cluster) => of(cluster).system(cluster),
         host: (node) => hostOf(models, node),
@@ -273,7 +278,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
     names.set(model, name);
     if (!models.has(name)) models.set(name, modelDependencies(model));
     const cluster = model.cluster(name);
-    // Hosts are looked up by node alone; the model's nodes carry their cluster in the host settings.
+    // A host lookup receives only the node, so put the cluster name in the node's host settings.
     return {
       ...cluster,
       nodes: cluster.nodes.map((n) => ({ ...n, host: { kind: 'model', cluster: name } })),
@@ -301,7 +306,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
           expand: others,
           soak: '0ms',
           poll: '10ms',
-          ...patient,
+          ...longTimeouts,
           ...formation,
         }),
         stages: formationStages,
@@ -316,7 +321,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         soak: '0ms',
         poll: '10ms',
         restart: true,
-        ...patient,
+        ...longTimeouts,
         ...fields,
       });
       return start('clusterGrowth', cluster, { cluster, growth });
@@ -331,7 +336,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
         to: { engine: 'new' },
         feedFor: '0ms',
         acceptance: false,
-        ...patient,
+        ...longTimeouts,
         ...fields,
       });
       return start('storageChange', cluster, { cluster, storageChange });
@@ -348,7 +353,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
           poll: '10ms',
           onFailure: 'rollback',
           probe: { enabled: false },
-          ...patient,
+          ...longTimeouts,
           ...drain,
         }),
       });
@@ -391,7 +396,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
             to,
             soak: '0ms',
             poll: '10ms',
-            ...patient,
+            ...longTimeouts,
             ...upgrade,
           }),
         };
@@ -414,7 +419,7 @@ async function harnessOn(begin: (activities: Activities) => Promise<Engine>): Pr
           to: '1.1',
           soak: '0ms',
           poll: '10ms',
-          ...patient,
+          ...longTimeouts,
           ...upgrade,
         }),
         ...input,
@@ -431,7 +436,7 @@ const switchOf = (cluster: ClusterSpec, to: string, fields: Record<string, unkno
     to,
     soak: '0ms',
     poll: '10ms',
-    ...patient,
+    ...longTimeouts,
     ...fields,
   });
 
@@ -459,8 +464,8 @@ function hostOf(models: Map<string, ActivityDependencies>, node: { host: Record<
   return found.host(node as never);
 }
 
-/** Only a run that hangs takes as long, however busy the machine is. */
-const patienceMs = 240_000;
+/** This timeout is long enough that only a hung run reaches it, even on a busy host. */
+const pollTimeoutMs = 240_000;
 
 function testRun(handle: Handle): TestRun {
   const status = (): Promise<RunState> => handle.query<RunState>('status');
@@ -468,8 +473,8 @@ function testRun(handle: Handle): TestRun {
     handle,
     status,
     until: async (what, holds) => {
-      const deadline = Date.now() + patienceMs;
-      for (let looks = 0; ; looks += 1) {
+      const deadline = Date.now() + pollTimeoutMs;
+      for (let polls = 0; ; polls += 1) {
         const state = await status();
         if (holds(state)) return state;
         if (Date.now() > deadline) {
@@ -477,7 +482,7 @@ function testRun(handle: Handle): TestRun {
             `never: ${what}; phase ${phaseOf(state)}, failure ${failedWith(state)?.message ?? 'none'}`,
           );
         }
-        await (isRemote(handle) ? settled(handle.workflowId, looks) : delay(5));
+        await (isRemote(handle) ? settled(handle.workflowId, polls) : delay(5));
       }
     },
     result: async () => {

@@ -12,15 +12,15 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () => {
+describe.concurrent('R-MIG-3: a migration requires a successful data comparison', () => {
   const corruptions: readonly (readonly [string, number, string | undefined])[] = [
     ['a changed value', 1, 'other'],
     ['a missing row', 2, undefined],
-    ['a row too many', 77, 'extra'],
+    ['an extra row', 77, 'extra'],
   ];
 
   it.each(corruptions)(
-    '%s blocks before the cutover, is located, and a retry compares again',
+    'locates %s, blocks the cutover, and compares again on retry',
     async (_, key, value) => {
       const model = new MigrationModel();
       model.onEffect = (e) => {
@@ -51,7 +51,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     },
   );
 
-  it('values that are swapped between two rows are found at the export', async () => {
+  it('detects values swapped between two rows at the export', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
       if (e !== 'finish schema') return;
@@ -66,7 +66,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expectDiscarded(model, await run.result());
   });
 
-  it('a difference at the fence forbids the acceptance', async () => {
+  it('blocks finalization if the data differs at the fence', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
       if (e === 'fence source') model.copies.corrupt('destination', 'customers', 2, 'other');
@@ -82,7 +82,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     );
     expect(model.effects).not.toContain('accept');
     await run.update('rollback');
-    // A takes the writes again, and B is kept for whoever wants to know what has happened to it.
+    // The source accepts writes again, and the target is kept for investigation.
     const back = await run.until('told', (s) => blockedBy(s)?.step === 'validate/cut-back');
     expect(back).toMatchObject({ status: { kind: 'blocked', failure: { code: 'COPIES_DIFFER' } } });
     expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
@@ -90,7 +90,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expectDiscarded(model, await run.result());
   });
 
-  it('definitions that differ block, and a retry looks again', async () => {
+  it('blocks on a schema difference and checks again on retry', async () => {
     const model = new MigrationModel();
     model.definitions = ['the index orders_at is only on the source'];
     const run = await harness.migrate(model);
@@ -105,7 +105,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
   const inconclusive = ['hashRange source orders', 'hashRange destination orders', 'hashRange source empty'];
 
   it.each(inconclusive.flatMap((call) => [1, 2, 3].map((nth) => [call, nth] as const)))(
-    '%s, failing at cut %i, blocks and never passes',
+    'blocks if %s fails in comparison %i',
     async (call, nth) => {
       const model = new MigrationModel();
       let ranges = 0;
@@ -125,7 +125,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     },
   );
 
-  it('a comparison that breaks off goes on at the range where it stopped', async () => {
+  it('resumes an interrupted comparison at the failed range', async () => {
     const model = new MigrationModel();
     const hashed: string[] = [];
     model.onCall = (call) => {
@@ -136,11 +136,11 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expectAccepted(model, state);
     const times = (range: number): number =>
       hashed.filter((call) => call === `hashRange destination orders ${range}`).length;
-    // Three comparisons; one range of the first was begun twice.
+    // There are three comparisons, and the first one hashes one range twice.
     expect([0, 4096, 8192, 12288, 16384].map(times)).toEqual([3, 3, 3, 4, 3]);
   });
 
-  it('a snapshot lost at the export begins with the export again, which is the same as long as it is held', async () => {
+  it('reuses the export if only the comparison snapshot is lost', async () => {
     const model = new MigrationModel();
     model.fail('hashRange destination', 'CUT_LOST');
     const run = await harness.migrate(model);
@@ -153,7 +153,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(model.effects.filter((e) => e === 'copy orders 0')).toHaveLength(1);
   });
 
-  it('the export itself lost while it is compared: exported, copied and compared anew', async () => {
+  it('exports and copies again if the export snapshot is lost during the comparison', async () => {
     const model = new MigrationModel();
     model.onCall = (call) => {
       if (!call.startsWith('hashRange source')) return;
@@ -168,7 +168,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(model.effects.filter((e) => e === 'copy orders 0')).toHaveLength(2);
   });
 
-  it('a snapshot lost at the fence: a retry compares at another cut', async () => {
+  it('retries with new snapshots if the fence snapshot is lost', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
       if (e === 'end forward') model.fail('hashRange source', 'CUT_LOST');
@@ -182,7 +182,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(model.effects).toContain('cut cutover-1');
   });
 
-  it('a TRUNCATE during a comparison makes another cut', async () => {
+  it('takes new snapshots after a TRUNCATE during a comparison', async () => {
     const model = new MigrationModel();
     truncateAt(model, ['before-cutover-1']);
     const state = await (await harness.migrate(model)).result();
@@ -191,7 +191,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(migrationIn(state)?.validations.map((v) => v.cut)).toContain('before-cutover-1');
   });
 
-  it('a TRUNCATE since the export leaves the table to the comparison before the cutover', async () => {
+  it('defers a table truncated since the export to the comparison before the cutover', async () => {
     const model = new MigrationModel();
     truncateAt(model, ['at-export']);
     const state = await (await harness.migrate(model)).result();
@@ -201,7 +201,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(second?.tables).toBe((first?.tables ?? 0) + 1);
   });
 
-  it('thousands of tables are not in the state of the run, which goes with every message about it', async () => {
+  it('keeps the run state small with thousands of tables', async () => {
     const model = new MigrationModel();
     for (let i = 0; i < 2500; i++)
       model.copies.source.tables.set(`${'long'.repeat(15)}${i}`, { rows: new Map(), file: 1 });
@@ -211,7 +211,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(JSON.stringify(state).length).toBeLessThan(50_000);
   });
 
-  it('three times: CUT_REFUSED, and a retry begins with new cuts', async () => {
+  it('fails with CUT_REFUSED after three truncations, and takes new snapshots on retry', async () => {
     const model = new MigrationModel();
     truncateAt(model, ['before-cutover-1', 'before-cutover-1.2', 'before-cutover-1.3']);
     const run = await harness.migrate(model);
@@ -225,7 +225,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expectAccepted(model, await run.result());
   });
 
-  it('a TRUNCATE on B before it was compared at the fence: compared at a cut', async () => {
+  it('takes new snapshots if a target table is truncated before the fence comparison', async () => {
     const model = new MigrationModel();
     model.afterEffect = (e) => {
       if (e === 'end forward') model.copies.truncate('orders');
@@ -235,7 +235,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
     expect(model.effects).toContain('cut cutover-1');
   });
 
-  it('a cut is tried again for as long as a gate may hold; one that cannot be made then blocks', async () => {
+  it('retries taking snapshots until the gate timeout, then blocks', async () => {
     const model = new MigrationModel();
     let refused = 0;
     model.onCall = (call) => {
@@ -254,7 +254,7 @@ describe.concurrent('R-MIG-3: only copies that were seen to be equal pass', () =
   });
 });
 
-/** Somebody empties the orders as soon as the comparison at one of these cuts has begun. */
+/** Truncates `orders` when the comparison of any of these cuts (pairs of matching snapshots) starts. */
 function truncateAt(model: MigrationModel, cuts: string[]): void {
   let current: string | undefined;
   model.afterEffect = (e) => {

@@ -35,7 +35,7 @@ describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
         (s) => waitsFor(s)?.step === step && migrationIn(s)?.fenceAudit?.side === side,
       );
       model.foreignWrites[side] = ['orders'];
-      // A signal, because the watch may block the run first. An update would then throw.
+      // Use a signal, because an update would throw if the watch blocked the run first.
       if (approved) await run.handle.signal('approve', { step, planHash: plan?.hash });
       const state = await blocked(run);
       expect(failedWith(state)).toMatchObject({ code: 'FENCE_BYPASSED', step });

@@ -28,8 +28,8 @@ const photos: Obstacle = {
 const cutsOf = (state: RunState): [string, number][] =>
   migrationIn(state)?.validations.map((v) => [v.cut, v.mismatches]) ?? [];
 
-describe.concurrent('R-MIG-4: what forbids a migration is looked for again at the cutover', () => {
-  it('what has come up since the plan blocks before the copies are compared, and a retry looks again', async () => {
+describe.concurrent('R-MIG-4: blockers are checked again at the cutover', () => {
+  it('blocks before the comparison on a new blocker, and checks again on retry', async () => {
     const model = new MigrationModel();
     model.inTheWay.forward.push(photos);
     const run = await harness.migrate(model);
@@ -57,18 +57,18 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again at th
     ],
     ['COPIES_DIFFER', (m: MigrationModel, is: boolean) => (m.definitions = is ? ['the role app'] : [])],
   ] as const)(
-    'what comes up while the approval is waited for: %s before the fence; mended, the copies are compared again and nobody is asked twice',
-    async (code, come) => {
+    'blocks with %s on a change during the approval wait, then compares again without a second approval',
+    async (code, setBlocker) => {
       const model = new MigrationModel();
       const run = await harness.migrate(model, { cutover: { approval: true } });
       await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
-      come(model, true);
+      setBlocker(model, true);
       await approve(run, 'cutover');
       const state = await blocked(run);
       expect(failedWith(state)).toMatchObject({ code, step: 'cutover' });
       expect(migrationIn(state)).toMatchObject({ phase: 'validating-cutover', authority: 'source' });
       expect(model.effects).not.toContain('stream back');
-      come(model, false);
+      setBlocker(model, false);
       await run.update('retry');
       const end = await run.result();
       expectAccepted(model, end);
@@ -82,13 +82,13 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again at th
     },
   );
 
-  it('what the spec accepts by name does not stand', async () => {
+  it('ignores a blocker that the spec acknowledges', async () => {
     const model = new MigrationModel();
     model.inTheWay.forward.push({ ...photos, acceptAs: 'slot-limit' });
     expectAccepted(model, await (await harness.migrate(model, { accept: ['slot-limit'] })).result());
   });
 
-  it('a look that fails is no look: nothing moves', async () => {
+  it('does not cut over if the check fails', async () => {
     const model = new MigrationModel();
     model.fail('obstacles forward', 'SYSTEM_REFUSED', 2);
     const run = await harness.migrate(model);
@@ -99,7 +99,7 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again at th
     expectAccepted(model, await run.result());
   });
 
-  it('what a cut-back could not carry is told while B is observed, and keeps nobody from going back; B is kept until it is gone', async () => {
+  it('reports a failback blocker, allows the failback, and keeps the target until it is resolved', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '1h', acceptance: true } });
     model.inTheWay.back.push(photos);
@@ -117,7 +117,7 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again at th
     expectDiscarded(model, await run.result());
   });
 
-  it('while the acceptance is waited for it is reported too; a side that does not answer then makes it unknown', async () => {
+  it('reports the gate as unknown if the check fails while finalization awaits approval', async () => {
     const model = new MigrationModel();
     model.fail('obstacles back', 'SYSTEM_REFUSED');
     const run = await observing(harness, model);
@@ -125,22 +125,22 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again at th
       s.gates.some((g) => g.name === 'no-obstacles' && g.verdict === 'unknown'),
     );
     expect(state.gates.find((g) => g.name === 'no-obstacles')?.observed).toContain('obstacles back fails');
-    // It passed before the cutover: that says nothing of now.
+    // The pass from before the cutover is no longer valid.
     expect(state.gates.find((g) => g.name === 'definitions-equal')?.verdict).toBe('unknown');
     await approve(run, 'accept');
     expectAccepted(model, await run.result());
   });
 });
 
-describe.concurrent('R-MIG-2: what came back with the writes is compared', () => {
-  /** Somebody else's hand in A, at the moment when the writes come back. */
+describe.concurrent('R-MIG-2: data comparison after a failback', () => {
+  /** Corrupts a row on the source when the failback fences the target. */
   const tamper = (model: MigrationModel): void => {
     model.onEffect = (e) => {
       if (e === 'fence destination') model.copies.corrupt('source', 'customers', 2, 'another');
     };
   };
 
-  it('a difference at the fence of a cut-back is reported with its place while A takes the writes; mended, another cut shows it', async () => {
+  it('locates a difference while the source accepts writes, and passes after a repair', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     tamper(model);
@@ -167,7 +167,7 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared', () =>
     expectAccepted(model, await run.result());
   });
 
-  it('B is not removed by a spec that says rollback while it has what A has not: an operator says so', async () => {
+  it('keeps a differing target despite onFailure: rollback, until an operator rolls back', async () => {
     const model = new MigrationModel();
     model.fail('hashRange destination orders 0', 'SYSTEM_REFUSED', 3);
     tamper(model);
@@ -182,7 +182,7 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared', () =>
     expectDiscarded(model, end);
   });
 
-  it('mended, the same spec goes on to the end by itself', async () => {
+  it('completes the automatic rollback after a repair and retry', async () => {
     const model = new MigrationModel();
     model.fail('hashRange destination orders 0', 'SYSTEM_REFUSED', 3);
     tamper(model);
@@ -196,7 +196,7 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared', () =>
     expectDiscarded(model, end);
   });
 
-  it('a rollback does not wait for it', async () => {
+  it('does not delay a second rollback', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     model.onCall = (call) => {
@@ -208,7 +208,7 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared', () =>
     expectDiscarded(model, await run.result());
   });
 
-  it('what cannot be read at that fence any more is compared at a cut', async () => {
+  it('takes new snapshots if the fence snapshots are unreadable', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     model.afterEffect = (e) => {
@@ -230,8 +230,8 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared', () =>
 
 const hour = 3600_000;
 
-/** The same run, two hours later: as a run goes on from its own state. */
-async function later(
+/** Restarts a run from its state, with its comparisons made two hours older. */
+async function resumeTwoHoursLater(
   model: MigrationModel,
   run: TestRun,
   spec: Record<string, unknown>,
@@ -249,12 +249,12 @@ async function later(
   return harness.migrate(model, spec, { state: aged });
 }
 
-describe.concurrent('R-MIG-1: a comparison that has gone old does not allow a cutover', () => {
-  it('an approval that took long: compared again before the fence, and not asked again', async () => {
+describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () => {
+  it('compares again after a late approval, without a second approval', async () => {
     const model = new MigrationModel();
     const first = await harness.migrate(model, asked);
     const waiting = await first.until('waits', (s) => waitsFor(s)?.step === 'cutover');
-    const run = await later(model, first, asked, ofMigration(waiting));
+    const run = await resumeTwoHoursLater(model, first, asked, ofMigration(waiting));
     await approve(run, 'cutover');
     await approve(run, 'accept');
     const state = await run.result();
@@ -274,11 +274,11 @@ describe.concurrent('R-MIG-1: a comparison that has gone old does not allow a cu
     ]);
   });
 
-  it('found different then, it blocks though the approval was given', async () => {
+  it('blocks despite the approval if the new comparison finds a difference', async () => {
     const model = new MigrationModel();
     const first = await harness.migrate(model, asked);
     const waiting = await first.until('waits', (s) => waitsFor(s)?.step === 'cutover');
-    const run = await later(model, first, asked, ofMigration(waiting));
+    const run = await resumeTwoHoursLater(model, first, asked, ofMigration(waiting));
     model.copies.corrupt('destination', 'customers', 1, 'another');
     await approve(run, 'cutover');
     const state = await blocked(run);
@@ -288,13 +288,13 @@ describe.concurrent('R-MIG-1: a comparison that has gone old does not allow a cu
     expectDiscarded(model, await run.result());
   });
 
-  it('that of a cut-back is compared again too', async () => {
+  it('repeats a stale failback comparison', async () => {
     const model = new MigrationModel();
     const first = await observing(harness, model);
     await first.update('rollback');
     const waiting = await first.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
     const spec = { observe: { for: '0ms', acceptance: true } };
-    const run = await later(model, first, spec, ofMigration(waiting));
+    const run = await resumeTwoHoursLater(model, first, spec, ofMigration(waiting));
     await approve(run, 'cutover/2');
     await approve(run, 'accept');
     const state = await run.result();
@@ -309,7 +309,7 @@ describe.concurrent('R-MIG-1: a comparison that has gone old does not allow a cu
     ]);
   });
 
-  it('with the source closed still clients wait: what is closed is gone on with, whatever its age', async () => {
+  it('skips the new comparison if the source is still fenced and clients are waiting', async () => {
     const model = new MigrationModel();
     model.fail('cutOver', 'SYSTEM_REFUSED');
     model.fail('unfence', 'SYSTEM_REFUSED');
@@ -320,7 +320,7 @@ describe.concurrent('R-MIG-1: a comparison that has gone old does not allow a cu
     const { migration } = state.spec;
     const cutover = { ...migration.cutover, window: { from: clock(120), to: clock(180) } };
     const aged = { ...state, spec: { ...state.spec, migration: { ...migration, cutover } } };
-    const run = await later(model, first, spec, ofMigration(aged));
+    const run = await resumeTwoHoursLater(model, first, spec, ofMigration(aged));
     const end = await run.result();
     expectAccepted(model, end);
     expect(model.effects.filter((e) => e === 'cut before-cutover-1')).toHaveLength(1);

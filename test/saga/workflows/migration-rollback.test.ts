@@ -22,7 +22,7 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => {
+describe.concurrent('R-MIG-5: a rollback restores the source and empties the target', () => {
   const steps = [
     'prepare',
     'export',
@@ -33,7 +33,7 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
     'cutover',
   ];
 
-  it.each(steps)('asked for before %s', async (step) => {
+  it.each(steps)('rolls back on request before %s', async (step) => {
     const model = new MigrationModel();
     const before = step === 'prepare' ? 'start' : step;
     const run = await harness.migrate(model, { approvals: { before: [before] } });
@@ -59,7 +59,7 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
     'destination set b1/synchronous=rollgate',
   ];
 
-  it.each(effects)('asked for during: %s', async (effect) => {
+  it.each(effects)('rolls back on request during %s', async (effect) => {
     const model = new MigrationModel();
     model.onEffect = async (e) => {
       if (e === effect) await run.handle.signal('rollback', { by: 'ann' });
@@ -74,7 +74,7 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
   });
 
   it.each(effects.filter((e) => e !== 'prepare'))(
-    'a spec that says so, when this fails: %s',
+    'rolls back with onFailure: rollback if %s fails',
     async (effect) => {
       const model = new MigrationModel();
       model.onEffect = (e) => {
@@ -86,7 +86,7 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
     },
   );
 
-  it('a preparation that fails is undone, and may be tried again', async () => {
+  it('undoes a failed preparation and allows a retry', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
       if (e === 'prepare') throw new RollgateError('SYSTEM_REFUSED', 'no', 'Say yes.');
@@ -100,7 +100,7 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
     expectAccepted(model, await run.result());
   });
 
-  it('an abort before the cutover discards as well', async () => {
+  it('discards the migration on an abort before the cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, asked);
     await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
@@ -111,7 +111,7 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
     expectDiscarded(model, state);
   });
 
-  it('what cannot be discarded is told, with the command', async () => {
+  it('reports a failed discard with the cleanup command', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, onFailure: 'rollback' });
     await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
@@ -130,8 +130,8 @@ describe.concurrent('R-MIG-5: a rollback leaves A as it was and B empty', () => 
   });
 });
 
-describe.concurrent('R-MIG-2: until it is accepted, one command takes everything back to A', () => {
-  it('cut back, asked again, cut over again, accepted', async () => {
+describe.concurrent('R-MIG-2: failback to the source before finalization', () => {
+  it('fails back, then cuts over again after a new approval and finalizes', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, asked);
     await approve(run, 'cutover');
@@ -139,7 +139,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     await run.update('rollback', { by: 'ann', reason: 'the application has errors' });
     const back = await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
     expect(migrationIn(back)).toMatchObject({ phase: 'awaiting-approval', authority: 'source' });
-    // Whoever approves has the result of the comparison before.
+    // The comparison result is available before the approval.
     expect(migrationIn(back)?.validations.at(-1)).toMatchObject({ cut: 'cut-back-1', mismatches: 0 });
     expect(back.direction).toBe('forward');
     expect([model.copies.source.open, model.copies.destination.open]).toEqual([true, false]);
@@ -197,7 +197,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     ]);
   });
 
-  it('a second rollback, while A takes the writes again, discards', async () => {
+  it('discards the migration on a second rollback after the failback', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     await run.update('rollback', { by: 'ann' });
@@ -215,7 +215,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, state);
   });
 
-  it('a spec that says rollback means all the way: cut back and discarded', async () => {
+  it('fails back and discards with onFailure: rollback', async () => {
     const model = new MigrationModel();
     model.fail('hashRange destination orders 0', 'SYSTEM_REFUSED', 3);
     const state = await (await harness.migrate(model, { onFailure: 'rollback' })).result();
@@ -224,7 +224,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, state);
   });
 
-  it('an acceptance that nobody gives is a rejection', async () => {
+  it('treats an expired finalization approval as a rejection', async () => {
     const model = new MigrationModel();
     const state = await (
       await harness.migrate(model, {
@@ -238,7 +238,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, state);
   });
 
-  it('a rollback during the observation does not wait for its end', async () => {
+  it('fails back without waiting for the observation period to end', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '1h', acceptance: false } });
     await run.until('observing', (s) => migrationIn(s)?.observedSince !== undefined);
@@ -249,7 +249,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, await run.result());
   });
 
-  it('a rollback asked for while the writes move goes back as soon as they have', async () => {
+  it('fails back right after the cutover if a rollback is requested during it', async () => {
     const model = new MigrationModel();
     model.onEffect = async (e) => {
       if (e === 'fence source') await run.handle.signal('rollback', { by: 'ann' });
@@ -266,7 +266,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectAccepted(model, await run.result());
   });
 
-  it('a cut-back that fails directly after the cutover opens B again, whatever else was ended in it', async () => {
+  it('reopens the target if a failback right after the cutover fails', async () => {
     const model = new MigrationModel();
     model.onEffect = async (e) => {
       if (e === 'fence source') await run.handle.signal('rollback', { by: 'ann' });
@@ -284,7 +284,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, await run.result());
   });
 
-  it('a cut-back that fails waits for an operator even where the spec says rollback, and keeps the reverse replication', async () => {
+  it('blocks on a failed failback despite onFailure: rollback, and keeps reverse replication', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model, { onFailure: 'rollback' });
     model.lateFences = 1;
@@ -301,7 +301,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, await run.result());
   });
 
-  it('a destination that is lost for good is given up by the operator: the source is opened alone, with every write', async () => {
+  it('reopens the source with all writes if the operator abandons a lost target', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model, { onFailure: 'rollback' });
     expect(await refusalOf(run.update('skip'))).toContain('not blocked');
@@ -328,7 +328,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect(model.effects.filter((e) => e === 'open source alone')).toHaveLength(1);
   });
 
-  it('a destination whose stream back is lost holds, until the operator goes on without a cut-back', async () => {
+  it('blocks if reverse replication stalls, until the operator gives up the failback option', async () => {
     const model = new MigrationModel();
     model.afterEffect = (effect) => {
       if (effect === 'open destination') model.copies.streams.back.stalled = true;
@@ -345,7 +345,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect(state.timeline.map((e) => e.text).join()).toContain('rollback is not possible');
   });
 
-  it('a cut-back that such a stream holds is no dead end: the operator goes on to the acceptance', async () => {
+  it('allows finalization if stalled reverse replication blocks the failback', async () => {
     const model = new MigrationModel();
     const timeouts = { gate: '500ms', switchover: '1m' };
     const run = await observing(harness, model, { timeouts });
@@ -359,14 +359,14 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect([outcomeOf(state), migrationIn(state)?.phase]).toEqual(['completed', 'accepted']);
   });
 
-  it('neither is one that is held at the fence; an observation that had not ended goes on first', async () => {
+  it('resumes the observation and allows finalization if the failback is blocked at the fence', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, {
       observe: { for: '3s', acceptance: true },
       timeouts: { gate: '500ms', switchover: '1m' },
     });
     await run.until('observed', (s) => migrationIn(s)?.observedSince !== undefined);
-    // A fails over while the cut-back waits for its replicas.
+    // The source fails over while the failback waits for its replicas.
     model.onCall = (call) => {
       if (call !== 'fence back') return;
       model.copies.streams.back.stalled = true;
@@ -383,7 +383,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect([outcomeOf(state), migrationIn(state)?.phase]).toEqual(['completed', 'accepted']);
   });
 
-  it('two primaries on the side that is to take the writes hold the move', async () => {
+  it('blocks the cutover if the target has two primaries', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, timeouts: { gate: '3s', switchover: '1m' } });
     await run.until('the cutover waits', (state) => waitsFor(state)?.step === 'cutover');
@@ -399,7 +399,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectAccepted(model, await run.result());
   });
 
-  it('a side that comes back as it is given up is not: the cut-back is done', async () => {
+  it('fails back normally if the target returns while it is being abandoned', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     model.lost = true;
@@ -415,7 +415,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, await run.result());
   });
 
-  it('a sequence that the lost destination alone knew is told, with the command', async () => {
+  it('reports a sequence whose value only the lost target knew, with the repair command', async () => {
     const model = new MigrationModel();
     model.uncertain = ['public.receipt'];
     const run = await observing(harness, model);
@@ -432,7 +432,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     ]);
   });
 
-  it('a source that is lost for good is given up by the operator: the destination waits for it no more', async () => {
+  it('finalizes and ends synchronous replication if the operator abandons a lost source', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '1h', acceptance: true } });
     await run.until('observing', (s) => migrationIn(s)?.phase === 'observing');
@@ -453,7 +453,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect(model.synchronous).toBe(false);
   });
 
-  it('a destination that answers is not given up', async () => {
+  it('does not abandon a reachable target', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     model.lateFences = 1;
@@ -466,7 +466,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectDiscarded(model, await run.result());
   });
 
-  it('an abort after the cutover is refused with a reason, as update and as signal', async () => {
+  it('rejects an abort update or signal after the cutover, with the reason', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     expect(await refusalOf(run.update('abort', { by: 'ann' }))).toContain('roll back to the source');
@@ -477,7 +477,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expectAccepted(model, await run.result());
   });
 
-  it('an abort while the writes move is refused: it would leave nobody to go back', async () => {
+  it('rejects an abort during the cutover', async () => {
     const model = new MigrationModel();
     let refusal = '';
     model.onEffect = async (e) => {
@@ -488,7 +488,7 @@ describe.concurrent('R-MIG-2: until it is accepted, one command takes everything
     expect(refusal).toContain('cutover is in progress');
   });
 
-  it('once the acceptance has begun there is no rollback: a failure of it is waited out', async () => {
+  it('rejects rollback and abort after finalization starts, and waits for a retry', async () => {
     const model = new MigrationModel();
     model.fail('accept', 'SYSTEM_REFUSED');
     const run = await harness.migrate(model, { onFailure: 'rollback' });

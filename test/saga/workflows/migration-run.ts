@@ -6,6 +6,8 @@ import { migrationIn, type MigrationRunState, type RunState } from '../../../cor
 import type { MigrationModel } from '../../fakes/model-migration.js';
 import type { Harness, TestRun } from './harness.js';
 
+/* Shared steps and assertions for the tests of the migration workflow. */
+
 export async function approve(run: TestRun, step: string): Promise<RunState> {
   const state = await run.until(`${step} waits for approval`, (s) => waitsFor(s)?.step === step);
   await run.update('approve', { step, planHash: state.plan?.hash, by: 'ann' });
@@ -27,13 +29,13 @@ export const refusalOf = async (request: Promise<unknown>): Promise<string> => {
 
 export const phasesOf = (state: RunState): string[] => migrationIn(state)?.phases.map((p) => p.phase) ?? [];
 
-/** The state of a run that is known to be a migration. */
+/** Narrows a run state to that of a migration, or throws. */
 export function ofMigration(state: RunState): MigrationRunState {
   if (state.kind !== 'StorageMigration') throw new Error(`a ${state.kind}`);
   return state;
 }
 
-/** B has every write, A is closed, and nothing of a migration is on either. */
+/** Asserts that the target has every write, the source is closed, and no migration objects remain. */
 export function expectAccepted(model: MigrationModel, state: RunState): void {
   expect(failedWith(state)).toBeUndefined();
   expect(outcomeOf(state)).toBe('completed');
@@ -48,7 +50,9 @@ export function expectAccepted(model: MigrationModel, state: RunState): void {
   expect(copies.destination.sequence).toBeGreaterThanOrEqual(copies.source.sequence);
 }
 
-/** A as it was, with every write; B as empty as it was (R-MIG-5). */
+/**
+ * Asserts that the source is restored with every write and the target is empty. See R-MIG-5 in test/RULES.md.
+ */
 export function expectDiscarded(model: MigrationModel, state: RunState): void {
   expect([state.borrowed, state.leftUndone, state.compensations]).toEqual([[], [], []]);
   expect(model.copies.violations).toEqual([]);
@@ -74,7 +78,7 @@ export const asked = {
   observe: { for: '0ms', acceptance: true },
 };
 
-/** Runs until B takes the writes and its acceptance is asked for. */
+/** Runs a migration until it has cut over and finalization awaits approval. */
 export async function observing(
   harness: Harness,
   model: MigrationModel,

@@ -23,8 +23,8 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-describe.concurrent('R-MIG-1: one phase after the other', () => {
-  it('with approvals, from a live source to an accepted destination', async () => {
+describe.concurrent('R-MIG-1: migration phases', () => {
+  it('migrates a live source through all phases and approvals', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, approvals: { before: ['start'] } });
     await approve(run, 'prepare');
@@ -72,7 +72,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     );
   });
 
-  it('what is made is made in this order, and the synchronous setting is given back before the reverse replication ends', async () => {
+  it('runs operations in order, and restores the synchronous setting before ending reverse replication', async () => {
     const model = new MigrationModel();
     expectAccepted(model, await (await harness.migrate(model)).result());
     const copied = model.effects.filter((e) => e.startsWith('copy '));
@@ -104,7 +104,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     ]);
   });
 
-  it('R-MIG-3: what the source cannot take stops no write on the destination for longer than the spec says', async () => {
+  it('R-MIG-3: turns asynchronous if reverse replication blocks commits beyond maxCommitWait', async () => {
     const model = new MigrationModel();
     const back = model.copies.streams.back;
     const run = await harness.migrate(model, {
@@ -125,7 +125,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('R-MIG-3: neither does a source that is lost while the cut-back waits for one of its replicas', async () => {
+  it('R-MIG-3: turns asynchronous if the source is lost while the failback waits for a replica', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model, {
       observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
@@ -146,7 +146,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expectDiscarded(model, await run.result());
   });
 
-  it('R-MIG-3: nor one that is lost directly before the fence of the cut-back', async () => {
+  it('R-MIG-3: turns asynchronous if the source is lost just before the failback fence', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model, {
       observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
@@ -163,7 +163,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expectDiscarded(model, await run.result());
   });
 
-  it('R-MIG-3: a look at the commits that fails for good ends neither the run nor the watch over them', async () => {
+  it('R-MIG-3: keeps monitoring commit waits after a non-retryable error', async () => {
     const model = new MigrationModel();
     let fails = false;
     model.onCall = (call) => {
@@ -186,7 +186,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('every setting and stream is in the ledger before it is there', async () => {
+  it('records every setting and stream in the ledger before creating it', async () => {
     const model = new MigrationModel();
     const missing: string[] = [];
     const entries: readonly [string, string][] = [
@@ -208,7 +208,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expect(missing).toEqual([]);
   });
 
-  it('asynchronous reverse replication is a window that the spec accepts by name, and nothing is borrowed for it', async () => {
+  it('requires acknowledgment of asynchronous reverse replication, and overrides no setting for it', async () => {
     const model = new MigrationModel();
     const observe = { for: '0ms', acceptance: false, synchronousReverse: false };
     const refused = await (await harness.migrate(model, { observe })).result();
@@ -220,7 +220,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expect(model.effects.filter((e) => e.startsWith('destination set'))).toEqual([]);
   });
 
-  it('a plan that is refused, or is not the one that was read, changes nothing', async () => {
+  it('changes nothing if the plan is refused or differs from the expected plan', async () => {
     const model = new MigrationModel();
     model.obstacles = [{ code: 'NO_KEY', message: 'orders has no key', remedy: 'Give it one.' }];
     const refused = await (await harness.migrate(model)).result();
@@ -231,7 +231,7 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
     expect(model.effects).toEqual([]);
   });
 
-  it('observes for as long as the spec says', async () => {
+  it('observes the target for the configured time', async () => {
     const model = new MigrationModel();
     const state = await (
       await harness.migrate(model, { observe: { for: '700ms', acceptance: false } })
@@ -242,8 +242,8 @@ describe.concurrent('R-MIG-1: one phase after the other', () => {
   });
 });
 
-describe.concurrent('R-MIG-1: the copy and the streams', () => {
-  it('a source that has lost its snapshot is exported and copied anew by itself', async () => {
+describe.concurrent('R-MIG-1: initial copy and replication', () => {
+  it('exports and copies again automatically if the source loses its snapshot', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
       if (e !== 'copy orders 8192') return;
@@ -262,7 +262,7 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
     expect(model.effects.filter((e) => e === 'export')).toHaveLength(2);
   });
 
-  it('a source that loses it again and again is asked about', async () => {
+  it('blocks if the source loses its snapshot repeatedly', async () => {
     const model = new MigrationModel();
     model.onCall = (call) => {
       if (call === 'copyRange orders 0') model.copies.source.held.delete('export');
@@ -276,7 +276,7 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('a stream that cannot go on from the export begins with the export again', async () => {
+  it('exports again if replication cannot start from the export', async () => {
     const model = new MigrationModel();
     model.onCall = (call) => {
       if (call !== 'startStream forward') return;
@@ -297,7 +297,7 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
     ]);
   });
 
-  it('a stream that does not catch up holds; it is not ended for that, or nothing could be gone on with', async () => {
+  it('blocks if replication does not catch up, and keeps the stream for a retry', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
       if (e === 'stream forward') model.copies.streams.forward.stalled = true;
@@ -311,7 +311,7 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('a rollback does not wait until a gate has held for its time', async () => {
+  it('rolls back without waiting for a gate to time out', async () => {
     const model = new MigrationModel();
     model.copies.streams.forward.stalled = true;
     const run = await harness.migrate(model, { timeouts: { gate: '10m' } });
@@ -323,7 +323,7 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
     expectDiscarded(model, await run.result());
   });
 
-  it('a replica of B that does not follow holds the cutover', async () => {
+  it('blocks the cutover if a replica of the target is down', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, timeouts: { gate: '500ms' } });
     await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
@@ -340,8 +340,8 @@ describe.concurrent('R-MIG-1: the copy and the streams', () => {
   });
 });
 
-describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
-  it('a fence that is late leaves the source open and nothing borrowed; a retry moves the writes', async () => {
+describe.concurrent('R-MIG-1: a cutover happens at most once', () => {
+  it('undoes a cutover whose fence times out, and cuts over on retry', async () => {
     const model = new MigrationModel();
     model.lateFences = 1;
     const run = await harness.migrate(model);
@@ -362,7 +362,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expect(migrationIn(end)?.switches.map((s) => s.result)).toEqual(['undone', 'done']);
   });
 
-  it('an opening that fails for good opens the source again', async () => {
+  it('reopens the source if opening the target fails permanently', async () => {
     const model = new MigrationModel();
     model.fail('cutOver', 'FENCE_VOID');
     const run = await harness.migrate(model);
@@ -378,7 +378,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('an opening of which nobody ever learns has happened: the source is not opened beside it', async () => {
+  it('keeps the source fenced if the target opened but the reply was lost', async () => {
     const model = new MigrationModel();
     model.afterEffect = (e) => {
       if (e !== 'open destination') return;
@@ -393,7 +393,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     ]);
   });
 
-  /** Nobody reaches B from directly after its opening on, until the run is blocked. */
+  /** Makes the target unreachable from the moment it opens until the run blocks. */
   const cutOff = async (model: MigrationModel): Promise<TestRun> => {
     const gone = new RollgateError('SYSTEM_REFUSED', 'b1 cannot be reached', 'Look again.');
     model.afterEffect = (e) => {
@@ -410,7 +410,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     return run;
   };
 
-  it('an opening that is learned of only by a retry is the one that was made', async () => {
+  it('continues if a retry finds the target already open', async () => {
     const model = new MigrationModel();
     const run = await cutOff(model);
     await run.update('retry');
@@ -420,7 +420,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expect(migrationIn(state)?.switches.map((s) => s.result)).toEqual(['undone', 'done']);
   });
 
-  it('one that a rollback finds is cut back with every write', async () => {
+  it('fails back with all writes if a rollback finds the target already open', async () => {
     const model = new MigrationModel();
     const run = await cutOff(model);
     await run.update('rollback');
@@ -428,7 +428,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expect(model.effects).toContain('fence destination');
   });
 
-  it('neither is the opening of a cut-back made twice, and what A writes from then on is on B', async () => {
+  it('opens the source once if a failback reply is lost, and replicates its later writes', async () => {
     const model = new MigrationModel();
     const run = await observing(harness, model);
     const gone = new RollgateError('SYSTEM_REFUSED', 'a1 cannot be reached', 'Look again.');
@@ -450,7 +450,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expect(model.effects.filter((e) => e === 'open source')).toHaveLength(1);
   });
 
-  it('a rollback of a cutover that could not be undone opens the source', async () => {
+  it('reopens the source on rollback if undoing the cutover failed', async () => {
     const model = new MigrationModel();
     model.fail('cutOver', 'SYSTEM_REFUSED');
     model.fail('unfence', 'SYSTEM_REFUSED');
@@ -461,7 +461,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expect(model.effects).not.toContain('open destination');
   });
 
-  it('a source that cannot be opened again keeps the reverse replication; a retry goes on with what is closed', async () => {
+  it('keeps reverse replication if the source cannot be reopened, and cuts over on retry', async () => {
     const model = new MigrationModel();
     model.fail('cutOver', 'SYSTEM_REFUSED');
     model.fail('unfence', 'SYSTEM_REFUSED');
@@ -476,7 +476,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('a forward stream that cannot be ended does not end the reverse replication', async () => {
+  it('keeps reverse replication if forward replication cannot be stopped', async () => {
     const model = new MigrationModel();
     model.onEffect = (e) => {
       if (e === 'end forward') throw new RollgateError('SYSTEM_REFUSED', 'no', 'Say yes.');
@@ -491,7 +491,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('every reply is lost once: each effect happens once all the same', async () => {
+  it('performs each operation once although every reply is lost once', async () => {
     const undisturbed = new MigrationModel();
     const spec = {
       observe: { for: '0ms', acceptance: true },
@@ -508,7 +508,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     const model = new MigrationModel();
     const lost: string[] = [];
     model.afterEffect = (e) => {
-      // Of a batch of ranges the first one stands for all.
+      // Losing the reply for the first range is enough to cover the batch.
       if (/^(source|destination) /.test(e) || /^copy (?!orders 0$)/.test(e)) return;
       lost.push(e);
       throw new Error('the reply is lost');
@@ -522,7 +522,7 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
     );
   }, 120_000);
 
-  it('a lost reply of unfence and of discard changes nothing either', async () => {
+  it('does not repeat unfence or discard after a lost reply', async () => {
     const model = new MigrationModel();
     model.fail('cutOver', 'FENCE_VOID');
     model.afterEffect = (e) => {
@@ -539,8 +539,8 @@ describe.concurrent('R-MIG-1: the writes move once, or not at all', () => {
 const clock = (inMinutes: number): string =>
   new Date(Date.now() + inMinutes * 60_000).toISOString().slice(11, 16);
 
-describe.concurrent('R-SAGA-3: controls of a migration', () => {
-  it('a window of the cutover that is closed is waited for; one that is open is not', async () => {
+describe.concurrent('R-SAGA-3: migration controls', () => {
+  it('waits only if the cutover window is closed', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, {
       cutover: { approval: false, window: { from: clock(120), to: clock(180) } },
@@ -555,7 +555,7 @@ describe.concurrent('R-SAGA-3: controls of a migration', () => {
     expectAccepted(model, await (await harness.migrate(model, open)).result());
   });
 
-  it('an approval that nobody gives blocks the cutover; a retry asks again', async () => {
+  it('blocks the cutover if the approval expires, and requests it again on retry', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, {
       cutover: { approval: true },
@@ -577,7 +577,7 @@ describe.concurrent('R-SAGA-3: controls of a migration', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('pause holds before the next phase, resume goes on', async () => {
+  it('pauses before the next phase until resumed', async () => {
     const model = new MigrationModel();
     model.onEffect = async (e) => {
       if (e === 'finish schema') await run.update('pause', { by: 'ann' });
@@ -590,7 +590,7 @@ describe.concurrent('R-SAGA-3: controls of a migration', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('the approval of a second cutover is its own', async () => {
+  it('requires a separate approval for a second cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, onFailure: 'wait' });
     await approve(run, 'cutover');

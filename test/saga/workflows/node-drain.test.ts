@@ -9,21 +9,21 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** Effects on nodes, without our own objects. */
+/** Returns the recorded operations, except those on test data and the probe. */
 const onNodes = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 
 const drained = (run: TestRun) => run.until('drained', (s) => drainedIn(s) !== undefined);
-/** It has been asked for, and has not come about. */
+/** Waits until a rejoin has failed and the node is still drained. */
 const stillOut = (run: TestRun) =>
   run.until('waits again', (s) => drainedIn(s) !== undefined && failedWith(s) !== undefined);
 
-/** What a caller does with a node that it has. */
+/** Restarts a drained node, as an external caller would. */
 function reboot(model: Model, node: string, version = model.node(node).version): void {
   Object.assign(model.node(node), { version, installed: version, running: true, silent: false });
 }
 
-describe.concurrent('a node is drained for its caller', () => {
-  it('R-ROLL-4: it is out of service until its caller brings it back', async () => {
+describe.concurrent('draining a node', () => {
+  it('R-ROLL-4: keeps the node out of service until the caller rejoins it', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     const state = await drained(run);
@@ -44,7 +44,7 @@ describe.concurrent('a node is drained for its caller', () => {
     expect(model.reports).toHaveLength(1);
   });
 
-  it('R-ROLL-7: a primary is moved first', async () => {
+  it('R-ROLL-7: switches over before draining a primary', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'a');
     const state = await drained(run);
@@ -55,7 +55,7 @@ describe.concurrent('a node is drained for its caller', () => {
     expect([model.primary?.id, model.node('a').routed]).toEqual(['b', true]);
   });
 
-  it("R-ROLL-7: a leader is moved by the system's own transfer", async () => {
+  it('R-ROLL-7: transfers leadership before draining a leader', async () => {
     const model = new Model('3.5.1', ['a', 'b', 'c'], { levels: true });
     const run = await harness.drain(model, 'a');
     await drained(run);
@@ -65,7 +65,7 @@ describe.concurrent('a node is drained for its caller', () => {
     expect(await run.result()).toMatchObject({ backups: [], leftUndone: [] });
   });
 
-  it('R-PLAN-2: refused where nobody would be left, or the others need it; nothing is changed', async () => {
+  it('R-PLAN-2: rejects an unsafe drain and changes nothing', async () => {
     const single = new Model('1.0', ['a']);
     const needed = new Model();
     needed.stopSafety.b = { verdict: 'hold', evidence: 'no quorum without b' };
@@ -87,7 +87,7 @@ describe.concurrent('a node is drained for its caller', () => {
     }
   });
 
-  it('R-SAGA-2: no other run begins meanwhile, nor a drain beside another run', async () => {
+  it('R-SAGA-2: excludes other runs and drains on the cluster', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     await drained(run);
@@ -98,9 +98,9 @@ describe.concurrent('a node is drained for its caller', () => {
   });
 
   it.each([
-    ['work in flight that does not end', { oldestTransactionMs: 60_000 }, 'in-flight-finished'],
-    ['lag that stays', { lag: 5 }, 'lag-zero'],
-  ])('R-ROLL-4: %s gives it its clients back, with the reason', async (_, trouble, gate) => {
+    ['a long-running transaction', { oldestTransactionMs: 60_000 }, 'in-flight-finished'],
+    ['persistent lag', { lag: 5 }, 'lag-zero'],
+  ])('R-ROLL-4: restores routing and reports %s', async (_, trouble, gate) => {
     const model = new Model();
     Object.assign(model.node('b'), trouble);
     const run = await harness.drain(model, 'b', { timeouts: { drain: '300ms' } });
@@ -114,7 +114,7 @@ describe.concurrent('a node is drained for its caller', () => {
     expect(state).toMatchObject({ borrowed: [], leftUndone: [] });
   });
 
-  it('R-ROLL-7: a switchover that fails leaves the primary where it was, with its clients', async () => {
+  it('R-ROLL-7: keeps the primary in service if the switchover fails', async () => {
     const model = new Model();
     model.stuckCandidates = true;
     const run = await harness.drain(model, 'a', { timeouts: { switchover: '300ms' } });
@@ -124,7 +124,7 @@ describe.concurrent('a node is drained for its caller', () => {
     expect(state.switchovers).toMatchObject([{ result: 'restored' }]);
   });
 
-  it('a node that others have taken out of routing before is left so', async () => {
+  it('does not restore routing to a node that was already drained externally', async () => {
     const model = new Model();
     model.node('b').routed = false;
     const run = await harness.drain(model, 'b');
@@ -135,7 +135,7 @@ describe.concurrent('a node is drained for its caller', () => {
     expect(model.node('b').routed).toBe(false);
   });
 
-  it('R-SAGA-1: every reply that is lost leaves no effect undone or done twice', async () => {
+  it('R-SAGA-1: performs each operation once although every reply is lost', async () => {
     const model = new Model();
     const told = new Set<string>();
     model.afterEffect = (e) => {
@@ -151,8 +151,8 @@ describe.concurrent('a node is drained for its caller', () => {
   });
 });
 
-describe.concurrent('a caller brings its node back', () => {
-  it('R-SAGA-3: not before it is drained, and not another one', async () => {
+describe.concurrent('rejoining a drained node', () => {
+  it('R-SAGA-3: rejects a request before the drain finishes or for another node', async () => {
     const model = new Model();
     model.node('b').oldestTransactionMs = 60_000;
     const run = await harness.drain(model, 'b');
@@ -167,7 +167,7 @@ describe.concurrent('a caller brings its node back', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-ROLL-6: not as long as it is behind or down; asked twice it comes back once', async () => {
+  it('R-ROLL-6: fails while the node is down or lagging, and ignores a duplicate request', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     await drained(run);
@@ -198,7 +198,7 @@ describe.concurrent('a caller brings its node back', () => {
     ]);
   });
 
-  it('R-ROLL-8: not as a second primary', async () => {
+  it('R-ROLL-8: fails if the node is a second primary', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     await drained(run);
@@ -211,7 +211,7 @@ describe.concurrent('a caller brings its node back', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-ROLL-6: one to which nothing is replicated is out still', async () => {
+  it('R-ROLL-6: fails if the canary write does not reach the node', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     await drained(run);
@@ -223,9 +223,9 @@ describe.concurrent('a caller brings its node back', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('one that does not hold once it has its clients back loses them again', async () => {
+  it('drains the node again if it falls out of sync after routing is restored', async () => {
     const model = new Model();
-    const run = await harness.drain(model, 'b', { timeouts: { ...patientOnes, gate: '200ms' } });
+    const run = await harness.drain(model, 'b', { timeouts: { ...longTimeouts, gate: '200ms' } });
     await drained(run);
     model.afterEffect = (e) => {
       if (e === 'restore b') model.node('b').inSync = false;
@@ -242,7 +242,7 @@ describe.concurrent('a caller brings its node back', () => {
     expect(model.node('b').routed).toBe(true);
   });
 
-  it('R-PLAN-2: what an accepted window needs is borrowed for as long as it is out', async () => {
+  it('R-PLAN-2: keeps the override for an acknowledged risk while the node is drained', async () => {
     const model = new Model();
     model.settings.set('a/standbys', 'ANY 1');
     const borrow = [{ node: 'a', setting: 'standbys', value: '' }];
@@ -268,7 +268,7 @@ describe.concurrent('a caller brings its node back', () => {
     expect(model.settings.get('a/standbys')).toBe('');
   });
 
-  it('R-SAGA-5: never: an abort ends the run and says how the node is left', async () => {
+  it('R-SAGA-5: an abort reports the node that is left out of service', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     await drained(run);
@@ -282,7 +282,7 @@ describe.concurrent('a caller brings its node back', () => {
     expect(model.scratch).toBe(false);
   });
 
-  it('R-SAGA-5: an abort finds a node that has its clients back as it is', async () => {
+  it('R-SAGA-5: an abort keeps the node in service if routing is already restored', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     await drained(run);
@@ -298,7 +298,7 @@ describe.concurrent('a caller brings its node back', () => {
     expect(model.node('b').routed).toBe(true);
   });
 
-  it('R-SAGA-3: a pause does not keep a node that is back from its clients', async () => {
+  it('R-SAGA-3: a pause does not delay the rejoin', async () => {
     const model = new Model();
     const run = await harness.drain(model, 'b');
     await drained(run);
@@ -308,4 +308,4 @@ describe.concurrent('a caller brings its node back', () => {
   });
 });
 
-const patientOnes = { drain: '1m', rejoin: '1m', start: '1m', switchover: '1m' };
+const longTimeouts = { drain: '1m', rejoin: '1m', start: '1m', switchover: '1m' };

@@ -16,7 +16,7 @@ const train = { owner: 'train spring', reason: 'a write was lost on billing' };
 const ann = { by: 'ann', reason: 'lunch' };
 const isPaused = (state: RunState): boolean => state.status.kind === 'paused';
 
-/** Paused by each of these while `b` is replaced. */
+/** Starts an upgrade, and sends a pause with each input while `b` is being upgraded. */
 async function pausedBy(model: Model, ...inputs: object[]): Promise<TestRun> {
   model.onEffect = async (effect) => {
     if (effect !== 'stop b') return;
@@ -28,8 +28,8 @@ async function pausedBy(model: Model, ...inputs: object[]): Promise<TestRun> {
   return run;
 }
 
-describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
-  it('failure 6: a person pauses, the train halts and is resumed: the run stays paused', async () => {
+describe.concurrent('R-TRAIN-2: pause ownership', () => {
+  it("failure 6: an operator's pause remains after the train resumes", async () => {
     const model = new Model();
     const run = await pausedBy(model, ann, train);
     expect(markdown(await run.status())).toContain(
@@ -45,14 +45,14 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('the status of a run that only an owner has paused says that a resume of the run overrules it', async () => {
+  it("the status explains that resuming the run overrides an owner's pause", async () => {
     const run = await pausedBy(new Model(), train);
     expect(markdown(await run.status())).toContain('only this run');
     await run.update('resume', train);
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it("a person's resume lifts all, and says whose they were", async () => {
+  it("an operator's resume lifts all pauses and names their owners", async () => {
     const run = await pausedBy(new Model(), train, { owner: 'train autumn' }, ann);
     await expect(run.update('pause', { by: 'bob' })).rejects.toThrow();
     const whose = 'train spring (a write was lost on billing) and train autumn and ann (lunch)';
@@ -65,7 +65,7 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     expect(end.decisions.at(-1)).toMatchObject({ by: 'bob', note: expect.stringContaining(whose) as string });
   });
 
-  it('an owner may say the same again, and lifts no pause of another', async () => {
+  it("an owner's requests are idempotent and do not lift another owner's pause", async () => {
     const run = await pausedBy(new Model(), train, train);
     expect(await run.update('resume', { owner: 'train autumn' })).toEqual({
       accepted: true,
@@ -81,7 +81,7 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('a request that comes after a later one of its owner changes nothing', async () => {
+  it('a request superseded by the same owner has no effect', async () => {
     const run = await pausedBy(new Model(), { ...train, token: 1 }, { owner: 'train autumn', token: 9 });
     await run.update('pause', { ...train, token: 3 });
     const calendars = { run: {}, cluster: { freezes: [{ from: '2020-01-01', to: '2020-01-02' }] } };
@@ -95,7 +95,7 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('holds no rollback', async () => {
+  it('a pause does not block a rollback', async () => {
     const model = new Model();
     const run = await pausedBy(model, train);
     await run.update('rollback', ann);
@@ -103,7 +103,7 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     expect(model.node('b').version).toBe('1.0');
   });
 
-  it('holds no repair: a node that a failure has left down is brought back first', async () => {
+  it('a pause takes effect only after a failed node is back in service', async () => {
     const model = new Model();
     model.dyingVersions.add('1.1');
     const run = await harness.start(model, { onFailure: 'wait', timeouts: { start: '2s' } });
@@ -118,7 +118,7 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     await run.result();
   });
 
-  it('pass continue-as-new and the stages of a pipeline', async () => {
+  it('pauses persist across continue-as-new and pipeline stages', async () => {
     const forgetful = await createForgetfulHarness();
     const model = new Model();
     const run = await forgetful.pipe(model, ['1.1', '1.2'], {
@@ -135,7 +135,7 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     await forgetful.close();
   });
 
-  it("a stored state that says only that it is paused has a person's pause", async () => {
+  it("a stored paused state without owners counts as an operator's pause", async () => {
     const first = await pausedBy(new Model(), ann);
     const stored = { ...(await first.status()), pauses: undefined };
     await first.update('abort');
@@ -148,7 +148,7 @@ describe.concurrent('R-TRAIN-2: pauses that have an owner', () => {
     await run.result();
   });
 
-  it('signals that are malformed are recorded without effect', async () => {
+  it('malformed signals are recorded and have no effect', async () => {
     const run = await pausedBy(new Model(), ann);
     const window = { from: '10:00', to: '11:00', timezone: 'UTC' };
     const odd = [

@@ -17,8 +17,8 @@ const versionsOf = ({ clusters }: MigrationModel) => ({
 });
 const back = { pipeline: { onFailure: 'rollback' }, migration: { onFailure: 'rollback' } };
 
-/** The row of B by which the second comparison of the migration finds a difference. */
-function spoilt(): MigrationModel {
+/** Returns a model whose schema comparison fails. */
+function withSchemaDifference(): MigrationModel {
   const model = new MigrationModel();
   model.definitions = ['table orders: column note is missing on the destination'];
   return model;
@@ -28,7 +28,7 @@ const inStage = (run: TestRun, stage: number) =>
   run.until(`stage ${stage + 1} runs`, (s) => s.pipeline?.stage === stage && s.plan !== undefined);
 
 describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
-  it('upgrades the source, migrates, then upgrades the destination: each a chapter with a proof of its own', async () => {
+  it('upgrades the source, migrates and upgrades the target, verifying each stage separately', async () => {
     const model = new MigrationModel();
     const run = await harness.pipe(model, ['17.11', 'B', '18.5']);
     const state = await run.result();
@@ -51,8 +51,8 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     expect(model.copies.source.open).toBe(false);
   });
 
-  it('a failure of the migration goes back to the version before the upgrade, when the spec says so', async () => {
-    const model = spoilt();
+  it('undoes the earlier upgrade if the migration fails with onFailure: rollback', async () => {
+    const model = withSchemaDifference();
     const state = await (await harness.pipe(model, ['17.11', 'B'], back)).result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(model.untouched).toBe(true);
@@ -67,8 +67,8 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     expect(state.chapters?.[1]?.cause?.code).toBe('COPIES_DIFFER');
   });
 
-  it('stay: the migration goes back alone, and the source keeps the version of the upgrade', async () => {
-    const model = spoilt();
+  it('rolls back only the migration with onFailure: stay', async () => {
+    const model = withSchemaDifference();
     const state = await (await harness.pipe(model, ['17.11', 'B'], { migration: back.migration })).result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(model.untouched).toBe(true);
@@ -76,7 +76,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     expect(state.pipeline?.stages.map((s) => s.outcome)).toEqual(['completed', 'rolled-back']);
   });
 
-  it('a migration that is refused when its turn comes has changed nothing: the stages before it are undone', async () => {
+  it("undoes the earlier stages if the migration's plan is refused", async () => {
     const model = new MigrationModel();
     const run = await harness.pipe(model, ['17.11', 'B'], {
       ...back,
@@ -93,7 +93,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     expect(model.untouched).toBe(true);
   });
 
-  it('a stage after an accepted migration goes back alone: what came before cannot be undone', async () => {
+  it('does not roll back past a finalized migration', async () => {
     const model = new MigrationModel();
     model.clusters.destination.dyingVersions.add('18.5');
     const run = await harness.pipe(model, ['17.11', 'B', '18.5'], {
@@ -111,7 +111,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     });
   });
 
-  it('R-MIG-2: a rollback of the operator cuts back first, the next one discards, and then the upgrade is undone', async () => {
+  it('R-MIG-2: fails back on the first rollback, then discards and downgrades on the second', async () => {
     const model = new MigrationModel();
     const run = await harness.pipe(model, ['17.11', 'B'], {
       ...back,
@@ -130,7 +130,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     expect(versionsOf(model).source).toEqual(['17.10', '17.10']);
   });
 
-  it('R-SAGA-3: a pause that came in the last step of a stage holds before the next one', async () => {
+  it("R-SAGA-3: applies a pause from a stage's last step before the next stage", async () => {
     const model = new MigrationModel();
     const run = await harness.pipe(model, ['17.11', 'B'], { upgrade: { approvals: { before: ['finish'] } } });
     const waiting = await run.until('the upgrade waits', (s) => waitsFor(s)?.step === 'finish');
@@ -143,14 +143,14 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-SAGA-3: a rollback that came in the last step of a stage undoes that stage', async () => {
+  it('R-SAGA-3: undoes a stage if a rollback arrives in its last step', async () => {
     const model = new MigrationModel();
     let asking: Promise<unknown> | undefined;
     const run = await harness.pipe(model, ['17.11', 'B'], {
       upgrade: { approvals: { before: ['finish'] } },
     });
     const waiting = await run.until('the upgrade waits', (s) => waitsFor(s)?.step === 'finish');
-    // Both are in the history before the workflow goes on.
+    // Both signals enter the history before the workflow continues.
     await Promise.all([
       run.handle.signal('approve', { step: 'finish', planHash: waiting.plan?.hash, by: 'ann' }),
       (asking = run.handle.signal('rollback', { by: 'ann' })),

@@ -13,7 +13,7 @@ const versions = (model: Model): string[] => model.nodes.map((n) => n.version);
 const installs = (model: Model): string[] => model.effects.filter((e) => e.startsWith('install '));
 
 describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run', () => {
-  it('each stage plans anew, and has a report of its own', async () => {
+  it('creates a separate plan and report for each stage', async () => {
     const model = new Model();
     const state = await (await harness.pipe(model, ['1.1', '1.2'])).result();
     expect(failedWith(state)).toBeUndefined();
@@ -27,14 +27,14 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
     expect(new Set(model.reports.map((r) => r.run.id)).size).toBe(2);
   });
 
-  it('a stage whose target every node has is passed over', async () => {
+  it('skips a stage if every node is already on its target version', async () => {
     const model = new Model('1.1');
     const state = await (await harness.pipe(model, ['1.1', '1.2'])).result();
     expect(outcomeOf(state)).toBe('completed');
     expect(installs(model)).toHaveLength(3);
   });
 
-  it('stay: a stage that goes back leaves the cluster where the stages before have brought it', async () => {
+  it('keeps the earlier stages with onFailure: stay', async () => {
     const model = new Model();
     model.dyingVersions.add('1.2');
     const run = await harness.pipe(model, ['1.1', '1.2'], { upgrade: { onFailure: 'rollback' } });
@@ -44,7 +44,7 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
     expect(state.pipeline?.stages.map((s) => s.outcome)).toEqual(['completed', 'rolled-back']);
   });
 
-  it('rollback: the stages before it are undone as well, newest first', async () => {
+  it('undoes the earlier stages in reverse order with onFailure: rollback', async () => {
     const model = new Model();
     model.dyingVersions.add('1.2');
     const run = await harness.pipe(model, ['1.1', '1.2'], {
@@ -59,7 +59,7 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
     expect([model.scratch, model.probing]).toEqual([false, false]);
   });
 
-  it('the operator steers the stage in progress; an abort ends the pipeline there', async () => {
+  it('applies controls to the current stage, and ends the pipeline on abort', async () => {
     const model = new Model();
     const run = await harness.pipe(model, ['1.1', '1.2'], { upgrade: { approvals: { before: ['start'] } } });
     const first = await run.until('the first stage waits', (s) => waitsFor(s)?.step === 'prepare');
@@ -71,7 +71,7 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
     expect(versions(model)).toEqual(['1.1', '1.1', '1.1']);
   });
 
-  it('R-PLAN-1: a plan of the stages that is not the expected one changes nothing', async () => {
+  it('R-PLAN-1: changes nothing if the plan differs from the expected plan', async () => {
     const model = new Model();
     const state = await (await harness.pipe(model, ['1.1', '1.2'], { expectPlan: 'somethingelse' })).result();
     expect(outcomeOf(state)).toBe('failed');

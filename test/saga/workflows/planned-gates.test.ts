@@ -12,32 +12,32 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** Activities that stand for a verdict without returning one. */
-const standFor: Partial<Record<keyof Activities, GateName>> = {
+/** The activities that evaluate a gate without returning a verdict. */
+const implicitGates: Partial<Record<keyof Activities, GateName>> = {
   saveBackup: 'backup-verified',
   findObstacles: 'no-obstacles',
   hashRanges: 'copies-equal',
 };
 
-/** Looks that nothing waits for have a shorter time than anything else, s. */
-const glanceSeconds = 120;
+/** Background checks do not block a step. Their shorter timeout identifies them in the history. */
+const backgroundTimeoutSeconds = 120;
 
-/** Step → every gate that it has asked, read from the history of the run. */
-async function askedBy(run: TestRun, state: RunState): Promise<Record<string, GateName[]>> {
+/** Returns the gates that each step evaluated, according to the workflow history. */
+async function gatesByStep(run: TestRun, state: RunState): Promise<Record<string, GateName[]>> {
   const { events } = await harness.client.workflow.getHandle(run.handle.workflowId).fetchHistory();
-  const asked: Record<string, Set<GateName>> = Object.fromEntries(
+  const evaluated: Record<string, Set<GateName>> = Object.fromEntries(
     state.steps.map((s) => [s.id, new Set<GateName>()]),
   );
   const steps = new Map<string, Set<GateName> | undefined>();
   for (const event of events ?? []) {
     const scheduled = event.activityTaskScheduledEventAttributes;
     const completed = event.activityTaskCompletedEventAttributes;
-    if (scheduled && Number(scheduled.startToCloseTimeout?.seconds) !== glanceSeconds) {
+    if (scheduled && Number(scheduled.startToCloseTimeout?.seconds) !== backgroundTimeoutSeconds) {
       const at = Number(event.eventTime?.seconds) * 1000 + (event.eventTime?.nanos ?? 0) / 1e6;
       const step = state.steps.findLast((s) => Date.parse(s.startedAt) <= at);
-      const names = step && asked[step.id];
+      const names = step && evaluated[step.id];
       steps.set(String(event.eventId), names);
-      const name = standFor[scheduled.activityType?.name as keyof Activities];
+      const name = implicitGates[scheduled.activityType?.name as keyof Activities];
       if (name !== undefined) names?.add(name);
     }
     if (completed) {
@@ -47,10 +47,10 @@ async function askedBy(run: TestRun, state: RunState): Promise<Record<string, Ga
       for (const { name } of verdictsIn(result)) names?.add(name);
     }
   }
-  return Object.fromEntries(Object.entries(asked).map(([id, names]) => [id, [...names].sort()]));
+  return Object.fromEntries(Object.entries(evaluated).map(([id, names]) => [id, [...names].sort()]));
 }
 
-/** Of one verdict, or of a wait for many. */
+/** Extracts the gate verdicts from an activity result. */
 function verdictsIn(result: unknown): readonly Pick<GateVerdict, 'name'>[] {
   if (typeof result !== 'object' || result === null) return [];
   if ('fenced' in result) return [{ name: 'candidate-at-fence' }];
@@ -70,16 +70,18 @@ const runs: Record<string, () => Promise<TestRun>> = {
   'a migration': () => harness.migrate(new MigrationModel()),
 };
 
-describe('R-PLAN-1: the plan names exactly the gates that its steps ask for', () => {
+describe('R-PLAN-1: the plan lists exactly the gates that its steps evaluate', () => {
   it.concurrent.each(Object.entries(runs))('%s', async (_name, start) => {
     const run = await start();
     const state = await run.result();
     expect(state.status).toMatchObject({ kind: 'ended', outcome: 'completed' });
     const planned = Object.fromEntries((state.plan?.steps ?? []).map((s) => [s.id, [...s.gates].sort()]));
     expect(Object.keys(planned).length).toBeGreaterThan(3);
-    const asked = await askedBy(run, state);
-    // A step that asks for nothing is on one side only: the plan is made before, the end comes after the last step.
-    const none = Object.fromEntries([...Object.keys(planned), ...Object.keys(asked)].map((id) => [id, []]));
-    expect({ ...none, ...asked }).toEqual({ ...none, ...planned });
+    const evaluated = await gatesByStep(run, state);
+    // A step without gates can appear in only the plan or only the history.
+    const none = Object.fromEntries(
+      [...Object.keys(planned), ...Object.keys(evaluated)].map((id) => [id, []]),
+    );
+    expect({ ...none, ...evaluated }).toEqual({ ...none, ...planned });
   });
 });

@@ -17,7 +17,10 @@ afterAll(() => harness.close());
 const since = '2026-01-01T00:00:00.000Z';
 const statusOf = (state: RunState): string => JSON.stringify(viewOf(state, since));
 
-/** Adding b costs the quorum. @param isRemovable whether b can be removed again, which restores the quorum */
+/**
+ * Returns a model that loses its quorum when `b` is added.
+ * @param isRemovable whether `b` can be removed again, which restores the quorum
+ */
 function losingQuorum(isRemovable: boolean): Model {
   const model = withoutData(new Model(), ['b', 'c']);
   model.onEffect = (effect) => {

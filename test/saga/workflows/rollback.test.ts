@@ -15,7 +15,7 @@ afterAll(() => harness.close());
 
 const versions = (model: Model): string[] => model.nodes.map((n) => n.version);
 
-describe.concurrent('R-SAGA-5: rolling back is the same code with the former version', () => {
+describe.concurrent('R-SAGA-5: rolling back an upgrade', () => {
   it.each([
     'drain b',
     'stop b',
@@ -26,7 +26,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     'promote b',
     'install a 1.1',
     'start a 1.1',
-  ])('the operator says rollback during: %s', async (moment) => {
+  ])('rolls back on request during %s', async (moment) => {
     const model = new Model();
     let asked = false;
     model.onEffect = async (e) => {
@@ -41,11 +41,11 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(versions(model)).toEqual(['1.0', '1.0', '1.0']);
     expect(state.borrowed).toEqual([]);
     expect(model.nodes.every((n) => n.routed && n.running)).toBe(true);
-    // Who was primary before is primary again, through switchovers alone.
+    // The original primary is the primary again.
     expect(model.primary?.id).toBe('a');
   });
 
-  it('onFailure rollback: a target that starts and dies', async () => {
+  it('rolls back with onFailure: rollback if the target version crashes on startup', async () => {
     const model = new Model();
     model.dyingVersions.add('1.1');
     const state = await (await harness.start(model, { onFailure: 'rollback' })).result();
@@ -54,13 +54,13 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(model.effects).not.toContain('drain c');
   });
 
-  it('onFailure wait: retry after the cause is gone', async () => {
+  it('completes on retry with onFailure: wait after the cause is fixed', async () => {
     const model = new Model();
     model.dyingVersions.add('1.1');
     const run = await harness.start(model);
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
     expect(failedWith(blocked)).toMatchObject({ code: 'HOST_START_FAILED', node: 'b' });
-    // A broken node stays out of routing, and the ledger says so.
+    // The failed node stays drained, which the ledger records.
     expect(blocked.borrowed.map((l) => l.id)).toContain('routing/b');
     model.dyingVersions.clear();
     await run.update('retry');
@@ -68,7 +68,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(model.effects.filter((e) => e === 'stop b')).toHaveLength(1);
   });
 
-  it('a rollback that fails for good lists what is left and says how to go on', async () => {
+  it('lists the remaining work if the rollback fails permanently', async () => {
     const model = new Model();
     model.onEffect = (e) => {
       if (e === 'stop c') {
@@ -143,7 +143,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(outcomeOf(await run.result())).toBe(outcome);
   });
 
-  it('R-ROLL-7: a switchover without a candidate at the fence restores both sides', async () => {
+  it('R-ROLL-7: reverts a switchover if no candidate reaches the fence position', async () => {
     const model = new Model();
     model.stuckCandidates = true;
     const run = await harness.start(model, { timeouts: { gate: '2s', switchover: '500ms' } });
@@ -157,7 +157,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-ROLL-7: a switchover that takes longer than its time is taken back before anything is promoted', async () => {
+  it('R-ROLL-7: reverts a switchover that times out before the promotion', async () => {
     const model = new Model();
     let slow = true;
     model.onEffect = async (e) => {
@@ -192,7 +192,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-TRUTH-2: as long as nobody takes writes the run goes on trying, asks nobody, and says why', async () => {
+  it('R-TRUTH-2: retries automatically and reports the cause while there is no primary', async () => {
     const model = new Model();
     model.stuckCandidates = true;
     let broken = true;
@@ -219,7 +219,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
   });
 
   it.each(['retried', 'rolled back'])(
-    'R-TRUTH-2: that nobody took writes for a while is no failure of a run that went well: it is %s',
+    'R-TRUTH-2: a temporary loss of the primary does not fail a run that is %s',
     async (how) => {
       const model = new Model();
       let dies = true;
@@ -238,7 +238,7 @@ describe.concurrent('R-SAGA-5: rolling back is the same code with the former ver
     },
   );
 
-  it('R-SAGA-5: a compensation that fails is listed with what undoes it, and the rest still runs', async () => {
+  it('R-SAGA-5: reports a failed undo action with its command, and runs the others', async () => {
     const model = new Model();
     model.onEffect = (e) => {
       if (e === 'drop scratch') throw new Error('disk full');

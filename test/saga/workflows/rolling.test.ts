@@ -10,11 +10,11 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-/** Effects on nodes, without our own objects. */
+/** Returns the recorded operations, except those on test data and the probe. */
 const onNodes = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 
 describe.concurrent('a rolling upgrade', () => {
-  it('R-ROLL-1: takes replicas first, one at a time, switches over, and replaces the old primary last', async () => {
+  it('R-ROLL-1: upgrades replicas one at a time, switches over, and upgrades the old primary last', async () => {
     const model = new Model();
     const run = await harness.start(model);
     const state = await run.result();
@@ -47,7 +47,7 @@ describe.concurrent('a rolling upgrade', () => {
     ]);
   });
 
-  it('R-ROLL-1: takes replicas that stand aside after the others, and promotes none of them', async () => {
+  it('R-ROLL-1: upgrades cascading and delayed replicas after the others and never promotes them', async () => {
     const model = new Model('1.0', ['a', 'b', 'c', 'd']);
     Object.assign(model.node('b'), {
       upstream: 'c',
@@ -69,7 +69,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(state.plan?.notes.join()).toContain('d applies with a delay of 1h');
   });
 
-  it('R-PROOF-1: leaves nothing borrowed, and a report', async () => {
+  it('R-PROOF-1: restores all temporary overrides and writes a report', async () => {
     const model = new Model();
     const state = await (await harness.start(model)).result();
     expect(state.borrowed).toEqual([]);
@@ -82,7 +82,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(state.nodes.every((n) => n.status === 'complete')).toBe(true);
   });
 
-  it('R-PLAN-2, R-ROLL-7: what a switchover needs is tried by the plan, and again before the primary is fenced', async () => {
+  it('R-PLAN-2, R-ROLL-7: runs switchover preflight checks when planning and before fencing', async () => {
     const model = new Model();
     const refusal: RehearsalObstacle = {
       code: 'REPLICATION_LOGIN',
@@ -94,11 +94,11 @@ describe.concurrent('a rolling upgrade', () => {
     expect(failedWith(refused)?.message).toContain('a cannot log in on b');
     expect(model.effects).toEqual([]);
 
-    // Changed while the run goes on. What can be accepted by name ends no run that has begun.
+    // The blocker now appears during the run. A risk that can be acknowledged does not stop a started run.
     const asked: string[] = [];
     let isBroken = true;
-    model.rehearsal = (heirs) => {
-      asked.push(heirs.join());
+    model.rehearsal = (candidates) => {
+      asked.push(candidates.join());
       return asked.length === 1 ? [] : [isBroken ? refusal : { ...refusal, acceptAs: 'untried' }];
     };
     const run = await harness.start(model);
@@ -109,11 +109,11 @@ describe.concurrent('a rolling upgrade', () => {
     isBroken = false;
     await run.update('retry');
     expect(outcomeOf(await run.result())).toBe('completed');
-    // The plan, twice what fails, and the retry.
+    // The check runs once for the plan, twice for the failure, and once for the retry.
     expect(asked).toEqual(['a,b,c', 'b,c', 'b,c', 'b,c']);
   });
 
-  it('R-PLAN-4: what a run will do to a node is tried by the plan, and again before the node is taken out', async () => {
+  it('R-PLAN-4: runs node preflight checks when planning and before draining', async () => {
     const model = new Model();
     const refusal = { code: 'NO_START', message: 'c would not start again', remedy: 'Mend its settings.' };
     model.nodeRehearsal = () => [refusal];
@@ -132,14 +132,14 @@ describe.concurrent('a rolling upgrade', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-PLAN-3: a cluster on the target is left alone', async () => {
+  it('R-PLAN-3: does nothing if the cluster is already on the target version', async () => {
     const model = new Model('1.1');
     const state = await (await harness.start(model)).result();
     expect(outcomeOf(state)).toBe('completed');
     expect(model.effects).toEqual([]);
   });
 
-  it('R-PLAN-3: a node on the target is left alone, and no switchover is made for a primary on it', async () => {
+  it('R-PLAN-3: skips the primary and the switchover if the primary is on the target version', async () => {
     const model = new Model();
     model.node('a').version = model.node('a').installed = '1.1';
     const state = await (await harness.start(model)).result();
@@ -148,7 +148,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(onNodes(model).filter((e) => e.endsWith(' a') || e.includes(' a '))).toEqual([]);
   });
 
-  it('R-PLAN-1: a plan that is not the expected one changes nothing', async () => {
+  it('R-PLAN-1: changes nothing if the plan differs from the expected plan', async () => {
     const model = new Model();
     const state = await (await harness.start(model, {}, { expectPlan: 'somethingelse' })).result();
     expect(outcomeOf(state)).toBe('failed');
@@ -160,7 +160,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(failedWith(refused)?.remedy).toMatch(/^Make some\./);
   });
 
-  it('R-SAGA-1: what a terminated run has left in the middle of a switchover is brought to order first', async () => {
+  it('R-SAGA-1: first repairs a switchover that a terminated run left unfinished', async () => {
     const model = new Model();
     const fenced = model.node('a');
     fenced.running = false;
@@ -171,7 +171,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(state.borrowed).toEqual([]);
   });
 
-  it('R-SAGA-1: so is a replica that it was about to replace', async () => {
+  it('R-SAGA-1: first restores a replica that a terminated run left stopped', async () => {
     const model = new Model();
     Object.assign(model.node('b'), { running: false, ours: true, routed: false });
     const state = await (await harness.start(model)).result();
@@ -179,7 +179,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(onNodes(model).slice(0, 2)).toEqual(['rejoin b a', 'restore b']);
   });
 
-  it('R-SAGA-1: so is a fenced primary that others have started: all answer, and nobody takes writes', async () => {
+  it('R-SAGA-1: first restores a fenced primary that was started externally as a replica', async () => {
     const model = new Model();
     const guard = { runId: 'terminated', was: 'primary', at: new Date().toISOString() } as const;
     Object.assign(model.node('a'), { role: 'replica', guard });
@@ -188,7 +188,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(onNodes(model)[0]).toBe('resume a');
   });
 
-  it('R-PLAN-2: nodes that others have stopped are theirs to start, and a wrong version is refused first', async () => {
+  it('R-PLAN-2: starts no externally stopped node, and repairs nothing if the version is invalid', async () => {
     const stopped = new Model();
     stopped.node('a').running = false;
     const refused = await (await harness.start(stopped)).result();
@@ -201,7 +201,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect([...stopped.effects, ...cutOff.effects]).toEqual([]);
   });
 
-  it('R-PLAN-2: a refused plan changes nothing', async () => {
+  it('R-PLAN-2: changes nothing if the plan is refused', async () => {
     const model = new Model('1.0', ['a']);
     const state = await (await harness.start(model)).result();
     expect(outcomeOf(state)).toBe('failed');
@@ -209,11 +209,11 @@ describe.concurrent('a rolling upgrade', () => {
     expect(model.effects).toEqual([]);
   });
 
-  it('R-ROLL-8: a primary that was moved by others in mid-run is noticed, and there is no second switchover', async () => {
+  it('R-ROLL-8: detects an external switchover and does not perform another', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['switchover'] } });
     await run.until('waits', (s) => waitsFor(s) !== undefined);
-    // Somebody switches over by the book while the run waits: b becomes primary, a follows it.
+    // An operator switches over to b while the run waits.
     model.node('a').role = 'replica';
     model.node('a').upstream = model.node('c').upstream = 'b';
     model.node('b').role = 'primary';
@@ -226,7 +226,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(model.epoch).toBe(2);
   });
 
-  it('R-ROLL-8: a primary that others move while its switchover is prepared is no failure', async () => {
+  it('R-ROLL-8: tolerates an external switchover while preparing its own', async () => {
     const model = new Model();
     model.onCanary = (from) => {
       if (from !== 'a' || model.node('c').version !== '1.1' || model.epoch > 1) return;
@@ -241,7 +241,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(model.effects.filter((e) => /fence|promote/.test(e))).toEqual([]);
   });
 
-  it('R-ROLL-8: a replica that comes back while others move the primary is pointed to the new one', async () => {
+  it('R-ROLL-8: repoints a replica that restarts during an external switchover', async () => {
     const model = new Model();
     model.afterEffect = (e) => {
       if (e !== 'start b 1.1') return;
@@ -254,7 +254,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(model.effects).toContain('rejoin b c');
   });
 
-  it('R-SAGA-1: a promotion that happened, although nobody learned of it, is gone on from', async () => {
+  it('R-SAGA-1: continues after a promotion whose reply was lost', async () => {
     const model = new Model();
     let told = 0;
     model.onEffect = (e) => {
@@ -266,20 +266,20 @@ describe.concurrent('a rolling upgrade', () => {
     };
     const state = await (await harness.start(model)).result();
     expect(outcomeOf(state)).toBe('completed');
-    // Another primary was there: the old one was not let write again, and nobody was pointed back to it.
+    // Because b is already the primary, the run must not resume a or repoint replicas to it.
     expect(model.effects.filter((e) => /^resume|^rejoin/.test(e))).toEqual(['rejoin a b']);
     expect(state.switchovers).toHaveLength(1);
     expect(state.switchovers[0]).toMatchObject({ from: 'a', to: 'b', result: 'done', epochAfter: 2 });
-    // When it was noticed is not when it was.
+    // The actual time of the promotion is unknown.
     expect(state.switchovers[0]?.promotedAt).toBeUndefined();
     expect(model.effects.filter((e) => e === 'fence a')).toHaveLength(1);
     expect(model.epoch).toBe(2);
   });
 
-  it('R-SAGA-3: as long as no node takes writes it goes on trying, and an abort ends that', async () => {
+  it('R-SAGA-3: retries while there is no primary, until aborted', async () => {
     const model = new Model();
     model.afterEffect = (e) => {
-      // It dies by itself: that is for others to mend.
+      // The primary crashes. The run did not stop it, so an operator must recover it.
       if (e === 'restore b') [model.node('a').running, model.node('a').killed] = [false, true];
     };
     const run = await harness.start(model);
@@ -291,9 +291,9 @@ describe.concurrent('a rolling upgrade', () => {
     expect(ended.leftUndone.map((l) => l.error).join()).toContain('NO_PRIMARY');
   });
 
-  it('R-SAFE-4: a node that the others need by now is not stopped', async () => {
+  it('R-SAFE-4: does not stop a node that has become necessary for commits', async () => {
     const model = new Model();
-    // Another replica is lost between the gates and the stop.
+    // Another replica fails between the gate checks and the stop.
     model.afterEffect = (e) => {
       if (e === 'drain b') model.stopSafety.b = { verdict: 'hold', evidence: 'a commit needs it' };
     };
@@ -310,7 +310,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-SAFE-4: a node that the others need for a moment is stopped after it', async () => {
+  it('R-SAFE-4: waits to stop a node that is briefly necessary for commits', async () => {
     const model = new Model();
     let isNeeded = true;
     model.afterEffect = (e) => {
@@ -324,7 +324,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(state.timeline.filter((e) => e.kind === 'failure')).toEqual([]);
   });
 
-  it('R-SAFE-4: a node that holds other data by now is not stopped', async () => {
+  it('R-SAFE-4: does not stop a node whose data identity has changed', async () => {
     const model = new Model();
     model.onEffect = (e) => {
       if (e === 'drain b') model.node('b').identity = 'somebody-else';
@@ -337,7 +337,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(outcomeOf(await run.result())).toBe('aborted');
   });
 
-  it('R-PROOF-2: lost writes fail the run, loudly', async () => {
+  it('R-PROOF-2: fails if acknowledged writes are lost', async () => {
     const model = new Model();
     model.lost = 3;
     const state = await (await harness.start(model)).result();
@@ -345,7 +345,7 @@ describe.concurrent('a rolling upgrade', () => {
     expect(failedWith(state)?.code).toBe('WRITES_LOST');
   });
 
-  it('R-SAGA-2: a second run on the same cluster is refused by Temporal', async () => {
+  it('R-SAGA-2: Temporal rejects a second run on the same cluster', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['start'] } });
     await expect(harness.start(model)).rejects.toThrow(/already/i);

@@ -20,7 +20,7 @@ afterAll(() => harness.close());
 
 const ids = ['a', 'b', 'c', 'd', 'e', 'f'];
 const groups = ['s1', 's1', 's1', 's2', 's2', 's2'];
-/** `a` leads s1, and `d` leads s2. */
+/** Returns a model with two groups, whose primaries are `a` and `d`. */
 const sharded = (options: ConstructorParameters<typeof Model>[2] = {}, version = '1.0'): Model =>
   new Model(version, ids, { groups, transfers: true, ...options });
 const did = (model: Model, what: RegExp): string[] => model.effects.filter((e) => what.test(e));
@@ -35,7 +35,7 @@ function expectEnd(state: RunState, outcome = 'completed'): void {
 }
 
 describe.concurrent('R-OWN-3: an upgrade of several groups', () => {
-  it('takes one group to its end before the next', async () => {
+  it('finishes one group before starting the next', async () => {
     const model = sharded();
     expectEnd(await (await harness.start(model)).result());
     expect(did(model, /^(stop|transfer)/)).toEqual([
@@ -50,7 +50,7 @@ describe.concurrent('R-OWN-3: an upgrade of several groups', () => {
     ]);
   });
 
-  it('R-SAGA-5: a failure in the second takes the first back too, after the node that is down', async () => {
+  it('R-SAGA-5: rolls back both groups if the second fails, starting with the failed node', async () => {
     const model = sharded();
     model.afterEffect = (effect) => {
       if (effect === 'stop f') model.dyingVersions.add('1.1');
@@ -61,7 +61,7 @@ describe.concurrent('R-OWN-3: an upgrade of several groups', () => {
   });
 
   it.each([true, false])(
-    'restarts each node on request, and brings each primary home (transfer: %s)',
+    'restarts each node on request and restores the original primaries (transfer: %s)',
     async (transfers) => {
       const model = sharded({ transfers });
       const state = await (await harness.start(model, { restart: true })).result();
@@ -71,7 +71,7 @@ describe.concurrent('R-OWN-3: an upgrade of several groups', () => {
     },
   );
 
-  it('is refused by membership', async () => {
+  it('rejects the by-membership strategy', async () => {
     const model = sharded({ spares: ['g'] }, '3.5.1');
     const upgrade = { to: '3.5.2', strategy: 'by-membership', replacements: { d: 'g' } };
     const state = await (await harness.start(model, upgrade)).result();
@@ -79,7 +79,7 @@ describe.concurrent('R-OWN-3: an upgrade of several groups', () => {
     expect(model.effects).toEqual([]);
   });
 
-  it('is refused where its last node would change the feature level, and only there', async () => {
+  it('is rejected only if upgrading the last node would change the feature level', async () => {
     const model = sharded({ levels: true }, '3.5.1');
     expect(refusals(await (await harness.start(model, { to: '3.6.0' })).result())).toEqual([
       'SEVERAL_GROUPS',
@@ -97,7 +97,7 @@ describe.concurrent('R-OWN-3, R-SWITCH-1: a version switch of several groups', (
     };
   };
 
-  it('changes none while the gates of one hold', async () => {
+  it('switches no group while a gate blocks any group', async () => {
     const model = commanded();
     const run = await harness.switch(model, { timeouts: { gate: '200ms' } });
     const { plan } = await run.until('the approval', (s) => waitsFor(s) !== undefined);
@@ -113,7 +113,7 @@ describe.concurrent('R-OWN-3, R-SWITCH-1: a version switch of several groups', (
     expect(levels(model)).toBe('222222');
   });
 
-  it('takes the first back where the second refuses', async () => {
+  it('rolls back the first group if the second rejects the command', async () => {
     const model = commanded();
     refuseSecond(model);
     expectEnd(
@@ -123,7 +123,7 @@ describe.concurrent('R-OWN-3, R-SWITCH-1: a version switch of several groups', (
     expect(did(model, /^(raise|lower)/)).toEqual(['raise 2 s1', 'lower 1 s1']);
   });
 
-  it('tells of one switch for each group, also after a retry', async () => {
+  it('reports one switch per group, even after a retry', async () => {
     const model = commanded(false);
     refuseSecond(model);
     const run = await harness.switch(model, { approval: false });
@@ -139,7 +139,7 @@ describe.concurrent('R-OWN-3, R-SWITCH-1: a version switch of several groups', (
     ]);
   });
 
-  it('is finished by another run, where one has ended between two groups', async () => {
+  it('completes a switch that an earlier run applied to only one group', async () => {
     const model = commanded(false);
     model.commanded.ofGroup.set('s1', '2');
     const state = await (await harness.switch(model, { approval: false })).result();
@@ -149,8 +149,8 @@ describe.concurrent('R-OWN-3, R-SWITCH-1: a version switch of several groups', (
   });
 });
 
-describe.concurrent('R-OWN-3: the other kinds of run on several groups', () => {
-  it('a drain moves the primary of its own group alone', async () => {
+describe.concurrent('R-OWN-3: other kinds of run on several groups', () => {
+  it("a drain switches over only the node's own group", async () => {
     const model = sharded();
     const run = await harness.drain(model, 'd');
     await run.until('drained', (s) => drainedIn(s) === 'd');
@@ -159,7 +159,7 @@ describe.concurrent('R-OWN-3: the other kinds of run on several groups', () => {
     expect(did(model, / [a-f]/)).toEqual(['transfer d e', 'drain d', 'restore d']);
   });
 
-  it('R-MIG-6: a change of storage reaches every node, and brings each primary home', async () => {
+  it('R-MIG-6: a storage change converts every node and restores the original primaries', async () => {
     const model = sharded();
     expectEnd(await (await harness.changeStorage(model)).result());
     expect(ids.map((id) => storageAt(model, id))).toEqual(ids.map(() => ({ serves: 'new' })));
@@ -173,7 +173,7 @@ describe.concurrent('R-OWN-3: the other kinds of run on several groups', () => {
     expect(primaries(model)).toEqual(['a', 'd']);
   });
 
-  it('R-FORM-5: a node with the data of another group has not been added already', async () => {
+  it("R-FORM-5: a node with another group's data does not count as already added", async () => {
     const model = sharded();
     for (const id of ['d', 'e']) model.node(id).identity = 'model-2';
     expect(refusals(await (await harness.grow(model, { add: ['f'] })).result())).toContain(
@@ -181,12 +181,12 @@ describe.concurrent('R-OWN-3: the other kinds of run on several groups', () => {
     );
   });
 
-  it('a formation is refused', async () => {
+  it('a formation is rejected', async () => {
     const state = await (await harness.form(sharded({ standalone: true }, '3.6.0'))).result();
     expect(refusals(state)).toEqual(['SEVERAL_GROUPS']);
   });
 
-  it('a migration is refused', async () => {
+  it('a migration is rejected', async () => {
     const model = new MigrationModel();
     Object.assign(model.clusters.source.nodes.at(-1) ?? {}, { group: 'other' });
     expect(refusals(await (await harness.migrate(model)).result())).toContain('SEVERAL_GROUPS');

@@ -32,7 +32,7 @@ async function untilAcceptance(model: Model): Promise<TestRun> {
   return run;
 }
 
-/** The old storage of b is gone, that of c half, and that of a is whole. */
+/** Returns a model whose old storage is removed on `b`, partially removed on `c` and intact on `a`. */
 async function abortedWhileRemoving(): Promise<Model> {
   const model = new Model();
   model.disks.sticking.add('c');
@@ -52,8 +52,8 @@ function expectAsBefore(model: Model, state: RunState): void {
   expect(model.primary?.id).toBe('a');
 }
 
-describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
-  it('R-PROOF-3: each by every step, the primary last; the old storage goes after the restarts and an approval', async () => {
+describe.concurrent('R-MIG-6: a rolling storage change', () => {
+  it('R-PROOF-3: converts the primary last, and removes old storage after restarts and approval', async () => {
     const model = new Model();
     const run = await untilAcceptance(model);
     expect(model.effects.slice(2, 14)).toEqual([
@@ -90,7 +90,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect((await changed(model)).plan?.kind).toBe('done');
   });
 
-  it('only those that are named, and without a stop where the system needs none', async () => {
+  it('converts only the selected nodes, online if the system supports it', async () => {
     const model = new Model();
     model.disks.stopsNode = false;
     const state = await changed(model, { nodes: ['c'] });
@@ -100,11 +100,11 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
 
   it.each<[string, 1 | 2, Partial<StorageComparison>, string]>([
     ['a difference at the export', 1, { verdict: 'hold' }, 'COPIES_DIFFER'],
-    ['a difference later', 2, { verdict: 'hold' }, 'COPIES_DIFFER'],
+    ['a difference in the second comparison', 2, { verdict: 'hold' }, 'COPIES_DIFFER'],
     ['a comparison without a result', 2, { verdict: 'unknown' }, 'GATE_HELD'],
-    ['a comparison beside the export', 1, { position: { offset: 8, text: '8' } }, 'GATE_HELD'],
+    ['a comparison at the wrong position', 1, { position: { offset: 8, text: '8' } }, 'GATE_HELD'],
     ['a second comparison at the first position', 2, { position: { offset: 7, text: '7' } }, 'GATE_HELD'],
-  ])('%s: the node keeps its old storage', async (_what, at, said, code) => {
+  ])('keeps the old storage after %s', async (_what, at, said, code) => {
     const model = new Model();
     model.disks.compared = (node, nth) => (node === 'c' && nth === at ? said : {});
     const run = await harness.changeStorage(model);
@@ -116,7 +116,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect(storages(model)).toEqual(['new', 'new', 'old']);
   });
 
-  it('a node that says something else to its peers goes back', async () => {
+  it("rolls back if a node's wire protocol changes", async () => {
     const model = new Model();
     model.disks.wire = (node, on) => (node === 'c' ? on : '');
     const state = await changed(model, { onFailure: 'rollback' });
@@ -124,7 +124,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expectAsBefore(model, state);
   });
 
-  it('a node that does not start on its new storage cannot be skipped, and goes back', async () => {
+  it('allows rollback but not skip if a node fails to start on its new storage', async () => {
     const model = new Model();
     model.disks.unusable.add('a');
     const run = await harness.changeStorage(model);
@@ -134,7 +134,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expectAsBefore(model, await run.result());
   });
 
-  it('a new storage that fails while the run waits for its acceptance is left first', async () => {
+  it('first rolls back a node whose new storage failed before finalization', async () => {
     const model = new Model();
     const run = await untilAcceptance(model);
     model.disks.unusable.add('c');
@@ -144,7 +144,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect(did(model, /^use . old/)).toEqual(['use c old', 'use b old', 'use a old']);
   });
 
-  it('an abort says what is left, and the next run can go back', async () => {
+  it('reports the remaining storage on abort, and lets the next run roll back', async () => {
     const model = new Model();
     const run = await untilAcceptance(model);
     await run.update('abort');
@@ -155,7 +155,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect(did(model, /^export/)).toHaveLength(3);
   });
 
-  it('a removal that was aborted is ended by the next run, after its approval', async () => {
+  it('finishes an aborted removal in the next run, after approval', async () => {
     const model = await abortedWhileRemoving();
     const run = await harness.changeStorage(model, { acceptance: true });
     const asked = await run.until('it asks', (s) => blocked(s) || waitsFor(s) !== undefined);
@@ -168,7 +168,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect(storages(model)).toEqual(['new', 'new', 'new']);
   });
 
-  it('no node goes back to a storage that is half removed', async () => {
+  it('does not roll a node back to partially removed storage', async () => {
     const model = await abortedWhileRemoving();
     const run = await untilAcceptance(model);
     expect(storageChange.undo((await run.status()) as StorageRunState)).toMatch(
@@ -181,7 +181,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect(model.nodes.filter((n) => !n.running || !n.routed)).toEqual([]);
   });
 
-  it('a cutover that was cut off is taken back, and made anew by every step', async () => {
+  it('undoes an interrupted cutover and repeats the whole conversion', async () => {
     const model = new Model();
     Object.assign(storageAt(model, 'c'), { serves: 'neither', other: 'fed' });
     Object.assign(model.node('c'), { running: false, ours: true, routed: false });
@@ -195,7 +195,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     ]);
   });
 
-  it('there is no rollback once old storage is removed', async () => {
+  it('rejects a rollback after the old storage is removed', async () => {
     const run = await harness.changeStorage(new Model(), { approvals: { before: ['finish'] } });
     const { plan } = await run.until('it is accepted', (s) => waitsFor(s)?.step === 'finish');
     await expect(run.update('rollback')).rejects.toThrow();
@@ -203,7 +203,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-PLAN-2: a storage that the system has not is not said to be there', async () => {
+  it('R-PLAN-2: rejects an unknown storage engine instead of reporting nothing to do', async () => {
     const model = new Model();
     for (const { id } of model.nodes) storageAt(model, id).serves = 'new';
     model.disks.obstacles = [
@@ -212,7 +212,7 @@ describe.concurrent('R-MIG-6: nodes change their storage one by one', () => {
     expect((await changed(model)).plan).toMatchObject({ kind: 'refused', refusals: [{ code: 'NO_ENGINE' }] });
   });
 
-  it('R-PLAN-2: a system that cannot feed two storages is refused', async () => {
+  it('R-PLAN-2: rejects a system that does not support storage changes', async () => {
     const model = new Model();
     model.disks.areFixed = true;
     expect((await changed(model)).plan?.refusals).toMatchObject([{ code: 'STORAGE_UNSUPPORTED' }]);

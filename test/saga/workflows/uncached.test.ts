@@ -9,9 +9,9 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-// Longer runs: test/full/workflows/uncached.test.ts.
-describe('R-SAGA-1: with no workflow kept in memory every task replays the whole history', () => {
-  it('approval, pause and abort', async () => {
+// See test/full/workflows/uncached.test.ts for longer runs.
+describe('R-SAGA-1: with the workflow cache disabled, every task replays the history', () => {
+  it('waits for an approval and aborts', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['switchover'] } });
     await run.until('waits', (s) => waitsFor(s) !== undefined);

@@ -14,9 +14,9 @@ const [low, high] = ['3.5.1', '3.6.0'];
 const leveled = (version = low): Model => new Model(version, undefined, { levels: true });
 const up = { to: high };
 const down = { to: low };
-const unasked = { switch: { approval: false } };
+const noApproval = { switch: { approval: false } };
 
-/** Effects without our own objects. */
+/** Returns the recorded operations, except those on test data and the probe. */
 const effects = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 const versions = (model: Model): string[] => model.nodes.map((n) => n.version);
 const replaced = (id: string, version: string): string[] => [
@@ -27,17 +27,17 @@ const replaced = (id: string, version: string): string[] => [
   `restore ${id}`,
 ];
 
-const asked = (run: TestRun, step: string): Promise<RunState> =>
+const untilApproval = (run: TestRun, step: string): Promise<RunState> =>
   run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
 
 async function approve(run: TestRun, step: string): Promise<RunState> {
-  const state = await asked(run, step);
+  const state = await untilApproval(run, step);
   await run.update('approve', { planHash: state.plan?.hash, by: 'ann' });
   return state;
 }
 const blocked = (run: TestRun): Promise<RunState> => run.until('blocked', (s) => s.status.kind === 'blocked');
 
-/** A downgrade that somebody has begun and left: b and c are on the lower series, a is not. */
+/** Returns a model with an unfinished downgrade, in which only `a` still runs the newer series. */
 function halfDown(): Model {
   const model = leveled(high);
   for (const id of ['b', 'c']) model.node(id).version = model.node(id).installed = low;
@@ -45,15 +45,15 @@ function halfDown(): Model {
   return model;
 }
 
-describe.concurrent('R-SWITCH: a system that raises its feature level with its last node', () => {
-  it('R-SWITCH-4: replicas, transfer, approval, last node; then every node is on the feature level', async () => {
+describe.concurrent('R-SWITCH: a feature level that rises when the last node is upgraded', () => {
+  it('R-SWITCH-4: upgrades replicas, transfers leadership, and upgrades the last node after approval', async () => {
     const model = leveled();
     const run = await harness.start(model, up);
-    const waits = await asked(run, 'switch/default');
+    const waits = await untilApproval(run, 'switch/default');
     const before = ['backup before-start', ...replaced('b', high), ...replaced('c', high), 'transfer a b'];
     expect(effects(model)).toEqual(before);
     expect(model.level.active).toBe('3.5');
-    // R-SWITCH-1: each predicate with what was seen when it became true.
+    // Each predicate records the observation that satisfied it. See R-SWITCH 1 in test/RULES.md.
     expect(waits.switches).toHaveLength(1);
     expect(waits.switches[0]).toMatchObject({
       group: 'default',
@@ -72,10 +72,10 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     const state = await run.result();
     expect(failedWith(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
-    // Saved after the approval, which may come a day after it was asked for.
+    // The backup follows the approval, because the approval can take a day.
     expect(effects(model)).toEqual([...before, 'backup before-level-3.6', ...replaced('a', high)]);
     expect(model.level.active).toBe('3.6');
-    // R-SWITCH-2: asked of every node.
+    // The level is verified on every node. See R-SWITCH 2.
     expect(state.switches).toMatchObject([{ nodesAtLevel: ['a', 'b', 'c'] }]);
     expect(Date.parse(state.switches[0]?.at ?? '')).toBeGreaterThanOrEqual(
       Date.parse(state.switches[0]?.clearedAt ?? ''),
@@ -92,13 +92,13 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     ]);
   });
 
-  it('R-ROLL-7: the former primary goes on as a replica and is stopped only as one', async () => {
+  it('R-ROLL-7: stops the old primary only after it has become a replica', async () => {
     const model = leveled();
     const roles: string[] = [];
     model.onEffect = (e) => {
       if (e === 'stop a') roles.push(model.node('a').role, model.primary?.id ?? '');
     };
-    const state = await (await harness.start(model, { ...up, ...unasked })).result();
+    const state = await (await harness.start(model, { ...up, ...noApproval })).result();
     expect(outcomeOf(state)).toBe('completed');
     expect(roles).toEqual(['replica', 'b']);
     expect(state.switchovers).toMatchObject([
@@ -107,10 +107,10 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect(state.switchovers[0]?.fencedAt).toBeUndefined();
   });
 
-  it('R-SAGA-3: the approval needs the hash of the plan', async () => {
+  it('R-SAGA-3: requires the plan hash for the approval', async () => {
     const model = leveled();
     const run = await harness.start(model, up);
-    await asked(run, 'switch/default');
+    await untilApproval(run, 'switch/default');
     await expect(run.update('approve', { by: 'ann' })).rejects.toThrow();
     await expect(run.update('approve', { by: 'ann', planHash: 'stale' })).rejects.toThrow();
     expect(waitsFor(await run.status())?.step).toBe('switch/default');
@@ -119,7 +119,7 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect((await run.result()).decisions).toMatchObject([{ action: 'approve', step: 'switch/default' }]);
   });
 
-  it('R-SAGA-3: an approval that does not come is a rejection, and the run goes back without downgrade', async () => {
+  it('R-SAGA-3: rolls back without lowering the level if the approval expires', async () => {
     const model = leveled();
     const run = await harness.start(model, {
       ...up,
@@ -135,10 +135,10 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect(model.level.active).toBe('3.5');
   });
 
-  it('R-SWITCH-1: after a rejection a retry asks again; what was latched is not asked and saved again', async () => {
+  it('R-SWITCH-1: requests approval again on retry, without repeating predicates or the backup', async () => {
     const model = leveled();
     const run = await harness.start(model, up);
-    const first = await asked(run, 'switch/default');
+    const first = await untilApproval(run, 'switch/default');
     await run.update('reject', { by: 'ann', reason: 'not today' });
     expect(failedWith(await blocked(run))).toMatchObject({
       code: 'APPROVAL_REJECTED',
@@ -153,7 +153,7 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect(effects(model).filter((e) => e === 'backup before-level-3.6')).toHaveLength(1);
   });
 
-  it('R-SWITCH-1: a predicate that is not true holds the run before anybody is asked', async () => {
+  it('R-SWITCH-1: blocks before the approval if a predicate is false', async () => {
     const model = leveled();
     model.onEffect = (e) => {
       if (e === 'transfer a b')
@@ -170,7 +170,7 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect(outcomeOf(await run.result())).toBe('completed');
   });
 
-  it('R-SWITCH-1: during the burn-in every node must hold; one that does not keeps the feature level where it is', async () => {
+  it('R-SWITCH-1: keeps the feature level unless every node stays healthy during the burn-in', async () => {
     const model = leveled();
     model.afterEffect = (e) => {
       if (e === 'transfer a b') model.node('c').inSync = false;
@@ -196,10 +196,10 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect(Date.parse(state.switches[0]?.clearedAt ?? '') - since).toBeGreaterThanOrEqual(300);
   });
 
-  it('R-SWITCH-2: a feature level that does not come up fails the run: it is no warning', async () => {
+  it('R-SWITCH-2: blocks if the feature level does not rise', async () => {
     const model = leveled();
     model.level.held = true;
-    const run = await harness.start(model, { ...up, ...unasked, timeouts: { gate: '500ms' } });
+    const run = await harness.start(model, { ...up, ...noApproval, timeouts: { gate: '500ms' } });
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({
       code: 'GATE_HELD',
@@ -220,10 +220,10 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect(state.switches[0]?.at).toBeUndefined();
   });
 
-  it('R-SWITCH-2: nor does one node whose own feature level stays: it is not lowered before it has come up', async () => {
+  it("R-SWITCH-2: blocks the upgrade and its rollback until every node's level has risen", async () => {
     const model = leveled();
     model.level.stuck.add('c');
-    const run = await harness.start(model, { ...up, ...unasked, timeouts: { gate: '500ms' } });
+    const run = await harness.start(model, { ...up, ...noApproval, timeouts: { gate: '500ms' } });
     expect(failedWith(await blocked(run))?.message).toMatch(/feature-level-active .*: c .*level 3\.5/);
     await run.update('rollback', { by: 'ann' });
     const back = await run.until('blocked', (s) => s.status.kind === 'blocked' && s.direction === 'back');
@@ -236,10 +236,10 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
     expect(model.level).toMatchObject({ active: '3.5', downgrade: undefined });
   });
 
-  it('R-ROLL-8: a primary that others moved back while the run waited is switched over again before it is replaced', async () => {
+  it('R-ROLL-8: transfers leadership again if the last node regains it during the approval wait', async () => {
     const model = leveled();
     const run = await harness.start(model, up);
-    await asked(run, 'switch/default');
+    await untilApproval(run, 'switch/default');
     for (const n of model.nodes) {
       n.role = n.id === 'a' ? 'primary' : 'replica';
       n.upstream = n.id === 'a' ? undefined : 'a';
@@ -256,8 +256,8 @@ describe.concurrent('R-SWITCH: a system that raises its feature level with its l
   });
 });
 
-describe.concurrent('R-SWITCH-3: the rollback', () => {
-  it('before the switch nothing is lowered', async () => {
+describe.concurrent('R-SWITCH-3: rollback', () => {
+  it('does not lower the feature level before the switch', async () => {
     const model = leveled();
     model.onEffect = (e) => {
       if (e === 'restore b') model.dyingVersions.add(high);
@@ -270,15 +270,15 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
     expect(model.level.active).toBe('3.5');
   });
 
-  it('after the switch the feature level is downgraded first, and each node waits until its own feature level is', async () => {
+  it('lowers the level first after the switch, and waits for each node to apply it', async () => {
     const model = leveled();
     const run = await harness.start(model, {
       ...up,
-      ...unasked,
+      ...noApproval,
       approvals: { before: ['finish'] },
       timeouts: { gate: '10m' },
     });
-    await asked(run, 'finish');
+    await untilApproval(run, 'finish');
     expect(model.level.active).toBe('3.6');
     const before = effects(model).length;
     model.level.stuck.add('a');
@@ -290,7 +290,7 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
       observed: /^a .*3\.6/,
       required: /^a .*3\.5/,
     });
-    // Lowered, and no node touched.
+    // The level is lowered, but no node has been touched.
     expect(effects(model).slice(before)).toEqual(['backup before-level-3.5', 'lower 3.5']);
     model.level.stuck.clear();
     const state = await run.result();
@@ -320,7 +320,7 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
     expect(state.compensations).toEqual([]);
   });
 
-  it('asked for as the last node comes up, the feature level is downgraded before that node is stopped again', async () => {
+  it('lowers the level before stopping the last node if requested while that node starts', async () => {
     const model = leveled();
     let requested = false;
     model.afterEffect = async (e) => {
@@ -328,7 +328,7 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
       requested = true;
       await run.handle.signal('rollback', { by: 'ann' });
     };
-    const run = await harness.start(model, { ...up, ...unasked });
+    const run = await harness.start(model, { ...up, ...noApproval });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(versions(model)).toEqual([low, low, low]);
@@ -340,7 +340,7 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
     expect(model.nodes.every((n) => n.routed && n.running)).toBe(true);
   });
 
-  it('a node of ours whose own feature level lags is not stopped either', async () => {
+  it('does not stop an already drained node until it has applied the lower level', async () => {
     const model = leveled();
     let requested = false;
     model.afterEffect = async (e) => {
@@ -350,7 +350,7 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
       }
       if (e === 'backup before-level-3.5') model.level.stuck.add('a');
     };
-    const run = await harness.start(model, { ...up, ...unasked, timeouts: { gate: '10m' } });
+    const run = await harness.start(model, { ...up, ...noApproval, timeouts: { gate: '10m' } });
     await run.until('held', (s) =>
       s.gates.some((g) => g.name === 'node-feature-level' && g.node === 'a' && g.verdict === 'hold'),
     );
@@ -360,7 +360,7 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
     expect(versions(model)).toEqual([low, low, low]);
   });
 
-  it('a downgrade that the system refuses leaves every node alone; a retry goes on', async () => {
+  it('touches no node if the system rejects the downgrade, and continues on retry', async () => {
     const model = leveled(high);
     let refused = false;
     model.onEffect = (e) => {
@@ -368,7 +368,7 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
       refused = true;
       throw new RollgateError('SYSTEM_REFUSED', 'invalid downgrade target', 'Look at the members.');
     };
-    const run = await harness.start(model, { ...down, ...unasked });
+    const run = await harness.start(model, { ...down, ...noApproval });
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'switch/default' });
     expect(held.compensations.map((c) => c.id)).not.toContain('feature-level/default');
@@ -379,11 +379,11 @@ describe.concurrent('R-SWITCH-3: the rollback', () => {
   });
 });
 
-describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
-  it('asks, lowers, and then goes node by node', async () => {
+describe.concurrent('R-SWITCH-3: a downgrade to the previous series', () => {
+  it('awaits approval, lowers the level, then downgrades one node at a time', async () => {
     const model = leveled(high);
     const run = await harness.start(model, down);
-    await asked(run, 'switch/default');
+    await untilApproval(run, 'switch/default');
     expect(effects(model)).toEqual(['backup before-start']);
     await approve(run, 'switch/default');
     const state = await run.result();
@@ -403,12 +403,12 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     ]);
   });
 
-  it.each(['abort', 'rollback'] as const)('%s directly after the downgrade withdraws it', async (request) => {
+  it.each(['abort', 'rollback'] as const)('%s cancels a downgrade that just started', async (request) => {
     const model = leveled(high);
     model.afterEffect = async (e) => {
       if (e === 'lower 3.5') await run.handle.signal(request, { by: 'ann' });
     };
-    const run = await harness.start(model, { ...down, ...unasked });
+    const run = await harness.start(model, { ...down, ...noApproval });
     const state = await run.result();
     expect(outcomeOf(state)).toBe(request === 'abort' ? 'aborted' : 'rolled-back');
     expect(effects(model).filter((e) => !e.startsWith('backup'))).toEqual(['lower 3.5', 'cancel downgrade']);
@@ -418,7 +418,7 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     expect(state.leftUndone).toEqual([]);
   });
 
-  it('a withdrawal that fails is listed with what withdraws it', async () => {
+  it('reports a failed cancellation with the command to run', async () => {
     const model = leveled(high);
     model.afterEffect = async (e) => {
       if (e === 'lower 3.5') await run.handle.signal('abort', { by: 'ann' });
@@ -426,7 +426,7 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     model.onEffect = (e) => {
       if (e === 'cancel downgrade') throw new RollgateError('SYSTEM_REFUSED', 'no quorum', 'Wait.');
     };
-    const run = await harness.start(model, { ...down, ...unasked });
+    const run = await harness.start(model, { ...down, ...noApproval });
     const state = await run.result();
     expect(state.leftUndone).toMatchObject([
       {
@@ -436,13 +436,17 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     ]);
   });
 
-  it('left after its first node, it is gone on with by the next run: each node is still asked for its feature level', async () => {
+  it("resumes an aborted downgrade and still checks each node's feature level", async () => {
     const model = leveled(high);
-    const first = await harness.start(model, { ...down, ...unasked, approvals: { before: ['replace/c'] } });
-    await asked(first, 'replace/c');
+    const first = await harness.start(model, {
+      ...down,
+      ...noApproval,
+      approvals: { before: ['replace/c'] },
+    });
+    await untilApproval(first, 'replace/c');
     await first.update('abort', { by: 'ann' });
     expect(outcomeOf(await first.result())).toBe('aborted');
-    // A node is on it already: it is not withdrawn behind its back.
+    // One node already runs the older series, so the downgrade must not be canceled.
     expect(effects(model)).not.toContain('cancel downgrade');
     expect(model.level.downgrade).toBe('3.5');
     model.level.stuck.add('c');
@@ -462,11 +466,11 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     expect(model.level).toMatchObject({ active: '3.5', downgrade: undefined });
   });
 
-  it('left half-way, a run upwards cancels it first, and the last node is still asked for by itself', async () => {
+  it('an upgrade cancels an unfinished downgrade, and needs a separate approval for the last node', async () => {
     const model = halfDown();
     const run = await harness.start(model, up);
     await approve(run, 'cancel/default');
-    await asked(run, 'switch/default');
+    await untilApproval(run, 'switch/default');
     expect(effects(model)).toEqual([
       'backup before-start',
       'backup before-cancelling-3.6',
@@ -485,10 +489,10 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
     ]);
   });
 
-  it('and such a run goes back to what it found: one node of it stays on the later series', async () => {
+  it('rolling back an upgrade restores the unfinished downgrade that it found', async () => {
     const model = halfDown();
-    const run = await harness.start(model, { ...up, ...unasked, approvals: { before: ['finish'] } });
-    await asked(run, 'finish');
+    const run = await harness.start(model, { ...up, ...noApproval, approvals: { before: ['finish'] } });
+    await untilApproval(run, 'finish');
     await run.update('rollback', { by: 'ann' });
     const state = await run.result();
     expect(failedWith(state)).toBeUndefined();
@@ -498,14 +502,14 @@ describe.concurrent('R-SWITCH-3: a run to the lower series', () => {
   });
 });
 
-describe.concurrent('R-SWITCH: backups and copies', () => {
+describe.concurrent('R-SWITCH: backups and data comparison', () => {
   it.each([
     { why: 'copies that differ', verdict: 'hold', observed: 'c differs from a and b' },
     { why: 'an inconclusive comparison', verdict: 'unknown', observed: 'c was compacted elsewhere' },
-  ] as const)('$why: nothing is changed', async ({ verdict, observed }) => {
+  ] as const)('changes nothing after $why', async ({ verdict, observed }) => {
     const model = leveled();
     model.level.copies = { verdict, observed };
-    const run = await harness.start(model, { ...up, ...unasked });
+    const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({ code: 'COPIES_DIFFER', step: 'prepare' });
     expect(failedWith(held)?.message).toContain(observed);
@@ -516,10 +520,10 @@ describe.concurrent('R-SWITCH: backups and copies', () => {
     expect(model.effects).toEqual([]);
   });
 
-  it('a backup that cannot be verified: nothing is changed, and a retry saves it', async () => {
+  it('changes nothing if the backup cannot be verified, and saves it on retry', async () => {
     const model = leveled();
     model.level.brokenBackup = 'what was restored has another hash';
-    const run = await harness.start(model, { ...up, ...unasked });
+    const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({ code: 'BACKUP_UNVERIFIED', step: 'prepare' });
     expect(held.backups).toEqual([]);
@@ -535,7 +539,7 @@ describe.concurrent('R-SWITCH: backups and copies', () => {
     expect(state.gates.find((g) => g.name === 'backup-verified')?.verdict).toBe('pass');
   });
 
-  it('copies that differ after the nodes were changed hold the switch before anybody is asked', async () => {
+  it('blocks the switch before the approval if the data differs after nodes are upgraded', async () => {
     const model = leveled();
     model.afterEffect = (e) => {
       if (e === 'transfer a b') model.level.copies = { verdict: 'hold', observed: 'b differs' };
@@ -546,18 +550,18 @@ describe.concurrent('R-SWITCH: backups and copies', () => {
     expect(effects(model)).not.toContain('backup before-level-3.6');
     expect(effects(model)).not.toContain('drain a');
     await run.update('rollback', { by: 'ann' });
-    // Where the copies differ nothing is switched; going back switches nothing.
+    // Differing data blocks only a level change, and this rollback needs none.
     const state = await run.result();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(versions(model)).toEqual([low, low, low]);
   });
 });
 
-describe.concurrent('R-ROLL-7: switchover by transfer', () => {
-  it('one that fails leaves things as they are, and a retry makes it', async () => {
+describe.concurrent('R-ROLL-7: leadership transfer', () => {
+  it('changes nothing if the transfer fails, and transfers on retry', async () => {
     const model = leveled();
     model.level.transferFailure = new RollgateError('CANDIDATE_BEHIND', 'b lacks entries', 'Wait.');
-    const run = await harness.start(model, { ...up, ...unasked });
+    const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
     expect(failedWith(held)).toMatchObject({ code: 'CANDIDATE_BEHIND', step: 'switchover/default' });
     expect([model.primary?.id, model.epoch]).toEqual(['a', 1]);
@@ -571,13 +575,13 @@ describe.concurrent('R-ROLL-7: switchover by transfer', () => {
     expect(effects(model).filter((e) => e.startsWith('transfer'))).toEqual(['transfer a b']);
   });
 
-  it('R-SAGA-1: a lost reply: the transfer that happened is found, and not made again', async () => {
+  it('R-SAGA-1: does not repeat a transfer whose reply is lost', async () => {
     const model = leveled();
     let lost = 0;
     model.afterEffect = (e) => {
       if (e === 'transfer a b' && lost++ === 0) throw new Error('connection reset');
     };
-    const state = await (await harness.start(model, { ...up, ...unasked })).result();
+    const state = await (await harness.start(model, { ...up, ...noApproval })).result();
     expect(lost).toBe(1);
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model).filter((e) => e.startsWith('transfer'))).toEqual(['transfer a b']);
@@ -585,13 +589,13 @@ describe.concurrent('R-ROLL-7: switchover by transfer', () => {
     expect(model.epoch).toBe(2);
   });
 
-  it('R-SAGA-1: one that is called failed and has happened is verified and adopted', async () => {
+  it('R-SAGA-1: verifies and adopts a transfer that succeeded despite an error', async () => {
     const model = leveled();
     model.afterEffect = (e) => {
       if (e === 'transfer a b')
         throw new RollgateError('PROMOTION_UNVERIFIED', 'not every node says so', 'Look.');
     };
-    const run = await harness.start(model, { ...up, ...unasked });
+    const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
     expect(failedWith(held)?.code).toBe('PROMOTION_UNVERIFIED');
     expect(held.switchovers).toMatchObject([{ result: 'failed' }]);
@@ -604,12 +608,12 @@ describe.concurrent('R-ROLL-7: switchover by transfer', () => {
     expect(effects(model).filter((e) => e.startsWith('transfer'))).toEqual(['transfer a b']);
   });
 
-  it('one that was not verified to the end is verified before anything else is done', async () => {
+  it('finishes verifying a transfer before doing anything else', async () => {
     const model = leveled();
     model.afterEffect = (e) => {
       if (e === 'transfer a b') model.deaf.add('c');
     };
-    const run = await harness.start(model, { ...up, ...unasked });
+    const run = await harness.start(model, { ...up, ...noApproval });
     expect(failedWith(await blocked(run))).toMatchObject({
       code: 'CANARY_MISSING',
       step: 'switchover/default',
@@ -630,28 +634,28 @@ describe.concurrent('R-ROLL-7: switchover by transfer', () => {
   });
 });
 
-describe.concurrent('R-PROOF-2: the history of the probe', () => {
-  it('that has no order which explains it fails the run, loudly', async () => {
+describe.concurrent("R-PROOF-2: the probe's operation history", () => {
+  it('fails the run if it is not linearizable', async () => {
     const model = leveled();
     model.linearizability = { verdict: 'violated', operations: 812, registers: 4, reason: 'register 2' };
-    const state = await (await harness.start(model, { ...up, ...unasked })).result();
+    const state = await (await harness.start(model, { ...up, ...noApproval })).result();
     expect(outcomeOf(state)).toBe('failed');
     expect(failedWith(state)?.code).toBe('NOT_LINEARIZABLE');
     expect(failedWith(state)?.message).toMatch(/812 .*: register 2$/);
   });
 
-  it('lost writes are named before it', async () => {
+  it('reports lost writes in preference to a linearizability violation', async () => {
     const model = leveled();
     model.lost = 1;
     model.linearizability = { verdict: 'violated', operations: 812, registers: 4 };
-    const state = await (await harness.start(model, { ...up, ...unasked })).result();
+    const state = await (await harness.start(model, { ...up, ...noApproval })).result();
     expect(failedWith(state)?.code).toBe('WRITES_LOST');
   });
 
-  it.each(['linearizable', 'unchecked'] as const)('%s does not', async (verdict) => {
+  it.each(['linearizable', 'unchecked'] as const)('passes with the verdict %s', async (verdict) => {
     const model = leveled();
     model.linearizability = { verdict, operations: 812, registers: 4 };
-    const state = await (await harness.start(model, { ...up, ...unasked })).result();
+    const state = await (await harness.start(model, { ...up, ...noApproval })).result();
     expect(outcomeOf(state)).toBe('completed');
     expect(state.writes?.linearizability?.verdict).toBe(verdict);
   });

@@ -4,13 +4,15 @@ import type { Calendar } from '../../../core/schedule/calendar.js';
 import type { Model } from '../../fakes/model.js';
 import type { TestRun } from './harness.js';
 
+/* Shared calendars, steps and assertions for the tests of maintenance windows. */
+
 const dayMs = 86_400_000;
 
-/** As a freeze has it, in UTC, to the second. */
+/** Formats a time as a freeze boundary, in UTC and to the second. */
 export const wall = (time: number): string => new Date(time).toISOString().slice(0, 19).replace('T', ' ');
 
 const today = Math.floor(Date.now() / dayMs) * dayMs;
-/** When `closed` ends, and when `open` does. */
+/** The time at which the `closed` calendar opens and the `open` calendar closes. */
 export const turn = today + 9 * dayMs;
 
 export const closed = { freezes: [{ from: wall(today - dayMs), to: wall(turn), reason: 'year end' }] };
@@ -25,7 +27,7 @@ export const waiting = (run: TestRun, step: string): Promise<RunState> =>
 export const proceed = (run: TestRun): Promise<unknown> =>
   run.update('proceed', { by: 'ann', reason: 'urgent' });
 
-/** Once, before this effect. */
+/** Runs a callback once, before the given operation. */
 export function before(model: Pick<Model, 'onEffect'>, effect: string, what: () => Promise<unknown>): void {
   model.onEffect = async (now) => {
     if (now !== effect) return;
@@ -34,7 +36,10 @@ export function before(model: Pick<Model, 'onEffect'>, effect: string, what: () 
   };
 }
 
-/** The first task of this name that has a limit lies in its queue until the window of a run that began as `open` has closed. */
+/**
+ * Simulates a task that stays queued until the window closes. Affects the activity's first task that has a
+ * deadline. The run must start with the `open` calendar.
+ */
 export function lateInQueue(model: Model, activity: string, run: () => TestRun): void {
   model.onTask = async (name, input) => {
     if (name !== activity || input.notAfter === undefined) return;
@@ -45,7 +50,7 @@ export function lateInQueue(model: Model, activity: string, run: () => TestRun):
   };
 }
 
-/** Nothing has failed, and no step is in the record that did not begin. */
+/** Asserts that the run completed without failures, unfinished steps or leftovers. */
 export function expectSmooth(state: RunState): void {
   expect(state.status).toMatchObject({ kind: 'ended', outcome: 'completed' });
   expect(state.timeline.filter((e) => e.kind === 'failure')).toEqual([]);

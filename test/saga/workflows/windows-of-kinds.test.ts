@@ -22,27 +22,29 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-const unasked = { switch: { approval: false } };
+const noApproval = { switch: { approval: false } };
 const byMembership = {
   to: '3.6.0',
   strategy: 'by-membership',
   replacements: { a: 'd', b: 'e', c: 'f' },
-  ...unasked,
+  ...noApproval,
 };
 
 interface Kind {
   readonly model: () => Model;
   readonly start: (model: Model, calendar: object) => Promise<TestRun>;
-  /** Every step that waits, in order. */
+  /** The steps that wait for a window, in order. */
   readonly steps: readonly string[];
-  /** The first change of a step → that step, and the effect that must not come. */
+  /**
+   * Maps the activity that makes a step's first change to the step and the operation that must not happen.
+   */
   readonly late: Readonly<Record<string, readonly [step: string, effect: string]>>;
 }
 
 const kinds: Readonly<Record<string, Kind>> = {
   'an upgrade with a feature level': {
     model: () => new Model('3.5.1', undefined, { levels: true }),
-    start: (model, calendar) => harness.start(model, { to: '3.6.0', ...unasked, ...calendar }),
+    start: (model, calendar) => harness.start(model, { to: '3.6.0', ...noApproval, ...calendar }),
     steps: ['replace/b', 'replace/c', 'switchover/default', 'switch/default', 'replace/a'],
     late: { settlePrimary: ['switchover/default', 'transfer'] },
   },
@@ -79,7 +81,7 @@ const kinds: Readonly<Record<string, Kind>> = {
     steps: ['add/c', 'restart/b', 'restart/c', 'restart-primary/default', 'return/default'],
     late: { drainNode: ['add/c', 'drain'] },
   },
-  'a change of storage': {
+  'a storage change': {
     model: () => new Model(),
     start: (model, calendar) => harness.changeStorage(model, { ...calendar }),
     steps: [
@@ -95,7 +97,7 @@ const kinds: Readonly<Record<string, Kind>> = {
   },
 };
 
-/** Let each step that waits proceed. @returns those steps */
+/** Sends `proceed` for each waiting step, and returns those steps. */
 async function stepByStep(run: TestRun): Promise<string[]> {
   const steps: string[] = [];
   for (;;) {
@@ -110,14 +112,14 @@ async function stepByStep(run: TestRun): Promise<string[]> {
   }
 }
 
-describe.concurrent.each(Object.entries(kinds))('R-TRAIN-2: windows in %s', (_, kind) => {
-  it('each step that disturbs clients waits, and no other', async () => {
+describe.concurrent.each(Object.entries(kinds))('R-TRAIN-2: maintenance windows in %s', (_, kind) => {
+  it('waits before disruptive steps only', async () => {
     const run = await kind.start(kind.model(), closed);
     expect(await stepByStep(run)).toEqual(kind.steps);
     expectSmooth(await run.result());
   });
 
-  it.each(Object.entries(kind.late))('failure 3: %s comes late', async (activity, [step, effect]) => {
+  it.each(Object.entries(kind.late))('failure 3: defers a late %s', async (activity, [step, effect]) => {
     const model = kind.model();
     const seen = (): boolean => model.effects.some((e) => e.startsWith(effect));
     lateInQueue(model, activity, () => run);
@@ -130,8 +132,8 @@ describe.concurrent.each(Object.entries(kinds))('R-TRAIN-2: windows in %s', (_, 
   });
 });
 
-describe.concurrent('R-TRAIN-2: windows and what takes long', () => {
-  it('a burn-in is not done again after the wait: it may be longer than any window', async () => {
+describe.concurrent('R-TRAIN-2: maintenance windows and long operations', () => {
+  it('does not repeat a burn-in after waiting, because it can be longer than any window', async () => {
     const model = new Model('1.1', undefined, { commanded: { lowers: true } });
     const run = await harness.switch(model, { approval: false, burnIn: '100ms', ...closed });
     const held = (await waiting(run, 'switch')).gates.filter((g) => g.name === 'soak-held');
@@ -142,7 +144,7 @@ describe.concurrent('R-TRAIN-2: windows and what takes long', () => {
     expect(state.gates.filter((g) => g.name === 'soak-held')).toEqual(held);
   });
 
-  it('the backup of the start is made again after the wait', async () => {
+  it('takes a new backup after waiting', async () => {
     const run = await harness.start(new Model('3.5.1', undefined, { levels: true }), {
       to: '3.5.2',
       ...closed,
@@ -152,7 +154,7 @@ describe.concurrent('R-TRAIN-2: windows and what takes long', () => {
     expect((await run.result()).backups.map((b) => b.name)).toEqual(['before-start', 'after-waiting']);
   });
 
-  it('a node without a router keeps its new storage, and its clients, until the cutover may begin', async () => {
+  it('keeps an unrouted node serving, and its new storage, until the cutover can start', async () => {
     const model = new Model();
     model.unrouted = true;
     before(model, 'compare b', () => reschedule(run, closed));
@@ -167,7 +169,7 @@ describe.concurrent('R-TRAIN-2: windows and what takes long', () => {
     expect(model.effects).not.toContain('drop b new');
   });
 
-  it('new windows count for the stages that follow', async () => {
+  it('applies new windows to later pipeline stages', async () => {
     const model = new Model();
     const run = await harness.pipe(model, ['1.1', '1.2'], { upgrade: { approvals: { before: ['finish'] } } });
     await run.until('the first stage is done', (s) => waitsFor(s) !== undefined);
@@ -180,8 +182,8 @@ describe.concurrent('R-TRAIN-2: windows and what takes long', () => {
   });
 });
 
-describe.concurrent('R-TRAIN-2: windows in a migration', () => {
-  it("it copies at any time; its cut and its cutover wait, also for the destination's windows", async () => {
+describe.concurrent('R-TRAIN-2: maintenance windows in a migration', () => {
+  it("copies at any time, but waits for the target's windows to compare and cut over", async () => {
     const model = new MigrationModel();
     model.clusters.destination.calendar = closed;
     const run = await harness.migrate(model);
@@ -192,7 +194,7 @@ describe.concurrent('R-TRAIN-2: windows in a migration', () => {
   it.each([
     ['makeCut', 'validate/cutover'],
     ['fenceSide', 'cutover'],
-  ])('failure 3: %s comes late', async (activity, step) => {
+  ])('failure 3: defers a late %s', async (activity, step) => {
     const model = new MigrationModel();
     lateInQueue(model.clusters.source, activity, () => run);
     const run = await harness.migrate(model, open);
@@ -203,7 +205,7 @@ describe.concurrent('R-TRAIN-2: windows in a migration', () => {
     expectAccepted(model, await run.result());
   });
 
-  it('a cut-back waits for no window, and the cutover after it does', async () => {
+  it('fails back immediately, but waits for a window before the next cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
     await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');

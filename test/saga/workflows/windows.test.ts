@@ -28,10 +28,11 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-const felt = (model: Model): string[] => model.effects.filter((e) => /^(drain|stop|fence|promote) /.test(e));
-const patiently = { timeout: 120_000 };
+const disruptions = (model: Model): string[] =>
+  model.effects.filter((e) => /^(drain|stop|fence|promote) /.test(e));
+const longTimeout = { timeout: 120_000 };
 
-/** `b` is done, and `c` waits for days. */
+/** Runs an upgrade until `b` is upgraded and `c` waits for a window that is days away. */
 async function halfWay(model: Model, upgrade: Record<string, unknown> = {}): Promise<TestRun> {
   before(model, 'stop b', () => reschedule(run, closed));
   const run = await harness.start(model, upgrade);
@@ -44,12 +45,12 @@ async function reopened(run: TestRun): Promise<void> {
   expectSmooth(await run.result());
 }
 
-describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a window', () => {
-  it('a run waits, without probe and with the timers of the machines, and goes on by itself when it opens', async () => {
+describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance window', () => {
+  it('waits with the probe stopped and update timers running, and resumes when the window opens', async () => {
     const model = new Model();
     const run = await harness.start(model, closed);
     const state = await waiting(run, 'replace/b');
-    expect([felt(model), model.probing, [...model.timersStopped]]).toEqual([[], false, []]);
+    expect([disruptions(model), model.probing, [...model.timersStopped]]).toEqual([[], false, []]);
     expect(windowAwaited(state)).toMatchObject({
       why: expect.stringContaining('"year end"') as string,
       opensAt: new Date(turn).toISOString(),
@@ -74,7 +75,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     expect(renderHtml(summary, over)).toMatch(said);
   });
 
-  it('the report gives each part of a wait the reason that held then', async () => {
+  it('reports the reason for each part of a wait', async () => {
     const run = await harness.start(new Model(), closed);
     await waiting(run, 'replace/b');
     await reschedule(run, { freezes: [{ from: '2020-01-01', to: wall(turn), reason: 'audit' }] });
@@ -84,7 +85,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     expect(text.match(/(?<=replace\/b waited .*)"[a-z ]+"/g)).toEqual(['"year end"', '"audit"']);
   });
 
-  it('the window is asked for after the approval', async () => {
+  it('checks the window after the approval', async () => {
     const model = new Model();
     const run = await harness.start(model, { ...open, approvals: { before: ['switchover'] } });
     await run.until('the approval', (s) => waitsFor(s) !== undefined);
@@ -95,7 +96,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     await reopened(run);
   });
 
-  it('a short wait half-way keeps the probe', async () => {
+  it('keeps the probe running during a short wait between nodes', async () => {
     const model = new Model();
     const soon = { freezes: [{ from: '2020-01-01', to: wall(Date.now() + 30 * 60_000) }] };
     before(model, 'stop b', () => reschedule(run, soon));
@@ -108,7 +109,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     await reopened(run);
   });
 
-  it('a probe that has ended during a short wait, as by its lease, writes again before the next step', async () => {
+  it('restarts a probe that exited during a short wait before the next step', async () => {
     const model = new Model();
     const soon = { freezes: [{ from: '2020-01-01', to: wall(Date.now() + 30 * 60_000) }] };
     before(model, 'stop b', () => reschedule(run, soon));
@@ -120,15 +121,15 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     expect(measured).toBe(true);
   });
 
-  it('failure 3: it closes between two nodes: the node that is out is finished, the next one waits', async () => {
+  it('failure 3: finishes the current node and defers the next if the window closes', async () => {
     const model = new Model();
     const run = await halfWay(model);
     expect(model.node('b')).toMatchObject({ version: '1.1', running: true, routed: true });
-    expect(felt(model)).toEqual(['drain b', 'stop b']);
+    expect(disruptions(model)).toEqual(['drain b', 'stop b']);
     await reopened(run);
   });
 
-  it('failure 3: it closes while a gate holds', async () => {
+  it('failure 3: waits if the window closes while a gate blocks', async () => {
     const model = new Model();
     model.afterEffect = (effect) => {
       if (effect === 'probe' && model.node('b').lag === 0) model.node('b').inSync = false;
@@ -139,30 +140,30 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     model.afterEffect = () => undefined;
     model.node('b').inSync = true;
     await run.until('it waits', (s) => windowAwaited(s) !== undefined);
-    expect(felt(model)).toEqual([]);
+    expect(disruptions(model)).toEqual([]);
     await reopened(run);
   });
 
   it.each([
     ['drainNode', 'replace/b', 0],
     ['settlePrimary', 'switchover/default', 4],
-  ])('failure 3: it closes while %s lies in the queue', async (activity, step, done) => {
+  ])('failure 3: waits if the window closes while %s is queued', async (activity, step, done) => {
     const model = new Model();
     lateInQueue(model, activity, () => run);
     const run = await harness.start(model, open);
     const state = await waiting(run, step);
-    expect(felt(model)).toHaveLength(done);
+    expect(disruptions(model)).toHaveLength(done);
     expect(state.timeline.map((e) => e.text).join('\n')).toContain(`${step}: the maintenance window closed`);
     await reopened(run);
   });
 
-  it('failure 3: without a router it is the stop that must not come late', async () => {
+  it('failure 3: applies the deadline to the stop if there is no router', async () => {
     const model = new Model();
     model.unrouted = true;
     lateInQueue(model, 'stopNode', () => run);
     const run = await harness.start(model, open);
     const state = await waiting(run, 'replace/b');
-    expect(felt(model)).toEqual([]);
+    expect(disruptions(model)).toEqual([]);
     expect(state.nodes.map((n) => [n.status, n.swappedAt])).toEqual(Array(3).fill(['pending', undefined]));
     await reopened(run);
   });
@@ -171,7 +172,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     ['before', 'onEffect', []],
     ['after', 'afterEffect', ['fence a']],
   ] as const)(
-    'failure 3: a worker dies %s the fence, and the next comes after the window',
+    'failure 3: keeps a primary if a worker dies %s the fence and the retry misses the window',
     async (_, when, fences) => {
       const model = new Model();
       let isLate = false;
@@ -192,7 +193,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     },
   );
 
-  it('failure 4: windows of run and cluster that never meet are refused by the plan', async () => {
+  it("failure 4: rejects the plan if the run's and the cluster's windows never overlap", async () => {
     const model = new Model();
     const hours = { from: '10:00', to: '12:00', timezone: 'Europe/Berlin' };
     model.calendar = { windows: [{ ...hours, days: ['sun'] }] };
@@ -201,16 +202,16 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     expect([outcomeOf(state), model.effects]).toEqual(['failed', []]);
   });
 
-  it('failure 5: abort while it waits', async () => {
+  it('failure 5: aborts immediately while waiting', async () => {
     const model = new Model();
     const run = await halfWay(model);
     expect(await run.update('abort')).toEqual({ accepted: true, effect: 'at once' });
     const state = await run.result();
     expect([outcomeOf(state), state.borrowed, state.writes?.lost]).toEqual(['aborted', [], 0]);
-    expect(felt(model)).toEqual(['drain b', 'stop b']);
+    expect(disruptions(model)).toEqual(['drain b', 'stop b']);
   });
 
-  it('failure 5: a rollback waits for no window, and is measured', async () => {
+  it('failure 5: rolls back outside a window, with the probe running', async () => {
     const model = new Model();
     const run = await halfWay(model);
     let measured = false;
@@ -220,7 +221,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     expect([model.node('b').version, measured]).toEqual(['1.0', true]);
   });
 
-  it('failure 5: proceed needs a reason and a step that waits, and lets that one alone begin', async () => {
+  it('failure 5: proceed requires a reason and a waiting step, and applies only to that step', async () => {
     const model = new Model();
     before(model, 'stop b', async () => {
       early = await refusalOf(proceed(run));
@@ -232,26 +233,30 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     await proceed(run);
     const state = await waiting(run, 'replace/c');
     expect(early).toContain('no step is waiting');
-    expect(felt(model)).toEqual(['drain b', 'stop b']);
+    expect(disruptions(model)).toEqual(['drain b', 'stop b']);
     expect(state.decisions).toMatchObject([
       { action: 'proceed', by: 'ann', reason: 'urgent', step: 'replace/b' },
     ]);
     await reopened(run);
   });
 
-  it('failure 5: a pause while it waits holds it when the window opens', async () => {
+  it('failure 5: stays paused when the window opens', async () => {
     const model = new Model();
     const run = await halfWay(model);
     await run.update('pause', { by: 'ann' });
     await run.until('paused', (s) => phaseOf(s) === 'paused');
     await reschedule(run, {});
-    expect([phaseOf(await run.status()), model.probing, felt(model).length]).toEqual(['paused', false, 2]);
+    expect([phaseOf(await run.status()), model.probing, disruptions(model).length]).toEqual([
+      'paused',
+      false,
+      2,
+    ]);
     await run.update('resume');
     expectSmooth(await run.result());
   });
 
   it.each(['a window', 'the owner of a pause'])(
-    'failure 5: a failover while it waits for %s is seen to at once, and the step is decided anew',
+    'failure 5: reconciles a failover while waiting for %s, and chooses the next step again',
     async (what) => {
       const model = new Model();
       const run = await halfWay(model);
@@ -262,16 +267,16 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
       Object.assign(model.node('a'), { role: 'replica', upstream: 'c', epoch: 2 });
       Object.assign(model.node('c'), { role: 'primary', upstream: undefined, epoch: 2 });
       model.epoch = 2;
-      await vi.waitFor(() => expect(model.node('b').upstream).toBe('c'), patiently);
-      expect(felt(model).filter((e) => !e.endsWith(' b'))).toEqual([]);
+      await vi.waitFor(() => expect(model.node('b').upstream).toBe('c'), longTimeout);
+      expect(disruptions(model).filter((e) => !e.endsWith(' b'))).toEqual([]);
       await reschedule(run, {});
       await run.update('resume', { owner: 'train' });
       expect(outcomeOf(await run.result())).toBe('completed');
-      expect(felt(model).filter((e) => !e.endsWith(' b'))[0]).toBe('drain a');
+      expect(disruptions(model).filter((e) => !e.endsWith(' b'))[0]).toBe('drain a');
     },
   );
 
-  it('failure 5: new windows are looked at at once; the same ones change nothing; unknown ones begin nothing', async () => {
+  it('failure 5: applies new windows immediately, ignores identical ones and waits on invalid ones', async () => {
     const model = new Model();
     const run = await halfWay(model);
     const { since } = windowAwaited(await run.status()) ?? {};
@@ -281,11 +286,15 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
       'it says so',
       (s) => windowAwaited(s)?.why.includes('Mars/Olympus') === true,
     );
-    expect([windowAwaited(state)?.since, state.decisions.length, felt(model).length]).toEqual([since, 2, 2]);
+    expect([windowAwaited(state)?.since, state.decisions.length, disruptions(model).length]).toEqual([
+      since,
+      2,
+      2,
+    ]);
     await reopened(run);
   });
 
-  it('a node that a failure has left down is brought back in a freeze', async () => {
+  it('restores a failed node during a freeze', async () => {
     const model = new Model();
     model.dyingVersions.add('1.1');
     const run = await harness.start(model, { timeouts: { start: '2s' } });
@@ -299,7 +308,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     await run.result();
   });
 
-  it('drain, rejoin and the way back after an upgrade never wait', async () => {
+  it('never delays a drain, a rejoin or the rollback of a completed upgrade', async () => {
     const model = new Model();
     model.calendar = closed;
     const drain = await harness.drain(model, 'a');
@@ -315,7 +324,7 @@ describe.concurrent('R-TRAIN-2: a step that disturbs clients begins only in a wi
     expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
   });
 
-  it('windows, the wait and a proceed pass continue-as-new', async () => {
+  it('preserves windows, waits and proceed requests across continue-as-new', async () => {
     const forgetful = await createForgetfulHarness();
     const model = new Model();
     const run = await forgetful.start(model, open);

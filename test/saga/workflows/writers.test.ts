@@ -16,26 +16,26 @@ const commits: WaitingWriter = {
   relief: { borrow: [{ node: 'b', setting: 'standbys', value: '' }], price: 'commits on b are on b alone' },
 };
 
-/** After the switchover nobody can follow the new primary, and its commits wait for that. */
-function withoutFollowers(): { readonly model: Model; mend(): void } {
+/** Returns a model whose commits block after the switchover because the old primary cannot rejoin. */
+function withoutFollowers(): { readonly model: Model; repair(): void } {
   const model = new Model();
   model.waiting = [];
   model.settings.set('b/standbys', 'a');
-  const seen = { isMended: false };
+  const fault = { isRepaired: false };
   model.onEffect = (effect) => {
-    if (effect === 'rejoin a b' && !seen.isMended)
+    if (effect === 'rejoin a b' && !fault.isRepaired)
       throw new RollgateError('NODE_UNHEALTHY', 'a may not log in on b', 'Let it in.');
   };
   model.afterEffect = (effect) => {
     if (effect === 'promote b') model.waiting = [commits];
     if (effect === 'set b/standbys=') model.waiting = [];
   };
-  return { model, mend: () => (seen.isMended = true) };
+  return { model, repair: () => (fault.isRepaired = true) };
 }
 
-describe.concurrent('R-SAGA-7: writers who wait', () => {
-  it('are in the status; a rollback lets them go at once, and what it borrowed for that is given back', async () => {
-    const { model, mend } = withoutFollowers();
+describe.concurrent('R-SAGA-7: blocked writers', () => {
+  it('reports them, unblocks them immediately on rollback, and restores the override afterward', async () => {
+    const { model, repair } = withoutFollowers();
     const run = await harness.start(model);
     const stalled = await run.until('writers wait', (s) => s.stall !== undefined);
     expect(stalled.stall).toMatchObject({ what: commits.what, relief: commits.relief });
@@ -43,13 +43,13 @@ describe.concurrent('R-SAGA-7: writers who wait', () => {
     expect(await run.update('rollback', { by: 'me' })).toMatchObject({ effect: 'at once' });
     const back = await run.until('they go on', (s) => s.stall === undefined);
     expect(back.borrowed.map((b) => b.id)).toContain('setting/b/standbys');
-    mend();
+    repair();
     expect(outcomeOf(await run.result())).toBe('rolled-back');
     expect(model.settings.get('b/standbys')).toBe('a');
   });
 
-  it('R-TRUTH-2: and that nobody took writes before is no failure of a run that went back well', async () => {
-    const { model, mend } = withoutFollowers();
+  it('R-TRUTH-2: an earlier loss of the primary does not fail a successful rollback', async () => {
+    const { model, repair } = withoutFollowers();
     const { onEffect, afterEffect } = model;
     model.onEffect = (effect) => onEffect(effect.replace('rejoin c', 'rejoin a'));
     let dies = true;
@@ -60,19 +60,19 @@ describe.concurrent('R-SAGA-7: writers who wait', () => {
     };
     const run = await harness.start(model);
     await run.until('no primary', (s) => failedWith(s)?.code === 'NO_PRIMARY');
-    // Somebody promotes by hand, and nobody can follow.
+    // An operator promotes b manually, and no replica can stream from it.
     [model.node('b').role, model.epoch, model.waiting] = ['primary', 2, [commits]];
     await run.until('writers wait', (s) => s.stall !== undefined);
     await run.update('rollback', { by: 'me' });
     await run.until('they go on', (s) => s.stall === undefined);
-    mend();
+    repair();
     Object.assign(model.node('a'), { running: true, killed: false, role: 'replica', upstream: 'a' });
     const ended = await run.result();
     expect(outcomeOf(ended)).toBe('rolled-back');
     expect(failedWith(ended)).toBeUndefined();
   });
 
-  it('go on at an abort as well; what cannot be given back then is left with its command', async () => {
+  it('unblocks them on abort, and reports the command for an override that cannot be restored', async () => {
     const { model } = withoutFollowers();
     const run = await harness.start(model, { timeouts: { start: '1s' } });
     await run.until('writers wait', (s) => s.stall !== undefined);
@@ -87,7 +87,7 @@ describe.concurrent('R-SAGA-7: writers who wait', () => {
     expect(ended.leftUndone.map((l) => l.command)).toContain('set standbys on b to a');
   });
 
-  it('who cannot be sent to the new primary get the former one back', async () => {
+  it('switches back to the old primary if clients cannot be routed to the new one', async () => {
     const model = new Model();
     model.clients = { at: 'a', wait: false, only: 'a' };
     const run = await harness.start(model);
