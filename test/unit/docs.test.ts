@@ -11,7 +11,7 @@ const file =
   /`((?:core|workflows|activities|shell|systems|hosts|routers|compat|registry|temporal|probe|report|trains|discovery|conformance|worker|client|lab|test|docs)\/[\w./-]+)`/g;
 const link = /\]\(([^)#:]+)(?:#[^)]*)?\)/g;
 
-it.each(pages)('every file that %s names is there', (page) => {
+it.each(pages)('every file referenced in %s exists', (page) => {
   const text = readFileSync(inCheckout(page), 'utf8');
   const named = [
     ...[...text.matchAll(file)].map((m) => m[1] ?? ''),

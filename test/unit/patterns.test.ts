@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-it('a pattern in an expected object is for the text that is there', () => {
+it('toMatchObject matches strings against nested regular expressions', () => {
   const seen = { code: 'C', message: 'a lags' };
   expect(seen).toMatchObject({ message: /lags/ });
   expect(seen).not.toMatchObject({ message: /leads/ });

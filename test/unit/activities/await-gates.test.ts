@@ -21,7 +21,9 @@ function soak(model: Model): Input {
   };
 }
 
-/** One attempt, as Temporal runs it: it is ended after its time, and the next one is given what it reported last. */
+/**
+ * Runs one activity attempt as Temporal does: with a timeout and the previous attempt's heartbeat details.
+ */
 async function attemptOnce(
   model: Model,
   input: Input,
@@ -48,8 +50,8 @@ async function attemptOnce(
   }
 }
 
-describe('R-ROLL-6: a soak that takes longer than an attempt of the waiter', () => {
-  it('goes on where an attempt that was ended has stopped', async () => {
+describe('R-ROLL-6: a soak that outlasts one activity attempt', () => {
+  it('resumes from the heartbeat of a timed-out attempt', async () => {
     const model = new Model();
     const input = soak(model);
     const last = {};
@@ -60,12 +62,12 @@ describe('R-ROLL-6: a soak that takes longer than an attempt of the waiter', () 
     expect(Date.now() - began).toBeGreaterThanOrEqual(soakMs);
   });
 
-  it('goes on with what the wait before has returned', async () => {
+  it('resumes from the result of the previous call', async () => {
     const model = new Model();
     let input = soak(model);
     const results: string[] = [];
     while (results.at(-1) !== 'passed' && results.length < 100) {
-      // Short enough that it returns by itself, on a busy machine too.
+      // This limit makes the call return before the attempt times out, even on a busy host.
       const wait = await attemptOnce(model, input, {}, 20);
       if (!wait) continue;
       results.push(wait.result);
@@ -75,7 +77,7 @@ describe('R-ROLL-6: a soak that takes longer than an attempt of the waiter', () 
     expect(results[0]).toBe('ask-again');
   });
 
-  it('begins anew when the node was not well meanwhile', async () => {
+  it('restarts if the node becomes unhealthy', async () => {
     const model = new Model();
     const input = soak(model);
     const before = await attemptOnce(model, input, {}, 20);
@@ -86,7 +88,7 @@ describe('R-ROLL-6: a soak that takes longer than an attempt of the waiter', () 
   });
 });
 
-describe('R-ROLL-3, R-ROLL-6: the clocks of workers differ from that of Temporal by a minute', () => {
+describe('R-ROLL-3, R-ROLL-6: one minute of clock skew between a worker and Temporal', () => {
   const wait = (model: Model, input: Partial<Input>, clockAheadMs: number): Promise<GateWait> =>
     awaitGates(
       modelDependencies(model),
@@ -98,7 +100,7 @@ describe('R-ROLL-3, R-ROLL-6: the clocks of workers differ from that of Temporal
   const aheadBy = (ms: number): void => void vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + ms });
   afterEach(() => void vi.useRealTimers());
 
-  it.each([60_000, -60_000])('a soak goes on with another worker: %i ms ahead', async (ms) => {
+  it.each([60_000, -60_000])('continues a soak on a worker that is %i ms ahead', async (ms) => {
     const model = new Model();
     const before = await wait(model, {}, 0);
     aheadBy(ms);
@@ -106,7 +108,7 @@ describe('R-ROLL-3, R-ROLL-6: the clocks of workers differ from that of Temporal
     expect(after.held?.since.b).toBe(before.held?.since.b);
   });
 
-  it.each([60_000, -60_000])('a transaction from before the drain is waited for: %i ms ahead', async (ms) => {
+  it.each([60_000, -60_000])('waits for a transaction that predates the drain: %i ms ahead', async (ms) => {
     const model = new Model();
     model.node('b').oldestTransactionMs = 10_000;
     const now = Date.now();
@@ -121,8 +123,8 @@ describe('R-ROLL-3, R-ROLL-6: the clocks of workers differ from that of Temporal
   });
 });
 
-describe('R-ROLL-3: what the waiter cannot learn is unknown', () => {
-  it.each(['no-migration', 'no-pair'] as const)('a stream that cannot be asked for: %s', async (why) => {
+describe('R-ROLL-3: gates that cannot be evaluated', () => {
+  it.each(['no-migration', 'no-pair'] as const)('reports the stream as unknown: %s', async (why) => {
     const model = new Model();
     const cluster = model.cluster('c');
     const wait = await attemptOnce(

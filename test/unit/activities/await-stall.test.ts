@@ -12,27 +12,27 @@ const view = (commitWaitMs: number, lag: number): StreamView => ({
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** @returns after how many looks it has ended: these first, then one commit that waits for good */
-async function looks(first: readonly StreamView[]): Promise<number> {
+/** Returns the number of polls until a stall is reported. After `first`, every poll sees a stuck commit. */
+async function pollsUntilStall(first: readonly StreamView[]): Promise<number> {
   let seen = 0;
-  // A busy machine may take longer from one look to the next.
+  // Use a fake clock, because polls can be delayed on a busy host.
   vi.spyOn(performance, 'now').mockImplementation(() => (seen * forMs) / 4);
   const look = (): Promise<StreamView> => Promise.resolve(first[seen++] ?? view(long, 9));
   expect(await awaitStall(look, forMs, new AbortController().signal)).toContain('not applying');
   return seen;
 }
 
-describe('R-MIG-3: a commit that has waited for the other side too long', () => {
+describe('R-MIG-3: detection of commits that stall waiting for the other cluster', () => {
   it.each([
-    ['statements that take long and wait for a moment', [view(long, 9), view(0, 9)]],
-    ['a standby that is waited for, while the other side has everything', [view(long, 0), view(long, 0)]],
-    ['a server under load, where another commit waits at each look', [view(3, 9), view(4, 9)]],
-  ])('%s: none', async (_, some) => {
+    ['slow statements that wait only briefly', [view(long, 9), view(0, 9)]],
+    ['waits for a standby while the other cluster has no lag', [view(long, 0), view(long, 0)]],
+    ['a loaded server with a different waiting commit at each poll', [view(3, 9), view(4, 9)]],
+  ])('ignores %s', async (_, some) => {
     const first = Array.from({ length: 20 }, () => some).flat();
-    expect(await looks(first)).toBeGreaterThan(first.length);
+    expect(await pollsUntilStall(first)).toBeGreaterThan(first.length);
   });
 
-  it('one that waits for good is noticed', async () => {
-    expect(await looks([])).toBeGreaterThan(1);
+  it('detects a commit that waits indefinitely', async () => {
+    expect(await pollsUntilStall([])).toBeGreaterThan(1);
   });
 });

@@ -25,7 +25,7 @@ const view: ClusterView = {
   })),
 };
 
-it('R-SWITCH-2: a refusal is the end of it only where nothing was asked before', async () => {
+it('R-SWITCH-2: treats a rejected level change as final only on the first attempt', async () => {
   const system = { name: 's', observe: () => Promise.resolve(view) } as unknown as DataSystem;
   const raise = () => Promise.reject(new RollgateError('SYSTEM_REFUSED', 'another change goes on', 'Wait.'));
   const ask = (spentMs: number) => {

@@ -19,7 +19,7 @@ const ctx: EffectContext = {
   runId: 'r',
 };
 
-/** A router that notes what it is told among the effects of the model; where its clients write; and whether they wait. */
+/** Creates a fake router that records its calls in the model and tracks the clients' node and pause state. */
 function routed(
   model: Model,
   onHold: () => void = () => undefined,
@@ -67,8 +67,8 @@ function systemOf(model: Model, differs: (own: FencedSwitchover) => Partial<Fenc
   return { ...system, switchover: { ...system.switchover, ...differs(system.switchover) } };
 }
 
-describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
-  it('from before the fence until the new primary takes writes, before anything else is put right', async () => {
+describe('R-ROUTE-2: pausing and resuming clients during a switchover', () => {
+  it('pauses clients before the fence and resumes them right after promotion', async () => {
     const model = new Model();
     const { clients, settle } = routed(model);
     const settled = await settle({ timeoutMs: 5000 });
@@ -81,7 +81,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     });
   });
 
-  it('where they cannot be held the primary stays, after few tries, and nobody waits', async () => {
+  it('keeps the primary if clients cannot be paused after a few attempts', async () => {
     const model = new Model();
     let tries = 0;
     const { clients, settle } = routed(model, () => {
@@ -95,14 +95,14 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(clients.wait).toBe(false);
   });
 
-  it('what a fence needs first is done before they wait', async () => {
+  it('prepares the fence before pausing clients', async () => {
     const model = new Model();
     const makeReady = () => model.effect('make ready', () => undefined);
     await routed(model, undefined, () => ({ makeReady })).settle({ timeoutMs: 5000 });
     expect(model.effects.slice(0, 3)).toEqual(['make ready', 'hold at a', 'fence a']);
   });
 
-  it('a fence that can does its checks before they wait', async () => {
+  it("runs the fence's checks before pausing clients if it supports beforeStop", async () => {
     const model = new Model();
     const { settle } = routed(model, undefined, (own) => ({
       callsBeforeStop: true,
@@ -116,7 +116,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(model.effects.slice(0, 3)).toEqual(['check', 'hold at a', 'fence a']);
   });
 
-  it('a release is prepared before they wait; one that cannot be is made as a whole', async () => {
+  it('prepares the release before the pause, or falls back to a full release', async () => {
     const effectsWith = async (prepares: boolean): Promise<readonly string[]> => {
       const model = new Model();
       const { settle, router } = routed(model);
@@ -138,7 +138,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(await effectsWith(false)).toEqual(['hold at a', 'fence a', 'promote b', 'release to b']);
   });
 
-  it('R-ROLL-7: while nobody knows of a node whether it is a primary, the old one stays, and nobody waits', async () => {
+  it("R-ROLL-7: neither pauses nor fences while a node's role is unknown", async () => {
     const model = new Model();
     const { settle } = routed(model, undefined, (own) => ({
       look: async (...input) =>
@@ -164,7 +164,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(model.effects).toEqual([]);
   });
 
-  it('a fence that fails lets them go before it is tried again', async () => {
+  it('resumes clients before retrying a failed fence', async () => {
     const model = new Model();
     let fences = 0;
     model.onEffect = (effect) => {
@@ -175,7 +175,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(model.effects.slice(0, 4)).toEqual(['hold at a', 'release to a', 'hold at a', 'fence a']);
   });
 
-  it('R-ROLL-7: the only candidate does not answer any more when it is asked: the old primary goes on soon', async () => {
+  it('R-ROLL-7: promptly resumes the old primary if the only candidate stops responding', async () => {
     const model = new Model('1.0', ['a', 'b']);
     const { clients, settle } = routed(model);
     model.onEffect = (effect) => {
@@ -194,7 +194,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     expect(model.effects.slice(-4)).toEqual(['stop b', 'resume a', 'release to a', 'rejoin b a']);
   });
 
-  it('whoever takes long keeps them from being let go too early, as long as it lives', async () => {
+  it('extends the pause only while a slow switchover is running', async () => {
     const model = new Model();
     const { clients, settle } = routed(model);
     let isSlow = true;
@@ -210,7 +210,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
   });
 
   it.each(['hold at a', 'promote b'])(
-    'after a crash behind "%s" their wait counts from the first attempt on',
+    'measures the pause from the first attempt if the worker crashes after "%s"',
     async (last) => {
       const model = new Model();
       const { settle } = routed(model);
@@ -225,7 +225,7 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
     },
   );
 
-  it('R-SAGA-1: whoever comes after a crash lets them go, to whichever node takes writes', async () => {
+  it('R-SAGA-1: resumes clients on the current primary after a worker crash', async () => {
     const model = new Model();
     const { clients, settle } = routed(model);
     model.afterEffect = (effect) => {
@@ -240,27 +240,27 @@ describe('R-ROUTE-2: around a switchover clients wait, and go on', () => {
   });
 });
 
-describe("R-ROLL-7: where the cluster's own manager moves the primary", () => {
-  /** It does so as soon as it is asked. */
+describe('R-ROLL-7: a switchover delegated to the cluster manager', () => {
+  /** Creates a fake cluster manager that switches over immediately. */
   const manager =
     (model: Model): Handover =>
-    (from, { heir }) =>
-      model.effect(`hand over ${from} ${heir}`, () => {
+    (from, { heir: candidate }) =>
+      model.effect(`hand over ${from} ${candidate}`, () => {
         for (const node of model.nodes) {
-          node.role = node.id === heir ? 'primary' : 'replica';
-          node.upstream = node.id === heir ? undefined : heir;
+          node.role = node.id === candidate ? 'primary' : 'replica';
+          node.upstream = node.id === candidate ? undefined : candidate;
         }
         model.epoch++;
       });
 
-  it('it is asked once, while clients wait, and nobody is fenced', async () => {
+  it('sends one request while clients are paused, and fences no node', async () => {
     const model = new Model();
     const { settle } = routed(model, undefined, () => ({ handover: () => manager(model) }));
     expect(await settle({ timeoutMs: 5000 })).toMatchObject({ primary: 'b', epoch: 2 });
     expect(model.effects).toEqual(['hold at a', 'hand over a b', 'release to b']);
   });
 
-  it('R-SAGA-1: whoever comes after a crash sees what it did, and does not ask again', async () => {
+  it('R-SAGA-1: does not repeat a completed request after a worker crash', async () => {
     const model = new Model();
     const { settle } = routed(model, undefined, () => ({ handover: () => manager(model) }));
     model.afterEffect = (effect) => {
@@ -272,7 +272,7 @@ describe("R-ROLL-7: where the cluster's own manager moves the primary", () => {
     expect(model.effects.slice(2)).toEqual(['release to b']);
   });
 
-  it('it refuses: clients go on where they were', async () => {
+  it('resumes clients on the old primary if the manager rejects the request', async () => {
     const model = new Model();
     const refuse: Handover = () =>
       Promise.reject(new RollgateError('CANDIDATE_BEHIND', 'b lacks writes', ''));

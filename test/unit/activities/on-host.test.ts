@@ -14,16 +14,16 @@ const ctx: EffectContext = {
   heartbeat: () => undefined,
   runId: 'r',
 };
-const ask = (lifecycle: Partial<NodeHost['lifecycle']>) => {
+const preflight = (lifecycle: Partial<NodeHost['lifecycle']>) => {
   const [node] = cluster.nodes;
   if (!node) throw new Error('the cluster has no node');
   const system = { launch: () => ({}) } as unknown as DataSystem;
   return onHost({ host: fakeHost(() => ({ lifecycle })), system: () => system }, cluster, node, ctx);
 };
 
-it('R-PLAN-2: a host that cannot say what is against a run is against it', async () => {
-  expect(await ask({})).toEqual([]);
-  expect(await ask({ preflight: () => Promise.resolve([]) })).toEqual([]);
-  const silent = await ask({ preflight: () => Promise.reject(new Error('no route to it')) });
+it("R-PLAN-2: reports a blocker if a host's preflight check cannot run", async () => {
+  expect(await preflight({})).toEqual([]);
+  expect(await preflight({ preflight: () => Promise.resolve([]) })).toEqual([]);
+  const silent = await preflight({ preflight: () => Promise.reject(new Error('no route to it')) });
   expect(silent).toMatchObject([{ code: 'HOST_UNKNOWN', node: 'n-1', message: /no route to it/ }]);
 });

@@ -22,22 +22,22 @@ const ctx: EffectContext = {
 };
 const running = (pid: number): HostStatus => ({ kind: 'running', pid, startedAt: '2026-01-01T00:00:00Z' });
 
-/** The node answers from the last of these looks on, if it lives. */
-function started(...looks: HostStatus[]): Promise<void> {
+/** Simulates a start with one host status per poll. The node becomes reachable at the last poll. */
+function started(...statuses: HostStatus[]): Promise<void> {
   let asked = 0;
   const host = () =>
-    ({ lifecycle: { status: () => Promise.resolve(looks[asked++]) } }) as unknown as NodeHost;
+    ({ lifecycle: { status: () => Promise.resolve(statuses[asked++]) } }) as unknown as NodeHost;
   const system = {
     launch: () => ({}),
     observe: () => {
-      const reachable = asked < looks.length ? unknown('connection refused') : known(true);
+      const reachable = asked < statuses.length ? unknown('connection refused') : known(true);
       return Promise.resolve({ groups: [{ nodes: [{ id: 'n-1', reachable }] }] });
     },
   } as unknown as DataSystem;
   return outliveStart({ host, system: () => system }, cluster, 'n-1', ctx);
 }
 
-it('R-ROLL-5: a node that ends before it answers has not started, also where its service starts it again', async () => {
+it('R-ROLL-5: fails the start if the process exits before responding, even if it is restarted', async () => {
   await started(running(1), running(1));
   const failed = { code: 'HOST_START_FAILED' };
   await expect(started(running(1), { kind: 'stopped', ours: false })).rejects.toMatchObject(failed);

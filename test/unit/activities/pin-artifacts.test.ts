@@ -3,7 +3,7 @@ import { pinArtifacts } from '../../../activities/pin-artifacts.js';
 
 const sha256 = 'a'.repeat(64);
 
-test('R-PLAN-2: what a machine keeps of a version that the cluster file lacks counts for the run, and for every node', () => {
+test("R-PLAN-2: pins a host's cached artifact for all nodes if the cluster file omits the version", () => {
   const found = (node: string, sum: string) =>
     ({ node, version: '3.5.35', state: { kind: 'ok', sha256: sum, path: '/kept', fetch: true } }) as const;
   const { artifacts, reports } = pinArtifacts({}, [

@@ -11,7 +11,7 @@ interface Added {
   rebootNode(input: { readonly node: string }): Promise<void>;
 }
 
-it('R-PLAN-4: the compiler asks for the rehearsal of an effect, or why it needs none', () => {
+it('R-PLAN-4: requires a preflight check or an exemption for each activity at compile time', () => {
   // @ts-expect-error: it has neither
   const without: Rehearsals<Added> = {};
   // @ts-expect-error: no way to try anything
@@ -21,7 +21,7 @@ it('R-PLAN-4: the compiler asks for the rehearsal of an effect, or why it needs 
   expect([without, empty, rehearsed, needless]).toHaveLength(4);
 });
 
-it('R-PLAN-4: a backup is rehearsed for a run that saves one, and not for a drain', async () => {
+it('R-PLAN-4: runs the backup preflight check only if the run takes a backup', async () => {
   const missing = { code: 'ARTIFACT_ABSENT', message: 'no program', remedy: 'Install it.' };
   const deps = {
     system: () => ({ backup: { rehearse: () => Promise.resolve([missing]) } }),
@@ -35,7 +35,7 @@ it('R-PLAN-4: a backup is rehearsed for a run that saves one, and not for a drai
   expect(await found(false)).toEqual({ moving: [], others: [] });
 });
 
-it('R-ROLL-7: a step waits for a machine that upgrades its packages and for a node that restarts, and fails for what else it sees twice', async () => {
+it('R-ROLL-7: waits out package upgrades and restarts, but fails on any other blocker seen twice', async () => {
   const busy = { code: 'UPGRADE_UNDER_WAY', message: 'apt-get installs', remedy: 'Wait.' };
   const ill = { code: 'HOST_RIGHTS', message: 'may not', remedy: 'Give them.' };
   const down = { code: 'ROUTER_NO_LOGIN', message: 'refused', remedy: 'Let it in.' };
@@ -65,7 +65,7 @@ it('R-ROLL-7: a step waits for a machine that upgrades its packages and for a no
   await expect(step()).rejects.toMatchObject({ code: 'REHEARSAL_FAILED' });
 });
 
-it('R-PLAN-4: a node that was busy is named once, and one that was not there is refused for that alone', () => {
+it('R-PLAN-4: reports a skipped check once for a busy node, and not for an unreachable one', () => {
   const reachable = (value: boolean) => ({ kind: 'known', value });
   const nodes = [
     { id: 'n-1', reachable: reachable(true) },

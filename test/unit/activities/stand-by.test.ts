@@ -9,8 +9,8 @@ const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: ()
 const promotion = { node: 'b', text: expect.stringContaining('epoch 2') as string };
 const silent = { heardAt: 0, token: 42, workers: { silent: '1@a', by: '2@b' } };
 
-/** A model whose primary `a` is to move, and somebody who stands by. */
-function stage(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = () => ({})) {
+/** Sets up a model cluster and a backup worker for a switchover from primary `a`. */
+function setup(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = () => ({})) {
   const model = new Model();
   const cluster = model.cluster('c');
   const plain = modelSystem(model);
@@ -38,7 +38,7 @@ function stage(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = (
     model,
     released,
     fence: () => own.fence(cluster, 'a', { timeoutMs: 100, pollMs: 1, epoch: 1, heir: 'b' }, ctx),
-    /** @param answer Temporal's, to the nth question */
+    /** Runs the backup worker. `answer` supplies Temporal's response to the nth poll. */
     stand: (answer: (nth: number) => Ahead, move?: Partial<Settling['move']>) => {
       let asked = 0;
       const wanted = input.move && { ...input.move, ...move };
@@ -47,10 +47,10 @@ function stage(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = (
   };
 }
 
-describe.concurrent('R-SAGA-1: a worker that stands by', () => {
-  it('finishes the switchover of one that is silent, with a newer token, and lets the clients go', async () => {
+describe.concurrent('R-SAGA-1: a backup worker', () => {
+  it("finishes an unresponsive worker's switchover with a newer token and resumes clients", async () => {
     const tokens: (number | undefined)[] = [];
-    const { model, released, fence, stand } = stage((own) => ({
+    const { model, released, fence, stand } = setup((own) => ({
       promote: (cluster, node, held, options, context) => {
         tokens.push(context.token);
         return own.promote(cluster, node, held, options, context);
@@ -65,44 +65,44 @@ describe.concurrent('R-SAGA-1: a worker that stands by', () => {
   });
 
   it.each<[string, (nth: number) => Ahead]>([
-    ['gives signs of life', (nth) => (nth < 3 ? { ...silent, heardAt: Date.now() } : 'over')],
+    ['sends heartbeats', (nth) => (nth < 3 ? { ...silent, heardAt: Date.now() } : 'over')],
     [
-      'is heard again after the look',
+      'sends a heartbeat again after the cluster is observed',
       (nth) => [silent, { ...silent, heardAt: Date.now() }][nth - 1] ?? 'over',
     ],
-    ['has not got the task yet', (nth) => (nth < 3 ? 'queued' : 'over')],
-  ])('does nothing while the other one %s', async (_, answer) => {
-    const { model, fence, stand } = stage();
+    ['has not received the task yet', (nth) => (nth < 3 ? 'queued' : 'over')],
+  ])('does nothing if the active worker %s', async (_, answer) => {
+    const { model, fence, stand } = setup();
     await fence();
     expect(await stand(answer)).toBeUndefined();
     expect(model.effects).toEqual(['fence a']);
   });
 
-  it('begins no switchover', async () => {
-    const { model, released, stand } = stage();
+  it('never starts a switchover', async () => {
+    const { model, released, stand } = setup();
     expect(await stand((nth) => (nth < 5 ? silent : 'over'))).toBeUndefined();
     expect([model.effects, released]).toEqual([[], []]);
   });
 
-  it('takes none back', async () => {
-    const { model, fence, stand } = stage();
+  it('never rolls back a switchover', async () => {
+    const { model, fence, stand } = setup();
     await fence();
     expect(await stand(() => silent, { timeoutMs: 0 })).toMatchObject({ did: [] });
     expect(model.effects).toEqual(['fence a']);
   });
 
   it.each<[string, () => Ahead, string | undefined]>([
-    ['the next attempt has begun', () => 'over', undefined],
+    ['the next attempt has started', () => 'over', undefined],
     [
-      'Temporal does not say whether it has',
+      'Temporal is unavailable',
       () => {
         throw new Error('unavailable');
       },
       expect.stringMatching(/Temporal.*: unavailable$/) as string,
     ],
-  ])('ends when %s, and tells what it has done', async (_, later, why) => {
+  ])('stops and reports its actions when %s', async (_, later, why) => {
     let rejoins = false;
-    const { fence, stand } = stage(() => ({
+    const { fence, stand } = setup(() => ({
       rejoin: (_cluster, _node, _upstream, _options, { signal }) => {
         rejoins = true;
         return new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(new Error())));
@@ -114,8 +114,8 @@ describe.concurrent('R-SAGA-1: a worker that stands by', () => {
     expect(done?.waiting).toEqual(why);
   });
 
-  it('tells why it did not get to the end', async () => {
-    const { fence, stand } = stage(() => ({ rejoin: () => Promise.reject(new Error('no disk')) }));
+  it('reports why it could not finish', async () => {
+    const { fence, stand } = setup(() => ({ rejoin: () => Promise.reject(new Error('no disk')) }));
     await fence();
     expect(await stand(() => silent)).toMatchObject({ waiting: 'no disk' });
   });

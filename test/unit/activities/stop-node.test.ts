@@ -5,7 +5,7 @@ import { createActivities } from '../../../activities/index.js';
 import { modelSystem } from '../../fakes/model-system.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 
-it('R-SAFE-4: a node that does not tell its role is stopped only where its own group has another primary', async () => {
+it('R-SAFE-4: stops a node of unknown role only if its group has another primary', async () => {
   const model = new Model();
   model.node('b').silent = true;
   const other = { ...model.view(model.cluster('c')).groups[0], id: 'other', nodes: [], primaries: ['x'] };
@@ -37,7 +37,7 @@ it('R-SAFE-4: a node that does not tell its role is stopped only where its own g
   expect(model.effects).toContain('stop b');
 });
 
-it('R-SAFE-4: a node that does not answer the worker is not stopped while commits depend on it', async () => {
+it('R-SAFE-4: does not stop an unreachable node while commits depend on it', async () => {
   const model = new Model();
   model.node('b').silent = true;
   const view = model.view(model.cluster('c'));

@@ -42,7 +42,7 @@ const deps = (release: NonNullable<Router['release']>) => ({
 
 afterEach(() => void vi.restoreAllMocks());
 
-test('R-ROUTE-2: the routers of the source that can hold clients know the nodes of both sides', () => {
+test("R-ROUTE-2: passes both clusters' nodes to the source routers that can pause clients", () => {
   const known = bothSides(
     deps(() => Promise.resolve()),
     pair,
@@ -58,7 +58,7 @@ test('R-ROUTE-2: the routers of the source that can hold clients know the nodes 
   ).toBeUndefined();
 });
 
-test('R-ROUTE-2: a router that refuses for long does not hold up the run, which says so', async () => {
+test('R-ROUTE-2: reports a persistent router error without blocking the run', async () => {
   let calls = 0;
   const refuses = (): Promise<void> => {
     const now = performance.now();
@@ -71,7 +71,7 @@ test('R-ROUTE-2: a router that refuses for long does not hold up the run, which 
 });
 
 test.each([true, false])(
-  'R-ROUTE-2: after a fence that failed clients are sent back only where they are let in: %s',
+  'R-ROUTE-2: after a failed fence, resumes clients only if the source accepts writes: %s',
   async (isOpen) => {
     const sent: string[] = [];
     const release: NonNullable<Router['release']> = (_cluster, { id }) => {

@@ -8,7 +8,7 @@ import { modelSystem } from '../../fakes/model-system.js';
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
 const what = 'clients are held';
 
-/** Why clients wait at a router that logs in on no node, and has another obstacle. */
+/** Returns the causes reported for a stall at a router that has a bad entry and cannot log in to any node. */
 async function causesIn(model: Model, heartbeat = ctx.heartbeat): Promise<readonly string[]> {
   const router: Router = {
     drain: () => Promise.resolve(),
@@ -31,11 +31,11 @@ async function causesIn(model: Model, heartbeat = ctx.heartbeat): Promise<readon
   return seen.kind === 'stalled' ? seen.stall.causes.map((c) => c.message) : [];
 }
 
-test('R-SAGA-7: a login that a router lacks keeps writers waiting only on a primary', async () => {
+test('R-SAGA-7: attributes a write stall to a router login failure only on the primary', async () => {
   expect(await causesIn(new Model())).toEqual(['entry', 'login on a']);
 });
 
-test('R-SAGA-7: while there is no primary nothing is blamed on the router', async () => {
+test('R-SAGA-7: does not attribute a stall to the router while there is no primary', async () => {
   const model = new Model();
   model.node('a').running = false;
   const stop = (): never => {

@@ -19,7 +19,7 @@ describe('R-PLAN-1: plan', () => {
     ['possible', 0],
     ['done', 10],
     ['refused', 1],
-  ] as const)('%s ends with exit code %i', async (kind, code) => {
+  ] as const)('a %s plan exits with %i', async (kind, code) => {
     const client = { plan: () => Promise.resolve({ ...plan, kind }) };
     const text = await rollgate(['plan', '-f', file], { client });
     expect(text.code).toBe(code);
@@ -30,7 +30,7 @@ describe('R-PLAN-1: plan', () => {
     expect(json.stderr).toBe('');
   });
 
-  it('without a worker says so and what to do', async () => {
+  it('reports a missing worker with a remedy', async () => {
     const client = {
       plan: () => Promise.reject(new RollgateError('NO_WORKER', 'nobody polls it', 'rollgate worker')),
     };
@@ -41,7 +41,7 @@ describe('R-PLAN-1: plan', () => {
 });
 
 describe('start', () => {
-  it('switches over specs and plan hash, and prints how to go on', async () => {
+  it('passes the specs and plan hash, and prints the next command', async () => {
     const started: StartInput[] = [];
     const client = {
       start: (input: StartInput) => {
@@ -60,7 +60,7 @@ describe('start', () => {
     expect(JSON.parse(json.stdout)).toMatchObject({ workflowId: 'rollgate/orders', taskQueue: 'q' });
   });
 
-  it('warns when no worker is there, and starts all the same', async () => {
+  it('warns but still starts if no worker is running', async () => {
     const client = {
       start: () => Promise.resolve(fakeRun([rolling()])),
       workers: () => Promise.resolve([]),
@@ -70,7 +70,7 @@ describe('start', () => {
     expect(stderr).toContain('rollgate worker --task-queue rollgate');
   });
 
-  it('R-SAGA-2: a second run of a cluster ends with exit code 6', async () => {
+  it('R-SAGA-2: exits with 6 if the cluster already has an active run', async () => {
     const client = {
       start: () =>
         Promise.reject(
@@ -97,7 +97,7 @@ describe('status', () => {
     expect(JSON.parse(json.stdout)).toEqual(JSON.parse(JSON.stringify(state)));
   });
 
-  it('R-SAGA-6: shows phase, step, nodes, gates and what waits', async () => {
+  it('R-SAGA-6: shows the phase, step, nodes, gates and pending approval', async () => {
     const client = { get: () => Promise.resolve(fakeRun([waiting()])) };
     const { stdout } = await rollgate(['status', 'orders'], { client });
     expect(stdout).toContain('Phase: waiting-for-approval, step switchover/default');
@@ -108,7 +108,7 @@ describe('status', () => {
     expect(stdout).not.toContain('\u001B[');
   });
 
-  it('colours a terminal, unless NO_COLOR says no', async () => {
+  it('uses color on a terminal unless NO_COLOR is set', async () => {
     const client = { get: () => Promise.resolve(fakeRun([rolling()])) };
     const colour = await rollgate(['status', 'orders'], { client, terminal: true });
     expect(colour.stdout).toContain('\u001B[');
@@ -116,14 +116,14 @@ describe('status', () => {
     expect(none.stdout).not.toContain('\u001B[');
   });
 
-  it('of a cluster without a run ends with exit code 6', async () => {
+  it('exits with 6 if the cluster has no run', async () => {
     expect((await rollgate(['status', 'orders'], { client: { get: noRun } })).code).toBe(6);
   });
 });
 
 describe('R-SAGA-3: controls', () => {
   it.each(['pause', 'resume', 'retry', 'rollback', 'abort', 'skip', 'reject'])(
-    '%s carries who and why',
+    '%s sends the operator and reason',
     async (action) => {
       const told: Told[] = [];
       const client = { get: () => Promise.resolve(fakeRun([rolling()], told)) };
@@ -136,7 +136,7 @@ describe('R-SAGA-3: controls', () => {
     },
   );
 
-  it('rollback of an upgrade that has completed is an upgrade to what ran before, which is shown and asked for', async () => {
+  it('rollback of a completed upgrade shows and starts a downgrade plan', async () => {
     const started: StartInput[] = [];
     const over = new RollgateError('CONTROL_REFUSED', 'rollback refused: the run is over', 'rollgate list');
     const last = ended('completed');
@@ -161,14 +161,14 @@ describe('R-SAGA-3: controls', () => {
     expect(started).toHaveLength(1);
   });
 
-  it('who is the user of the operating system where nobody is named', async () => {
+  it('the operator defaults to the operating system user', async () => {
     const told: Told[] = [];
     const client = { get: () => Promise.resolve(fakeRun([rolling()], told)) };
     await rollgate(['pause', 'orders'], { client });
     expect(told[0]?.input.by).toBeTruthy();
   });
 
-  it('approve names step and hash', async () => {
+  it('approve sends the step and plan hash', async () => {
     const told: Told[] = [];
     const client = { get: () => Promise.resolve(fakeRun([waiting()], told)) };
     const argv = [
@@ -191,7 +191,7 @@ describe('R-SAGA-3: controls', () => {
     ['neither', []],
     ['no hash', ['--step', 'switchover/default']],
     ['no step', ['--plan-hash', plan.hash]],
-  ])('approve with %s is not sent; the error says which step and plan wait', async (_, options) => {
+  ])('approve with %s fails and prints the pending step and plan', async (_, options) => {
     const told: Told[] = [];
     const client = { get: () => Promise.resolve(fakeRun([waiting()], told)) };
     const { code, stderr } = await rollgate(['approve', 'orders', ...options], { client });
@@ -201,7 +201,7 @@ describe('R-SAGA-3: controls', () => {
     expect(stderr).toContain(`rollgate approve orders --step switchover/default --plan-hash ${plan.hash}`);
   });
 
-  it('what the run refuses is reported with its reason', async () => {
+  it('reports why the run rejected a request', async () => {
     const refusal = new RollgateError(
       'CONTROL_REFUSED',
       'resume refused: the run is not paused',
@@ -213,7 +213,7 @@ describe('R-SAGA-3: controls', () => {
     expect(stderr).toContain('error CONTROL_REFUSED: resume refused: the run is not paused');
   });
 
-  it('of a cluster without a run ends with exit code 6', async () => {
+  it('exits with 6 if the cluster has no run', async () => {
     expect((await rollgate(['abort', 'orders'], { client: { get: noRun } })).code).toBe(6);
   });
 });
@@ -246,7 +246,7 @@ describe('list', () => {
     startedAt: '2026-01-01T00:00:00.000Z',
   };
 
-  it('prints rows, or one JSON document a run', async () => {
+  it('prints a table, or one JSON document per run', async () => {
     const client = { list: () => Promise.resolve([listed, { ...listed, runId: 'r2' }]) };
     const text = await rollgate(['list'], { client });
     expect(text.stdout.trim().split('\n')).toHaveLength(3);
@@ -254,7 +254,7 @@ describe('list', () => {
     expect(lines.map((l) => (JSON.parse(l) as { runId: string }).runId)).toEqual(['r1', 'r2']);
   });
 
-  it('shows formations beside upgrades, and takes their phase as a filter', async () => {
+  it('lists formations alongside upgrades and accepts their phase as a filter', async () => {
     const formed = {
       ...listed,
       cluster: 'registry',
@@ -268,7 +268,7 @@ describe('list', () => {
     expect(stdout).toMatch(/^registry +postgres +a cluster from etcd-1 +forming +2026/m);
   });
 
-  it('tells how each has ended, also one that was ended in Temporal', async () => {
+  it('shows each outcome, including termination in Temporal', async () => {
     const ended = [
       { ...listed, phase: 'rolled-back', workflow: 'failed' },
       { ...listed, phase: 'rolling', workflow: 'terminated' },
@@ -279,7 +279,7 @@ describe('list', () => {
     expect(stdout).not.toContain('failed');
   });
 
-  it('switches over its filters', async () => {
+  it('passes its filters to the client', async () => {
     const asked: unknown[] = [];
     const client = {
       list: (filter: unknown) => {
@@ -332,7 +332,7 @@ describe('doctor', () => {
     ],
   });
 
-  it('is content when every check and every node is', async () => {
+  it('succeeds if all checks pass and all nodes are healthy', async () => {
     const client = { diagnose: () => Promise.resolve(fine), inspect: () => Promise.resolve(view(true)) };
     const { code, stdout } = await rollgate(['doctor', '-f', file], { client });
     expect(code).toBe(0);
@@ -341,14 +341,14 @@ describe('doctor', () => {
     );
   });
 
-  it('fails on one node that does not answer and says what to do', async () => {
+  it('fails with a remedy if a node is unreachable', async () => {
     const client = { diagnose: () => Promise.resolve(fine), inspect: () => Promise.resolve(view(false)) };
     const { code, stdout } = await rollgate(['doctor', '-f', file], { client });
     expect(code).toBe(1);
     expect(stdout).toMatch(/FAIL {2}orders\/pg-1: 127\.0\.0\.1:5432 .*: connection refused\n {6}Fix: /);
   });
 
-  it('an obstacle that is accepted, in the upgrade beside the cluster or here, is no failure', async () => {
+  it('passes a risk acknowledged with --accept or in the upgrade spec', async () => {
     const obstacle = { code: 'PG_ASYNCHRONOUS', message: 'commits wait for nobody', remedy: 'Let them.' };
     const seen = { ...view(true), obstacles: [{ ...obstacle, acceptAs: 'asynchronous-replication' }] };
     const client = { diagnose: () => Promise.resolve(fine), inspect: () => Promise.resolve(seen) };
@@ -364,7 +364,7 @@ describe('doctor', () => {
     expect((await doctor('-f', accepting)).code).toBe(0);
   });
 
-  it('does not ask a worker for nodes where there is none', async () => {
+  it('does not inspect nodes if no worker is running', async () => {
     const broken: Check[] = [{ name: 'workers', ok: false, observed: 'none', remedy: 'Start one.' }];
     const { code, stdout } = await rollgate(['doctor', '-f', file, '-o', 'json'], {
       client: { diagnose: () => Promise.resolve(broken) },

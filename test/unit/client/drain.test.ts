@@ -61,33 +61,33 @@ const runs = (looks: Parameters<typeof fakeRun>[0]) => ({
 });
 
 describe('R-ROLL-4: drain', () => {
-  it('has the defaults of an upgrade, and no probe that would write for as long as the caller works', () => {
+  it('uses the upgrade defaults, but disables the write probe', () => {
     expect(drain).toMatchObject({ timeouts: { drain: 30_000, rejoin: 60_000 }, poll: 100 });
     expect(drain.probe.enabled).toBe(false);
     const own = drainRun({ cluster, node, withinMs: 1500, pollMs: 20 }).input as DrainInput;
     expect(own.drain).toMatchObject({ timeouts: { drain: 1500 }, poll: 20 });
   });
 
-  it('resolves when the node may be taken down, however often nobody answers meanwhile', async () => {
+  it('resolves when the node is drained, despite a worker outage', async () => {
     const away = new RollgateError('NO_WORKER', 'nobody', 'rollgate worker');
     const handle = await drainNode({ cluster, node }, runs([busy, away, out]));
     expect(handle.cluster).toBe('orders');
   });
 
-  it('says why the node keeps its clients', async () => {
+  it('reports why the node could not be drained', async () => {
     await expect(drainNode({ cluster, node }, runs([busy, notDrained]))).rejects.toMatchObject({
       code: 'GATE_HELD',
       message: /drain pg-2: pg-2 lags 9 bytes$/,
     });
   });
 
-  it('a node that has been brought back meanwhile may not be taken down', async () => {
+  it('fails if the node has already rejoined', async () => {
     await expect(drainNode({ cluster, node }, runs([busy, serves]))).rejects.toMatchObject({
       code: 'CONTROL_REFUSED',
     });
   });
 
-  it('goes on with its own drain; that of another node is another run', async () => {
+  it('attaches to an active drain only if it is for the same node', async () => {
     const busyCluster = new RollgateError('RUN_ALREADY_RUNNING', 'orders has a run', 'rollgate watch orders');
     const begin = () => Promise.reject(busyCluster);
     const there = { begin, get: () => Promise.resolve(fakeRun([out])) };
@@ -95,20 +95,20 @@ describe('R-ROLL-4: drain', () => {
     await expect(drainNode({ cluster, node: 'pg-1' }, there)).rejects.toBe(busyCluster);
   });
 
-  it('R-SPEC-2: an unknown node starts nothing', async () => {
+  it('R-SPEC-2: rejects an unknown node without starting a run', async () => {
     const begin = () => Promise.reject(new Error('started'));
     await expect(drainNode({ cluster, node: 'pg-9' }, { begin, get: begin })).rejects.toMatchObject({
       code: 'USAGE',
     });
   });
 
-  it('waits no longer than it is told; the drain goes on', async () => {
+  it('stops waiting after the timeout', async () => {
     await expect(drainNode({ cluster, node }, runs([busy]), { timeoutMs: 10 })).rejects.toMatchObject({
       code: 'WAIT_TIMED_OUT',
     });
   });
 
-  it('on the command line: exit code 0 and how to bring the node back', async () => {
+  it('the CLI exits with 0 and prints the rejoin command', async () => {
     const asked: StartDrainInput[] = [];
     const client = {
       drain: (input: StartDrainInput) => {
@@ -126,7 +126,7 @@ describe('R-ROLL-4: drain', () => {
 });
 
 describe('R-ROLL-6: rejoin', () => {
-  it('resolves when the node serves again', async () => {
+  it('resolves when the node is back in service', async () => {
     const told: Told[] = [];
     const back = state(running('rejoining'), 'rejoining');
     const ended = await rejoinNode(fakeRun([out, back, serves], told), node, { by: 'ci', withinMs: 5 });
@@ -134,13 +134,13 @@ describe('R-ROLL-6: rejoin', () => {
     expect(told).toMatchObject([{ action: 'rejoin', input: { node, by: 'ci', withinMs: 5 } }]);
   });
 
-  it('asked again afterwards it says the same, and asks the run for nothing', async () => {
+  it('succeeds without a request if the node has already rejoined', async () => {
     const told: Told[] = [];
     await expect(rejoinNode(fakeRun([serves], told), node)).resolves.toMatchObject({ kind: 'NodeDrain' });
     expect(told).toEqual([]);
   });
 
-  it('says why the node is out still', async () => {
+  it('reports why the node is still out of service', async () => {
     const behind = state({ ...waits, failure: held }, 'drained');
     await expect(rejoinNode(fakeRun([out, behind]), node)).rejects.toMatchObject({
       code: 'GATE_HELD',
@@ -148,12 +148,12 @@ describe('R-ROLL-6: rejoin', () => {
     });
   });
 
-  it('a node that is not out is refused by the run', async () => {
+  it('fails for a node that was not drained', async () => {
     const refusal = new RollgateError('CONTROL_REFUSED', 'pg-2 is out of service, not pg-1', 'status');
     await expect(rejoinNode(fakeRun([serves], [], refusal), 'pg-1')).rejects.toBe(refusal);
   });
 
-  it('on the command line: exit code 0 when it serves, 1 with the reason otherwise', async () => {
+  it('the CLI exits with 0 on success, or with 1 and the reason', async () => {
     const good = { rejoin: () => Promise.resolve(serves) };
     expect(await rollgate(['rejoin', 'orders', node], { client: good })).toMatchObject({
       code: 0,

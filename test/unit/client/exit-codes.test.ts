@@ -13,7 +13,7 @@ const borrowed = {
   giveBack: 'set it back',
 } as const;
 
-describe('R-SAGA-6: the exit code says how the run stands', () => {
+describe('R-SAGA-6: the exit code reflects the run status', () => {
   it.each([
     ['in progress', rolling(), 0],
     ['waits for approval', waiting(), 5],
@@ -21,10 +21,10 @@ describe('R-SAGA-6: the exit code says how the run stands', () => {
     ['failed', ended('failed'), 1],
     ['aborted', ended('aborted'), 1],
     ['rolled back cleanly', ended('rolled-back'), 3],
-    ['rolled back, something left undone', ended('rolled-back', { leftUndone }), 4],
-    ['aborted, something left undone', ended('aborted', { leftUndone }), 4],
-    ['completed, but something is still borrowed', ended('completed', { borrowed: [borrowed] }), 4],
-    ['in progress, with something borrowed', rolling({ borrowed: [borrowed] }), 0],
+    ['rolled back with incomplete cleanup', ended('rolled-back', { leftUndone }), 4],
+    ['aborted with incomplete cleanup', ended('aborted', { leftUndone }), 4],
+    ['completed with an unrestored override', ended('completed', { borrowed: [borrowed] }), 4],
+    ['in progress with a temporary override', rolling({ borrowed: [borrowed] }), 0],
   ])('%s', (_, state, code) => {
     expect(exitCodeOf(state)).toBe(code);
   });

@@ -30,7 +30,7 @@ async function status(view: FormationView, get: () => Promise<ReturnType<typeof 
 }
 
 describe('R-FORM-3: form status without a run', () => {
-  it('of a standalone: no checkpoint, what its data is, and the first command', async () => {
+  it("shows a standalone node's data and the first command, with no checkpoint", async () => {
     const { code, stdout, json } = await status(standaloneView);
     expect(code).toBe(0);
     expect(stdout).toContain('registry: etcd cluster formation from etcd-1 (three)');
@@ -52,7 +52,7 @@ describe('R-FORM-3: form status without a run', () => {
     });
   });
 
-  it('of one in preparing: mode, checkpoint and the command that goes on, with the files of the user', async () => {
+  it('shows the checkpoint and the resume command in preparing mode', async () => {
     const { code, stdout, json } = await status(preparingView, () =>
       Promise.resolve(fakeRun([ended('failed')])),
     );
@@ -69,7 +69,7 @@ describe('R-FORM-3: form status without a run', () => {
     });
   });
 
-  it('of a cluster: leader, term, and each member with node, role, started and applied index', async () => {
+  it("shows a cluster's leader, term and member details", async () => {
     const { code, stdout, json } = await status(clusterOfThree());
     expect(code).toBe(0);
     expect(stdout).toMatch(/^Leader +etcd-1, term 7$/m);
@@ -105,26 +105,26 @@ describe('R-FORM-3: form status without a run', () => {
   });
 });
 
-describe('what cannot be learned is said, and ends with exit code 1', () => {
+describe('form status reports unknown values and exits with 1', () => {
   it.each<[string, FormationView, string]>([
     ['the mode', { ...standaloneView, mode: unknown('not readable') }, 'mode: not readable'],
     ['the members', { ...clusterOfThree(), members: unknown('no quorum') }, 'members: no quorum'],
-    ['a leader that nobody is', clusterOfThree([]), 'Leader      unknown, term 7'],
-    ['a leader that two say they are', clusterOfThree(['etcd-1', 'etcd-2']), 'leader: etcd-1, etcd-2'],
+    ['no leader', clusterOfThree([]), 'Leader      unknown, term 7'],
+    ['two leaders', clusterOfThree(['etcd-1', 'etcd-2']), 'leader: etcd-1, etcd-2'],
   ])('%s', async (_, view, says) => {
     const { code, stdout } = await status(view);
     expect(code).toBe(1);
     expect(stdout).toContain(says);
   });
 
-  it('an unknown mode has no command that goes on', async () => {
+  it('prints no resume command if the mode is unknown', async () => {
     const { json } = await status({ ...standaloneView, mode: unknown('not readable') });
     expect(json).toMatchObject({ mode: 'unknown', resumeHint: null });
   });
 });
 
 describe('form status with a run in progress', () => {
-  it('shows its state, and its exit code where it waits for an approval', async () => {
+  it('shows the run state, and exits with 5 if an approval is pending', async () => {
     const runs = await status(preparingView, () => Promise.resolve(fakeRun([forming(), forming()])));
     expect(runs.code).toBe(0);
     expect(runs.stdout).toContain('forming, step init/etcd-1');
@@ -142,7 +142,7 @@ describe('form status with a run in progress', () => {
     expect((await status(standaloneView, () => Promise.resolve(fakeRun([waits])))).code).toBe(5);
   });
 
-  it('that does not answer hides nothing of the data', async () => {
+  it('still shows the data state if the run does not respond', async () => {
     const silent = new RollgateError('INTERNAL', 'its workflow does not answer', 'Look at it.');
     const { code, stdout } = await status(preparingView, () => Promise.resolve(fakeRun([silent])));
     expect(code).toBe(0);

@@ -26,7 +26,7 @@ const noRun = (): Promise<never> =>
 const formed = (outcome: Ending, changes: Partial<FormationRunState> = {}): FormationRunState =>
   over(forming({ step: undefined, ...changes }), outcome);
 
-/** A client that starts formations, and what it was told. */
+/** Creates a fake client that records the formations it starts. */
 function starter(...looks: RunState[]) {
   const started: StartFormationInput[] = [];
   const client: Partial<RollgateClient> = {
@@ -43,7 +43,7 @@ describe('R-FORM-1: form plan', () => {
     ['possible', 0],
     ['done', 10],
     ['refused', 1],
-  ] as const)('%s ends with exit code %i', async (kind, code) => {
+  ] as const)('a %s plan exits with %i', async (kind, code) => {
     const client = { planFormation: () => Promise.resolve({ ...formationPlan, kind }) };
     const text = await rollgate(['form', 'plan', ...named], { client });
     expect(text.code).toBe(code);
@@ -56,13 +56,9 @@ describe('R-FORM-1: form plan', () => {
 
   it.each([
     ['all stages', [], formationStages],
-    ['one', ['--stage', 'serve'], ['serve']],
-    [
-      'some, in the order in which they are taken',
-      ['--stage', 'expand', '--stage', 'init'],
-      ['init', 'expand'],
-    ],
-  ])('is asked for %s', async (_, options, stages) => {
+    ['one stage', ['--stage', 'serve'], ['serve']],
+    ['several stages in execution order', ['--stage', 'expand', '--stage', 'init'], ['init', 'expand']],
+  ])('plans %s', async (_, options, stages) => {
     const asked: unknown[] = [];
     const client: Partial<RollgateClient> = {
       planFormation: (cluster, formation, of) => {
@@ -75,7 +71,7 @@ describe('R-FORM-1: form plan', () => {
   });
 });
 
-describe('R-FORM-1: each stage is a run of its own, and all are one', () => {
+describe('R-FORM-1: stages run individually or all in one run', () => {
   it.each([
     ...formationStages.map((stage): [string, readonly string[]] => [stage, [stage]]),
     ['run', formationStages] as [string, readonly string[]],
@@ -97,7 +93,7 @@ describe('R-FORM-1: each stage is a run of its own, and all are one', () => {
     expect(stdout).toContain(`rollgate form status ${inHint} --formation three\n`);
   });
 
-  it('a formation that is not in the files is a wrong call, and nothing is started', async () => {
+  it('rejects an unknown formation without starting a run', async () => {
     const { started, client } = starter(forming());
     const { code, stderr } = await rollgate(['form', 'init', ...named, '--formation', 'tree'], { client });
     expect(code).toBe(2);
@@ -109,7 +105,7 @@ describe('R-FORM-1: each stage is a run of its own, and all are one', () => {
     ['completed', 0],
     ['failed', 1],
     ['rolled-back', 3],
-  ] as const)('--wait: %s ends with exit code %i', async (outcome, code) => {
+  ] as const)('--wait: a %s run exits with %i', async (outcome, code) => {
     const { client } = starter(forming(), formed(outcome));
     const result = await rollgate(['form', 'init', ...named, '--wait', '-o', 'json'], { client });
     expect(result.code).toBe(code);
@@ -117,7 +113,7 @@ describe('R-FORM-1: each stage is a run of its own, and all are one', () => {
     expect(result.stderr).toContain('checkpoint snapshot-saved');
   });
 
-  it('R-FORM-3: a run that failed says where it stands and the command that goes on, with the files of the user', async () => {
+  it('R-FORM-3: prints the checkpoint and resume command after a failure', async () => {
     const leftUndone = [
       {
         what: 'etcd-1 is preparing',
@@ -136,7 +132,7 @@ describe('R-FORM-1: each stage is a run of its own, and all are one', () => {
 });
 
 describe('R-FORM-3: form rollback', () => {
-  it('without a run in progress starts one that does nothing else', async () => {
+  it('starts a rollback-only run if no run is active', async () => {
     for (const get of [noRun, () => Promise.resolve(fakeRun([formed('failed')]))]) {
       const { started, client } = starter(forming());
       const { code } = await rollgate(['form', 'rollback', ...named], { client: { ...client, get } });
@@ -145,7 +141,7 @@ describe('R-FORM-3: form rollback', () => {
     }
   });
 
-  it('tells a run in progress to go back, with who and why, and starts nothing', async () => {
+  it('sends a rollback request with the operator and reason to an active run', async () => {
     const told: Told[] = [];
     const get = () => Promise.resolve(fakeRun([forming()], told));
     const argv = ['form', 'rollback', ...named, '--by', 'ann', '--reason', 'no room'];
@@ -155,14 +151,14 @@ describe('R-FORM-3: form rollback', () => {
     expect(told).toEqual([{ action: 'rollback', input: { by: 'ann', reason: 'no room' } }]);
   });
 
-  it('--wait follows it to its end', async () => {
+  it('--wait waits for the rollback to finish', async () => {
     const get = () => Promise.resolve(fakeRun([forming(), formed('rolled-back', { resumeHint: '' })]));
     const { code, stderr } = await rollgate(['form', 'rollback', ...named, '--wait'], { client: { get } });
     expect(code).toBe(3);
     expect(stderr).toContain('Accepted the rollback');
   });
 
-  it('leaves a rolling upgrade in progress alone', async () => {
+  it('does not roll back an active rolling upgrade', async () => {
     const told: Told[] = [];
     const get = () => Promise.resolve(fakeRun([rolling()], told));
     const { code, stderr } = await rollgate(['form', 'rollback', ...named], { client: { get } });
@@ -171,7 +167,7 @@ describe('R-FORM-3: form rollback', () => {
     expect(told).toEqual([]);
   });
 
-  it('does nothing when it cannot be learned whether a run is in progress', async () => {
+  it('does nothing if the run status is unavailable', async () => {
     const { started, client } = starter(forming());
     const silent = new RollgateError('NO_WORKER', 'nobody answered', 'rollgate worker');
     const get = () => Promise.resolve(fakeRun([silent]));
@@ -185,7 +181,7 @@ describe('R-PROOF-1: form report', () => {
   it.each([
     ['the cluster', ['registry']],
     ['the files', named],
-  ])('by %s', async (_, by) => {
+  ])('finds the run from %s', async (_, by) => {
     const asked: string[] = [];
     const get = (cluster: string) => {
       asked.push(cluster);

@@ -10,7 +10,7 @@ import { RollgateError } from '../../../core/index.js';
 const example = (name: string): string => inCheckout(`docs/examples/postgres/${name}.yaml`);
 const cluster = example('cluster');
 
-/** @returns also what was started */
+/** Runs the CLI and returns its result with the inputs of the runs it started. */
 async function run(...args: string[]) {
   const started: unknown[] = [];
   const start = (input: unknown) => {
@@ -32,7 +32,7 @@ async function run(...args: string[]) {
   return { ...said, started };
 }
 
-describe('R-SPEC-1: a growth and a change of storage, by flags or as documents', () => {
+describe('R-SPEC-1: growth and storage changes from flags or spec files', () => {
   it.each([
     [
       ['grow', cluster, '--add', 'pg-3', '--rebuild', 'pg-2', '--max-rate', '1MiB'],
@@ -54,7 +54,7 @@ describe('R-SPEC-1: a growth and a change of storage, by flags or as documents',
   it.each([
     ['growth', { growth: { add: ['pg-2', 'pg-3'] } }],
     ['storage-change', { storageChange: { feedFor: 600_000 } }],
-  ])('the example %s is started', async (name, input) => {
+  ])('starts the %s example', async (name, input) => {
     expect(await run('start', '-f', cluster, '-f', example(name))).toMatchObject({
       code: 0,
       started: [input],
@@ -62,7 +62,7 @@ describe('R-SPEC-1: a growth and a change of storage, by flags or as documents',
   });
 });
 
-describe('R-SPEC-2: mistakes are named, and nothing is started', () => {
+describe('R-SPEC-2: invalid input is reported and starts no run', () => {
   it.each([
     ['no nodes', ['grow', cluster]],
     ['not commas', ['grow', cluster, '--add', 'pg-2,pg-3']],
@@ -78,7 +78,7 @@ describe('R-SPEC-2: mistakes are named, and nothing is started', () => {
     expect(stderr).toContain(words);
   });
 
-  it('in a file, with their line', () => {
+  it('reports the line of an error in a file', () => {
     const files = ['cluster', 'growth'].map((file) => ({
       file,
       text: readFileSync(example(file), 'utf8').replace('[pg-2, pg-3]', '[pg-2, pg-4]'),

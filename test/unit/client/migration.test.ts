@@ -44,8 +44,8 @@ const validation = (mismatches: Validation['differing'][number]['mismatches']): 
   endedAt: '2026-01-01T00:00:01.000Z',
 });
 
-describe('R-MIG-1: plan and start of a migration', () => {
-  it('are of the migration that the files hold, with both of its clusters', async () => {
+describe('R-MIG-1: planning and starting a major upgrade', () => {
+  it('uses the major upgrade and both clusters from the files', async () => {
     const seen: string[] = [];
     const client = {
       planMigration: ({ cluster, destination, migration }: StartMigrationInput) => {
@@ -62,7 +62,7 @@ describe('R-MIG-1: plan and start of a migration', () => {
     expect(seen).toEqual(['orders', 'orders-18', 'orders-to-18', 'abc']);
   });
 
-  it('an upgrade in the same files is planned when it is named', async () => {
+  it('plans a rolling upgrade from the same files if --upgrade selects it', async () => {
     const client = { plan: () => Promise.resolve(plan) };
     const argv = ['plan', ...files, '-f', example('upgrade'), '--upgrade', 'orders-17.10'];
     expect((await rollgate(argv, { client })).code).toBe(0);
@@ -70,7 +70,7 @@ describe('R-MIG-1: plan and start of a migration', () => {
 });
 
 describe('R-MIG-3: validate', () => {
-  it('says that both copies are equal, and ends with 0', async () => {
+  it('exits with 0 if the source and target match', async () => {
     const client = { validate: () => Promise.resolve(validation([])) };
     const { code, stdout } = await rollgate(['validate', 'orders'], { client });
     expect(code).toBe(0);
@@ -78,7 +78,7 @@ describe('R-MIG-3: validate', () => {
     expect(stdout).toMatch(/9 rows.* 1 table/);
   });
 
-  it('says what differs, to the row and column, and ends with 1', async () => {
+  it('prints mismatched rows and columns and exits with 1', async () => {
     const asked: unknown[] = [];
     const mismatch = {
       table: '"public"."orders"',
@@ -100,7 +100,7 @@ describe('R-MIG-3: validate', () => {
     }
   });
 
-  it.each(['0', '1001', 'x', '1.5'])('refuses --sample %s', async (sample) => {
+  it.each(['0', '1001', 'x', '1.5'])('rejects --sample %s', async (sample) => {
     expect((await rollgate(['validate', 'orders', '--sample', sample])).code).toBe(2);
   });
 
@@ -108,14 +108,14 @@ describe('R-MIG-3: validate', () => {
     ['observing', 'back'],
     ['cut-back', 'forward'],
     ['awaiting-approval', 'forward'],
-  ] as const)('%s is compared along the stream %s', (phase, direction) => {
+  ] as const)('validates phase %s in the %s direction', (phase, direction) => {
     expect(validationOf(inPhase(phase), { sample: 7 })).toMatchObject({
       direction,
       migration: { validation: { mismatches: 7 } },
     });
   });
 
-  it('is refused where nothing flows, and for what is no migration', () => {
+  it('is rejected without active replication and for other kinds of run', () => {
     expect(codeOf(() => validationOf(inPhase('bootstrapping')))).toBe('CONTROL_REFUSED');
     expect(codeOf(() => validationOf(inPhase('cutting-over')))).toBe('CONTROL_REFUSED');
     expect(codeOf(() => validationOf(rolling()))).toBe('CONTROL_REFUSED');
@@ -124,7 +124,7 @@ describe('R-MIG-3: validate', () => {
 });
 
 describe('R-MIG-5: migrate discard', () => {
-  it('removes what is left, and says so', async () => {
+  it('removes leftovers and reports the result', async () => {
     const seen: string[] = [];
     const client = {
       discardMigration: ({ destination }: StartMigrationInput) => {
@@ -139,7 +139,7 @@ describe('R-MIG-5: migrate discard', () => {
     expect(again.stdout).toMatch(/orders \w+ fenced/);
   });
 
-  it('is refused while a run is in progress', async () => {
+  it('is rejected while a run is active', async () => {
     const running = () => Promise.resolve(fakeRun([rolling()]));
     await expect(requireNoRun(running, 'orders')).rejects.toMatchObject({ code: 'RUN_ALREADY_RUNNING' });
     const none = () => Promise.reject(new RollgateError('RUN_NOT_FOUND', 'there is none', 'rollgate list'));

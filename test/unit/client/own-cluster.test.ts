@@ -40,8 +40,8 @@ const file = join(directory, 'cluster.yaml');
 writeFileSync(file, clusterFile(found));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-describe('the cluster file of a running cluster', () => {
-  it('R-SPEC-1: is one, with a comment where somebody has to decide', () => {
+describe('the cluster file that discover generates', () => {
+  it('R-SPEC-1: is valid and marks open decisions with TODO comments', () => {
     const text = clusterFile(found);
     expect(parse(text)).toEqual({
       apiVersion: 'rollgate/v1',
@@ -59,21 +59,18 @@ describe('the cluster file of a running cluster', () => {
   });
 
   it.each([
-    ['a router that was found', [{ kind: 'haproxy', machine: { kind: 'local' } }]],
-    ['an example, for clients that come from elsewhere', []],
-  ] as const)(
-    'R-SPEC-1: asks whether a router stands before it; without its # the answer is %s',
-    (_, routers) => {
-      const text = clusterFile({ ...found, between: { clients: ['10.0.0.20'], routers } });
-      expect(parse(text)).toEqual(parse(clusterFile(found)));
-      expect(text).toMatch(/# TODO: .*10\.0\.0\.20/);
-      const answered = text.replace(/^#(?= {2})/gm, '');
-      const { clusters } = parseSpecs([{ file: 'cluster.yaml', text: answered }]);
-      expect(clusters.get('orders')?.routing).toMatchObject([{ kind: routers[0]?.kind ?? 'pgbouncer' }]);
-    },
-  );
+    ['a discovered router', [{ kind: 'haproxy', machine: { kind: 'local' } }]],
+    ['an example if there are remote clients', []],
+  ] as const)('R-SPEC-1: includes commented-out routing with %s', (_, routers) => {
+    const text = clusterFile({ ...found, between: { clients: ['10.0.0.20'], routers } });
+    expect(parse(text)).toEqual(parse(clusterFile(found)));
+    expect(text).toMatch(/# TODO: .*10\.0\.0\.20/);
+    const answered = text.replace(/^#(?= {2})/gm, '');
+    const { clusters } = parseSpecs([{ file: 'cluster.yaml', text: answered }]);
+    expect(clusters.get('orders')?.routing).toMatchObject([{ kind: routers[0]?.kind ?? 'pgbouncer' }]);
+  });
 
-  it('R-SPEC-1: says where the entries of a PgBouncer are a guess', () => {
+  it('R-SPEC-1: flags guessed PgBouncer entries', () => {
     const between = { clients: [], routers: [{ kind: 'pgbouncer', writes: ['*'] }] } as const;
     expect(clusterFile({ ...found, between })).not.toContain('[databases]');
     expect(clusterFile({ ...found, between: { ...between, isGuess: true } })).toContain('[databases]');
@@ -87,13 +84,13 @@ describe('the cluster file of a running cluster', () => {
     [['--major', '18', '--to', 'db-4:70000'], 'host "db-4:70000"'],
     [['--major', '18', '--to', 'a b=db-4'], 'host "a b=db-4"'],
     [['--to', 'db-4,db-5'], 'version "db-4,db-5"'],
-  ])('%j is refused before anybody is asked', async (options, said) => {
+  ])('rejects %j before connecting', async (options, said) => {
     const { code, stderr } = await rollgate(['discover', 'postgres://postgres@db-1.invalid', ...options]);
     expect(code).toBe(2);
     expect(stderr).toContain(said);
   });
 
-  it.each([['nonsense'], ['etcd']])('%s is no address of a cluster', async (address) => {
+  it.each([['nonsense'], ['etcd']])('rejects the address %s', async (address) => {
     const { code, stderr } = await rollgate(['discover', address]);
     expect(code).toBe(2);
     expect(stderr).toMatch(/invalid address .*\n.*postgres:\/\/user@host:5432/);
@@ -101,7 +98,7 @@ describe('the cluster file of a running cluster', () => {
 });
 
 describe('R-HOST-4: host-access', () => {
-  it('prints exactly the commands that the cluster file needs, for whoever logs in', async () => {
+  it('prints only the sudoers rules that each login user needs', async () => {
     const { code, stdout } = await rollgate(['host-access', '-f', file]);
     expect(code).toBe(0);
     expect(stdout).toMatch(/^# .*\/etc\/sudoers\.d\/rollgate.*: pg-1$/m);
@@ -116,7 +113,7 @@ describe('R-HOST-4: host-access', () => {
     expect(root.filter((line) => line.endsWith('ALL') || line.includes('*'))).toEqual([]);
   });
 
-  it('has what routers need, on the machine of a node and on one of their own', async () => {
+  it('includes permissions for routers on shared and dedicated hosts', async () => {
     const routing = [
       { kind: 'haproxy', machine: host.machine },
       { kind: 'pgbouncer', machine: { kind: 'ssh', destination: 'pooler-1' }, writes: ['app'] },
@@ -142,7 +139,7 @@ describe('upgrade', () => {
   };
   const upgrade = ['upgrade', file, '--to', '17.10'];
 
-  it('shows the plan, asks, and runs exactly that', async () => {
+  it('shows the plan and starts it only after confirmation', async () => {
     const no = await rollgate(upgrade, { client, answer: 'n' });
     expect(no).toMatchObject({ code: 1, stdout: '' });
     expect(no.stderr).toMatch(new RegExp(`${plan.hash}[^]*Canceled`));
@@ -154,18 +151,18 @@ describe('upgrade', () => {
     ]);
   });
 
-  it('waits for an approval before the steps that one names', async () => {
+  it('requires approval before the steps in --approve-before', async () => {
     await rollgate([...upgrade, '--yes', '--approve-before', 'switchover', 'finish'], { client });
     expect(started.at(-1)).toMatchObject({ upgrade: { approvals: { before: ['switchover', 'finish'] } } });
   });
 
-  it('says after a failed step that the run waits, and what to type', async () => {
+  it('prints the remedy and retry command after a failed step', async () => {
     const failure = { code: 'GATE_HELD', message: 'pg-2 lags', remedy: 'Let it catch up.', at: '' };
     const stuck = rolling({ status: blocked({ ...failure, step: 'replace/pg-2' }) });
     const start = () => Promise.resolve(fakeRun([stuck, stuck, ended('completed')]));
     const { stderr } = await rollgate([...upgrade, '--yes'], { client: { ...client, start } });
     expect(stderr.match(/Fix: Let it catch up\.\n.*rollgate retry orders/g)).toHaveLength(1);
-    // And to whoever types it once more, who would be told of what that run has stopped.
+    // Repeating the command must report the blocked run, not plan against the nodes it has stopped.
     started.length = 0;
     const get = () => Promise.resolve(fakeRun([stuck]));
     const again = await rollgate([...upgrade, '--yes'], { client: { ...client, get } });
@@ -174,7 +171,7 @@ describe('upgrade', () => {
     expect(started).toEqual([]);
   });
 
-  it('starts nothing where nobody can be asked, or where the plan refuses', async () => {
+  it('does not start an unconfirmed or refused plan', async () => {
     started.length = 0;
     const silent = await rollgate(upgrade, { client });
     expect(silent.code).toBe(2);

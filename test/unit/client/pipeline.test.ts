@@ -22,8 +22,8 @@ const watched = (...looks: RunState[]) => ({ get: () => Promise.resolve(fakeRun(
 const where =
   '2 of 2 in pipeline orders-18: orders-to-18 (major upgrade to orders-18); earlier stages: orders-17.10';
 
-describe('R-SAGA-6, R-SWITCH-5: the display of a pipeline', () => {
-  it('says which stage of which pipeline it is, and what was before it and what clients saw then', () => {
+describe('R-SAGA-6, R-SWITCH-5: pipeline status display', () => {
+  it('shows the current stage, earlier stages and their probe results', () => {
     const lines = runFrame(waitingPipeline(), plain, at(70)).split('\n');
     expect(lines).toContain(`Stage ${where} completed`);
     expect(lines).toContain(
@@ -35,18 +35,15 @@ describe('R-SAGA-6, R-SWITCH-5: the display of a pipeline', () => {
   it.each([
     ['rollback', /rolls back orders-17\.10.*onFailure: rollback/],
     ['stay', /orders-17\.10.*not rolled back.*onFailure: stay/],
-  ] as const)(
-    'with onFailure %s says to whom it asks for an approval what a rollback takes back',
-    (rule, says) => {
-      const lines = runFrame(waitingPipeline(rule), plain, at(70)).split('\n');
-      expect(lines.some((l) => l.startsWith('Waiting for approval of step cutover '))).toBe(true);
-      const undo = lines.findIndex((l) => l.startsWith('Rollback: deletes the copy'));
-      expect(undo).toBeGreaterThan(0);
-      expect(lines[undo + 1]).toMatch(says);
-    },
-  );
+  ] as const)('shows the scope of a rollback at an approval with onFailure: %s', (rule, says) => {
+    const lines = runFrame(waitingPipeline(rule), plain, at(70)).split('\n');
+    expect(lines.some((l) => l.startsWith('Waiting for approval of step cutover '))).toBe(true);
+    const undo = lines.findIndex((l) => l.startsWith('Rollback: deletes the copy'));
+    expect(undo).toBeGreaterThan(0);
+    expect(lines[undo + 1]).toMatch(says);
+  });
 
-  it('the end of a stage is not called that of the whole, and nothing is offered to be undone', () => {
+  it('distinguishes stage and pipeline outcomes, and offers no rollback between stages', () => {
     const between = runFrame(betweenStages(), plain);
     expect(between).toContain('\nStage outcome: completed');
     expect(between).not.toMatch(/rollback/i);
@@ -55,7 +52,7 @@ describe('R-SAGA-6, R-SWITCH-5: the display of a pipeline', () => {
     expect(over).toContain('Pipeline outcome: completed');
   });
 
-  it('while rolling back says what it undoes and what comes after, and why', () => {
+  it('shows the stage being rolled back, the cause and what follows', () => {
     const frame = runFrame(pipelineGoingBack(), plain);
     expect(frame).toMatch(
       /Rollback of stage 1 of 2.*orders-18: orders-17\.10.*orders-17\.10 completed, orders-to-18 rolled.back/,
@@ -64,7 +61,7 @@ describe('R-SAGA-6, R-SWITCH-5: the display of a pipeline', () => {
     expect(frame).toMatch(/being rolled back.*pipeline then ends/);
   });
 
-  it('R-SAGA-5: what any stage has left undone is told until the end, and is the exit code', () => {
+  it("R-SAGA-5: reflects any stage's incomplete cleanup in the output and exit code", () => {
     const { chapters = [], ...state } = pipelineBack();
     const leftUndone = [{ what: 'discard-migration', command: 'rollgate migrate discard', error: 'refused' }];
     const left = { ...state, chapters: chapters.map((c, i) => (i === 1 ? { ...c, leftUndone } : c)) };
@@ -75,29 +72,29 @@ describe('R-SAGA-6, R-SWITCH-5: the display of a pipeline', () => {
 
   it.each([
     ['between two stages', betweenStages(), 0],
-    ['when a stage was rolled back and others are still to be', pipelineTurning(), 0],
+    ['between the rollbacks of two stages', pipelineTurning(), 0],
     ['waiting for an approval', waitingPipeline(), 5],
     ['completed', completedPipeline(), 0],
-  ])('%s it has the exit code of the whole', (_, state, code) => {
+  ])("uses the pipeline's exit code: %s", (_, state, code) => {
     expect(exitCodeOf(state)).toBe(code);
   });
 
-  it('R-MIG-7: a stage of another cluster is steered by the name with which the pipeline began', () => {
+  it("R-MIG-7: uses the pipeline's first cluster name in commands for later stages", () => {
     const { run, ...state } = waitingPipeline();
     const frame = runFrame({ ...state, run: { ...run, cluster: 'orders-18' } }, plain);
     expect(frame).toContain('  rollgate approve orders --step cutover ');
     expect(frame).toContain('  rollgate reject orders --step cutover ');
   });
 
-  it('ends with its stage in its last line', () => {
+  it('includes the stage in the outcome line', () => {
     expect(outcomeLine(completedPipeline())).toContain(
       `orders: completed; stage ${where} completed; phase accepted`,
     );
   });
 });
 
-describe('R-SWITCH-5: watch of a pipeline', () => {
-  it('does not end with a stage, and tells each event of every stage once', async () => {
+describe('R-SWITCH-5: watching a pipeline', () => {
+  it('continues across stages and prints each event once', async () => {
     const client = watched(betweenStages(), waitingPipeline(), completedPipeline());
     const { code, stdout, stderr } = await rollgate(['watch', 'orders', '-o', 'ndjson'], { client });
     expect(code).toBe(0);
@@ -122,15 +119,15 @@ describe('R-SWITCH-5: watch of a pipeline', () => {
     expect(stderr).toContain(where);
   });
 
-  it('tells the events of a stage that ended between two looks', async () => {
+  it('prints the events of a stage that finished between polls', async () => {
     const { stdout } = await rollgate(['watch', 'orders'], { client: watched(completedPipeline()) });
     expect(stdout).toContain('a-2 is promoted');
     expect(stdout).toContain('phase accepted');
   });
 });
 
-describe('R-SWITCH-5: list of a pipeline', () => {
-  it('shows its name and stages in place of the target of the last one', async () => {
+describe('R-SWITCH-5: listing a pipeline', () => {
+  it('shows the pipeline name and stages as the target', async () => {
     const listed = {
       workflowId: 'rollgate/orders',
       runId: pipelineId,
@@ -152,7 +149,7 @@ describe('R-SWITCH-5: list of a pipeline', () => {
   });
 
   it.each([[undefined], [{}], [{ upgrade: 'orders-17.10', to: '17.10' }], [{ pipeline: 7, stages: 'x' }]])(
-    'the memo %j is of none',
+    'finds no pipeline in the memo %j',
     (memo) => {
       expect(pipelineIn(memo)).toEqual({});
     },

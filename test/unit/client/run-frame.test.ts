@@ -10,8 +10,8 @@ import { at as secondsIn } from '../report/fixture.js';
 import { copyingRun, differingRun, migratedRun, waitingRun } from '../report/migration-fixture.js';
 import { over, running } from '../../support/status.js';
 
-describe('R-SAGA-6: the display of a formation', () => {
-  it('says what becomes of what, mode and checkpoint, and what rollback would do', () => {
+describe('R-SAGA-6: formation status display', () => {
+  it('shows the seed, mode, checkpoint and rollback action', () => {
     const frame = runFrame(forming(), plain);
     expect(frame).toMatch(/^registry: etcd .*cluster.* from etcd-1/);
     expect(frame).toContain('Phase: forming, step init/etcd-1');
@@ -23,20 +23,20 @@ describe('R-SAGA-6: the display of a formation', () => {
     expect(frame).not.toMatch(/to undefined|previous version/);
   });
 
-  it('once the seed has taken the place, says where the data is kept and that there is no rollback', () => {
+  it('shows the retained data path and no rollback once the seed is serving', () => {
     const state = forming({}, { mode: 'cluster', checkpoint: 'serving', kept: '/srv/etcd-1/kept' });
     const frame = runFrame(state, plain);
     expect(frame).toMatch(/ \/srv\/etcd-1\/kept$/m);
     expect(frame).toContain('Rollback: not possible');
   });
 
-  it('before anything was done has no checkpoint', () => {
+  it('shows no checkpoint before the first step', () => {
     const frame = runFrame(forming({}, { mode: 'standalone', checkpoint: '', checkpoints: [] }), plain);
     expect(frame).toContain('mode standalone, checkpoint none');
     expect(frame).not.toContain('reached:');
   });
 
-  it('R-FORM-3: over and not done says the command that goes on, but not to watch it', () => {
+  it('R-FORM-3: shows the resume command after a failure, unless it is watch', () => {
     const last = (resumeHint: string) =>
       runFrame(over(forming({ step: undefined, resumeHint }), 'failed'), plain);
     expect(last('rollgate form init -f a.yaml')).toContain('To continue: rollgate form init -f a.yaml');
@@ -44,17 +44,17 @@ describe('R-SAGA-6: the display of a formation', () => {
     expect(last('')).not.toContain('To continue');
   });
 
-  it('while rolling back says to what', () => {
+  it('shows the target of a rollback', () => {
     expect(runFrame(forming({ direction: 'back' }), plain)).toMatch(/^registry: .*etcd-1.*standalone/);
   });
 
-  it('ends with mode and checkpoint in its last line', () => {
+  it('includes the mode and checkpoint in the outcome line', () => {
     expect(outcomeLine(forming())).toBe('registry: forming; mode preparing, checkpoint snapshot-saved');
   });
 });
 
-describe('R-SAGA-6: the display on a small terminal', () => {
-  it('keeps the head, the nodes and the command to approve, and says where the rest is', () => {
+describe('R-SAGA-6: status display on a small terminal', () => {
+  it('keeps the header, nodes and approve command, and points to the full status', () => {
     const at = secondsIn(7.5);
     const [columns, rows] = [80, 23];
     const whole = runFrame(waitingRun('cutover'), plain, at);
@@ -71,8 +71,8 @@ describe('R-SAGA-6: the display on a small terminal', () => {
   });
 });
 
-describe('R-SAGA-6: the display of a storage migration', () => {
-  it('says the phase, which side takes the writes, and how far the copy is', () => {
+describe('R-SAGA-6: major upgrade status display', () => {
+  it('shows the phase, active cluster and copy progress', () => {
     const lines = runFrame(copyingRun(), plain, secondsIn(7.5)).split('\n');
     expect(lines[0]).toBe('orders: postgres major upgrade to orders-18');
     expect(lines).toContain('Major upgrade: phase bootstrapping, writes go to orders');
@@ -82,7 +82,7 @@ describe('R-SAGA-6: the display of a storage migration', () => {
     expect(lines.some((l) => l.startsWith('Rollback: deletes the copy'))).toBe(true);
   });
 
-  it('shows the nodes of both clusters, with side and version, and no progress of an upgrade', () => {
+  it('lists source and target nodes with versions but no progress bars', () => {
     const frame = runFrame(copyingRun(), plain, secondsIn(7.5));
     expect(frame).toMatch(/\na-1 +source +17\.10 +active cluster\n/);
     expect(frame).toMatch(/\nb-1 +target +18\.4\n/);
@@ -90,7 +90,7 @@ describe('R-SAGA-6: the display of a storage migration', () => {
     expect(runFrame(migratedRun(), plain)).toMatch(/\nb-1 +target +18\.4 +active cluster\n/);
   });
 
-  it('each cut and each move of the writes in a line; nothing is in progress when it is over', () => {
+  it('shows one line per validation and cutover, and no copy progress after the run', () => {
     const lines = runFrame(migratedRun(), plain).split('\n');
     expect(lines).toContain(
       'Validation before-cutover-1@0/3000012: 1,451,200 rows in 3 tables, no mismatches (writes paused for 3 ms)',
@@ -105,7 +105,7 @@ describe('R-SAGA-6: the display of a storage migration', () => {
     expect(runFrame(over(copyingRun(), 'failed'), plain)).not.toContain('Copy:');
   });
 
-  it('R-MIG-3: rows that differ, with their values, and how many more there are', () => {
+  it('R-MIG-3: shows mismatched rows with their values and counts the omitted ones', () => {
     const run = differingRun();
     const frame = runFrame(run, plain);
     expect(frame).toMatch(/1,450,000 rows.* 3 tables, 3 MISMATCHED/);
@@ -121,20 +121,20 @@ describe('R-SAGA-6: the display of a storage migration', () => {
     ['cutover', 'cutover', 'reconnect to orders-18'],
     ['cutover/2', 'cutover/2', 'repeated'],
     ['accept', 'finalize', 'no longer roll back'],
-  ] as const)('asks for the approval of %s with what it means', (step, name, meaning) => {
+  ] as const)('explains the consequence of approving %s', (step, name, meaning) => {
     const lines = runFrame(waitingRun(step), plain).split('\n');
     const asks = lines.findIndex((l) => l.startsWith(`Waiting for approval of step ${name} `));
     expect(lines[asks + 1]).toContain(meaning);
     expect(lines[asks + 2]).toContain(`rollgate approve orders --step ${name} `);
   });
 
-  it('while rolling back says where to', () => {
+  it('shows the target of a rollback', () => {
     const back = { direction: 'back' } as const;
     expect(runFrame({ ...waitingRun('accept'), ...back }, plain)).toContain('postgres rollback to orders\n');
     expect(runFrame({ ...copyingRun(), ...back }, plain)).toMatch(/^orders: .*rollback of .*orders-18/);
   });
 
-  it('says for what it has turned back by itself', () => {
+  it('shows the cause of an automatic rollback', () => {
     const state = differingRun();
     const turned = { ...state, status: running('rolling-back'), cause: state.status.failure };
     const frame = runFrame(turned, plain);
@@ -142,12 +142,12 @@ describe('R-SAGA-6: the display of a storage migration', () => {
     expect(frame).toContain('new run: See them in the report.');
   });
 
-  it('ends with phase and side in its last line', () => {
+  it('includes the phase and active cluster in the outcome line', () => {
     expect(outcomeLine(copyingRun())).toBe('orders: migrating; phase bootstrapping, writes go to orders');
   });
 });
 
-describe('R-SWITCH-1: the display of a version switch', () => {
+describe('R-SWITCH-1: version switch status display', () => {
   const record: SwitchRecord = {
     group: 'default',
     from: '3.5',
@@ -159,8 +159,8 @@ describe('R-SWITCH-1: the display of a version switch', () => {
   const at = '2026-01-01T00:00:05.000Z';
 
   it.each<[string, SwitchRecord, string]>([
-    ['that is not cleared', record, 'pending .*two of three on 3.6.16.'],
-    ['that is cleared', { ...record, clearedAt: at }, `preconditions met at ${at}`],
+    ['that is pending', record, 'pending .*two of three on 3.6.16.'],
+    ['whose preconditions are met', { ...record, clearedAt: at }, `preconditions met at ${at}`],
     [
       'that some nodes have reached',
       { ...record, clearedAt: at, nodesAtLevel: ['a', 'b'] },
@@ -171,29 +171,29 @@ describe('R-SWITCH-1: the display of a version switch', () => {
       { ...record, clearedAt: at, at, nodesAtLevel: ['a', 'b', 'c'] },
       `.*all nodes since ${at}`,
     ],
-  ])('%s, in one line', (_, shown, says) => {
+  ])('shows a switch %s on one line', (_, shown, says) => {
     const lines = runFrame(rolling({ switches: [shown] }), plain).split('\n');
     expect(lines).toContainEqual(expect.stringMatching(`^Version switch 3.5 → 3.6 .*last node.*: ${says}$`));
   });
 
-  it('an upgrade is shown as before', () => {
+  it('shows an upgrade that has no version switch', () => {
     expect(runFrame(rolling(), plain)).toContain('orders: postgres upgrade to 17.10');
     expect(runFrame(rolling({ direction: 'back' }), plain)).toContain('rollback to the previous version');
     expect(runFrame(ended('completed'), plain)).not.toContain('To continue:');
   });
 });
 
-describe('R-FORM-3: a hint names the files of the user', () => {
+describe('R-FORM-3: file arguments in command hints', () => {
   const hint = 'rollgate form expand -f FILE (the files of cluster registry)';
 
-  it('quoted for a shell where they need it', () => {
+  it("inserts the user's files, with shell quoting if needed", () => {
     expect(withFiles(hint, { file: ['c.yaml', "it's $1 mine.yaml"], formation: 'three' })).toBe(
       `rollgate form expand -f c.yaml -f 'it'\\''s $1 mine.yaml' --formation three`,
     );
     expect(fileArguments({ file: ['/etc/rollgate/c.yaml'] })).toBe('-f /etc/rollgate/c.yaml');
   });
 
-  it('and is left alone where it names none', () => {
+  it('leaves a hint without a placeholder unchanged', () => {
     expect(withFiles('rollgate watch registry', { file: ['c.yaml'] })).toBe('rollgate watch registry');
   });
 });

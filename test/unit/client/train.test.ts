@@ -19,14 +19,14 @@ for (const cluster of fiveClusters)
   writeFileSync(join(root, 'clusters', `${cluster}.yaml`), clusterText(cluster));
 
 let written = 0;
-/** The example of eight lines. @param more further keys of its spec */
+/** Writes the example train with `more` appended to its spec, and returns the `-f` arguments. */
 function files(...more: string[]): string[] {
   const file = join(root, `train-${written++}.yaml`);
   writeFileSync(file, [trainExample('train.yaml'), ...more.map((line) => `  ${line}\n`)].join(''));
   return ['-f', file, '-f', join(root, 'clusters')];
 }
 
-/** Each look shows the next state, the last one again and again. */
+/** Creates a fake train that returns the next state on each poll and then repeats the last one. */
 function fakeTrain(...looks: (Train | RollgateError)[]) {
   const told: [string, unknown][] = [];
   const status = (): Promise<Train> => {
@@ -60,7 +60,7 @@ function fakeTrain(...looks: (Train | RollgateError)[]) {
   return { told, client };
 }
 
-describe('R-PLAN-1: the plan of a train', () => {
+describe('R-PLAN-1: planning a release train', () => {
   const monday = (): number => Date.parse('2027-01-11T08:00:00Z');
   const planOf = (kind: Plan['kind']): Plan =>
     ({
@@ -92,13 +92,13 @@ describe('R-PLAN-1: the plan of a train', () => {
   });
   const tuesdays = "windows: [{ days: [tue], from: '10:00', to: '16:00', timezone: Europe/Berlin }]";
 
-  it('says of each cluster its verdict and its day, and who would be late', async () => {
+  it("shows each cluster's verdict and start time, and flags missed deadlines", async () => {
     const client = planning({ billing: 'done', users: 'busy' });
     const { code, stdout } = await rollgate(['plan', ...files(tuesdays, 'deadline: 2027-01-18')], { client });
     expect(code).toBe(0);
     expect(stdout).toContain('Ready to start: 3 ready, 1 up to date, 1 busy');
     expect(stdout).toMatch(/deadline.*2027-01-18.*: orders, users, search/);
-    // The soak of a day ends on Wednesday; a node is guessed to take a minute and its soak of 10 s.
+    // The 24-hour soak ends on Wednesday. Each node is estimated at one minute plus a 10-second soak.
     expect(stdout.replace(/ {2,}/g, ' | ')).toContain(
       [
         'CLUSTER | WAVE | VERSIONS | EARLIEST START | ESTIMATED START | VERDICT',
@@ -110,7 +110,7 @@ describe('R-PLAN-1: the plan of a train', () => {
     );
   });
 
-  it('is refused when one cluster is, or cannot be planned; a reason is told once', async () => {
+  it('is refused if any cluster fails planning, and prints each reason once', async () => {
     const secret = new RollgateError('SECRET_UNRESOLVED', 'no PGPASSWORD', 'Set it.');
     const client = planning({ orders: 'refused', users: 'refused', search: secret });
     const { code, stdout } = await rollgate(['plan', ...files()], { client });
@@ -148,7 +148,7 @@ describe('R-PLAN-1: the plan of a train', () => {
     expect((await output('--verbose')).match(/17\.5 → 17\.10/g)).toHaveLength(11);
   });
 
-  it('has nothing to do when all are on the target', async () => {
+  it('has nothing to do if all clusters run the target version', async () => {
     const client = planning(Object.fromEntries(fiveClusters.map((cluster) => [cluster, 'done'])));
     const { code, stdout } = await rollgate(['plan', ...files(), '-o', 'json'], { client });
     expect(code).toBe(10);
@@ -158,15 +158,15 @@ describe('R-PLAN-1: the plan of a train', () => {
     });
   });
 
-  it('blames no cluster for a worker that is not there', async () => {
+  it('reports a missing worker as a global error', async () => {
     const client = planning({ orders: new RollgateError('NO_WORKER', 'nobody polls', 'Start one.') });
     const { code, stdout, stderr } = await rollgate(['plan', ...files()], { client });
     expect([code, stdout, stderr.slice(0, 15)]).toEqual([1, '', 'error NO_WORKER']);
   });
 });
 
-describe('R-SAGA-6: the commands of a train', () => {
-  it('start returns at once; beside another document that can be run it must be named', async () => {
+describe('R-SAGA-6: release train commands', () => {
+  it('start returns immediately and requires --train if the files are ambiguous', async () => {
     const { client } = fakeTrain();
     expect((await rollgate(['start', ...files()], { client })).stdout).toContain(
       `rollgate train status ${name}`,
@@ -196,21 +196,21 @@ describe('R-SAGA-6: the commands of a train', () => {
       /3 of 6 clusters on 17.10.*rollgate train approve postgres-17.10 --wave rest --plan-hash \w{16}\n/s,
     ],
     ['completed', 0, /Completed · 6 of 6.*6000 acknowledged, 0 lost; .* 412 ms \(db-1\)/s],
-  ] as const)('status of one that is %s', async (how, exitCode, text) => {
+  ] as const)('status shows the train in state %s', async (how, exitCode, text) => {
     const { code, stdout } = await rollgate(['train', 'status', name], fakeTrain(trains[how]));
     expect(stdout).toMatch(text);
     expect(stdout).not.toContain('\u001b');
     expect(code).toBe(exitCode);
   });
 
-  it('status lists the clusters that need a look, and with --all every one', async () => {
+  it('status lists clusters that need attention, or every cluster with --all', async () => {
     const rows = async (...more: string[]) =>
       (await rollgate(['train', 'status', name, ...more], fakeTrain(trains.halted))).stdout.match(/^db-\d/gm);
     expect(await rows()).toEqual(['db-2']);
     expect(await rows('--all')).toHaveLength(6);
   });
 
-  it('status names the clusters that a train has not reached at its end, and where the remedy of a refusal is', async () => {
+  it('status lists clusters that never started, and points to plan for refused ones', async () => {
     const shown = async (progress: Partial<Train['progress']>) => {
       const train = { ...trains.asking, progress: { ...trains.asking.progress, ...progress } };
       return (await rollgate(['train', 'status', name], fakeTrain(train))).stdout;
@@ -223,7 +223,7 @@ describe('R-SAGA-6: the commands of a train', () => {
     );
   });
 
-  it('watch tells each event once and what answers a wait, outlasts its worker, and ends with the train', async () => {
+  it('watch prints events once, suggests commands and survives a worker outage', async () => {
     const away = new RollgateError('NO_WORKER', 'nobody polls', 'Start one.');
     const { code, stdout, stderr } = await rollgate(
       ['train', 'watch', name],
@@ -236,7 +236,7 @@ describe('R-SAGA-6: the commands of a train', () => {
     expect(stderr).toMatch(/rollgate train approve .*\n.*retrying: nobody polls\n$/);
   });
 
-  it('watch and start --wait end with an exit code as for runs', async () => {
+  it('watch and start --wait use the same exit codes as for runs', async () => {
     const aborted: Train = {
       ...trains.completed,
       progress: { ...trains.completed.progress, status: 'aborted' },
@@ -256,7 +256,7 @@ describe('R-SAGA-6: the commands of a train', () => {
     ).toBe(124);
   });
 
-  it('approve without a hash shows what is approved, and approves just that, if somebody says yes', async () => {
+  it('approve without a hash shows the plan and approves it only after confirmation', async () => {
     const planHash = trains.asking.progress.approval?.hash ?? '';
     const { client, told } = fakeTrain(trains.asking);
     const approve = ['train', 'approve', name, '--by', 'ada'];
@@ -274,7 +274,7 @@ describe('R-SAGA-6: the commands of a train', () => {
     expect(told).toEqual([['approve', { by: 'ada', planHash }]]);
   });
 
-  it('requests say who and why; skip needs a reason', async () => {
+  it('requests include the operator and reason, and skip requires a reason', async () => {
     const { client, told } = fakeTrain();
     expect((await rollgate(['train', 'skip', name, 'db-2'], { client })).code).toBe(2);
     const requests = [

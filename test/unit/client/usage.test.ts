@@ -35,23 +35,23 @@ const commands = [
   'adapter',
 ];
 
-describe('R-SPEC-2: what the user got wrong ends with exit code 2 and says what to do', () => {
+describe('R-SPEC-2: usage errors exit with 2 and include a remedy', () => {
   it.each([
     ['an unknown command', ['upgrade']],
     ['an unknown option', ['status', 'orders', '--verbose']],
     ['a missing argument', ['status']],
     ['a missing file', ['plan']],
-    ['a time that is none', ['watch', 'orders', '--timeout', 'soon']],
-    ['a form of output that is none', ['list', '-o', 'yaml']],
-    ['a count that is none', ['list', '--limit', '0']],
-    ['a kind that is none', ['schema', 'Clusters']],
+    ['an invalid duration', ['watch', 'orders', '--timeout', 'soon']],
+    ['an invalid output format', ['list', '-o', 'yaml']],
+    ['an invalid count', ['list', '--limit', '0']],
+    ['an unknown kind', ['schema', 'Clusters']],
     ['too many arguments', ['status', 'orders', 'payments']],
-    ['a phase that is none', ['list', '--phase', 'done']],
+    ['an unknown phase', ['list', '--phase', 'done']],
     ['an unknown command of form', ['form', 'grow']],
     ['form without a file', ['form', 'init']],
-    ['a stage that is none', ['form', 'plan', '-f', 'x.yaml', '--stage', 'grow']],
+    ['an unknown stage', ['form', 'plan', '-f', 'x.yaml', '--stage', 'grow']],
     ['adapter test without a file', ['adapter', 'test']],
-    ['a language that is none', ['adapter', 'init', 'cobol']],
+    ['an unknown language', ['adapter', 'init', 'cobol']],
     ['form report without a cluster', ['form', 'report']],
   ])('%s', async (_, argv) => {
     const { code, stdout, stderr } = await rollgate(argv);
@@ -61,7 +61,7 @@ describe('R-SPEC-2: what the user got wrong ends with exit code 2 and says what 
     expect(stderr).not.toContain('    at ');
   });
 
-  it('no command at all shows the help on stderr', async () => {
+  it('prints the help on stderr if no command is given', async () => {
     const { code, stdout, stderr } = await rollgate([]);
     expect(code).toBe(2);
     expect(stdout).toBe('');
@@ -69,7 +69,7 @@ describe('R-SPEC-2: what the user got wrong ends with exit code 2 and says what 
     for (const command of commands) expect(stderr).toContain(`\n  ${command} `);
   });
 
-  it.each(Object.entries(examples))('%s has an example that it would take', async (name, line) => {
+  it.each(Object.entries(examples))('%s has a valid example', async (name, line) => {
     const [program, ...words] = line.replace(/ > .*/, '').split(' ');
     const path = name.split(' ');
     expect([program, ...words.slice(0, path.length)]).toEqual(['rollgate', ...path]);
@@ -80,7 +80,7 @@ describe('R-SPEC-2: what the user got wrong ends with exit code 2 and says what 
     expect((await rollgate([...path, '--help'])).stdout).toContain(`Example:\n  ${line}\n`);
   });
 
-  it('tells every problem of a spec on one line with file, line and key', async () => {
+  it('prints each spec problem on one line with the file, line and key', async () => {
     const file = join(directory, 'bad.yaml');
     writeFileSync(
       file,
@@ -95,7 +95,7 @@ describe('R-SPEC-2: what the user got wrong ends with exit code 2 and says what 
     expect(lines).toContainEqual(expect.stringMatching(/^\S+bad\.yaml:8:\d+ spec\.poll: /));
   });
 
-  it('with -o json the error is on stdout too, also a wrong option', async () => {
+  it('also prints errors on stdout with JSON output, including usage errors', async () => {
     const missing = await rollgate(['plan', '-f', join(directory, 'none.yaml'), '-o', 'json']);
     expect(missing.code).toBe(2);
     expect(JSON.parse(missing.stdout)).toMatchObject({
@@ -121,7 +121,7 @@ const formCommands = [
   'rollback',
 ];
 
-describe('help is data and no error', () => {
+describe('help goes to stdout and exits with 0', () => {
   it.each(['--help', '--version'])('%s', async (flag) => {
     const { code, stdout, stderr } = await rollgate([flag]);
     expect(code).toBe(0);
@@ -129,7 +129,7 @@ describe('help is data and no error', () => {
     expect(stderr).toBe('');
   });
 
-  it.each(commands)('%s --help names the options of every command', async (command) => {
+  it.each(commands)('%s --help lists the global options', async (command) => {
     const { code, stdout } = await rollgate([command, '--help']);
     expect(code).toBe(0);
     expect(stdout).toContain(`Usage: rollgate ${command}`);
@@ -138,7 +138,7 @@ describe('help is data and no error', () => {
 });
 
 describe('R-FORM-1: rollgate form', () => {
-  it('alone shows its commands on stderr and is a wrong call', async () => {
+  it('lists its subcommands on stderr and exits with 2 if none is given', async () => {
     const { code, stdout, stderr } = await rollgate(['form']);
     expect(code).toBe(2);
     expect(stdout).toBe('');
@@ -157,7 +157,7 @@ describe('R-FORM-1: rollgate form', () => {
   });
 
   it.each(['init', 'serve', 'expand', 'transfer-leader', 'remove-member', 'run', 'rollback'])(
-    '%s is followed as start is',
+    '%s has the same wait options as start',
     async (command) => {
       const { stdout } = await rollgate(['form', command, '--help']);
       for (const option of ['--wait', '--timeout', '--exit-on-approval']) expect(stdout).toContain(option);
@@ -165,7 +165,7 @@ describe('R-FORM-1: rollgate form', () => {
   );
 });
 
-describe('commands that need no Temporal', () => {
+describe('commands that work without Temporal', () => {
   it('R-SPEC-2: schema prints the JSON Schema of one kind or of all', async () => {
     const all = await rollgate(['schema']);
     expect(all.code).toBe(0);
@@ -175,7 +175,7 @@ describe('commands that need no Temporal', () => {
     expect(JSON.parse(one.stdout)).toMatchObject({ title: 'rollgate Cluster' });
   });
 
-  it('R-OWN-1: schema prints what an adapter program is asked and answers, verb by verb', async () => {
+  it('R-OWN-1: schema prints the request and response of each adapter verb', async () => {
     const { code, stdout } = await rollgate(['schema', 'adapter']);
     expect(code).toBe(0);
     const schema = JSON.parse(stdout) as { properties: Record<string, unknown> };
@@ -189,7 +189,7 @@ describe('commands that need no Temporal', () => {
     });
   });
 
-  it('R-SAFE-3: digest prints what a cluster file names, and refuses what is no directory', async () => {
+  it("R-SAFE-3: digest prints a directory's checksum and rejects a missing directory", async () => {
     writeFileSync(join(directory, 'program'), 'x');
     const { code, stdout } = await rollgate(['digest', directory]);
     expect(code).toBe(0);

@@ -45,8 +45,8 @@ const alone = written('alone.yaml', example[0] ?? '');
 const withUpgrades = written('with-upgrades.yaml', example.slice(0, 3).join('\n---\n'));
 const whole = written('whole.yaml', example.join('\n---\n'));
 
-describe('R-SWITCH-1: plan and start of a version switch', () => {
-  it('are of the one that the files hold', async () => {
+describe('R-SWITCH-1: planning and starting a version switch', () => {
+  it('uses the version switch from the files', async () => {
     const seen: unknown[] = [];
     const client = {
       planSwitch: ({ versionSwitch }: StartSwitchInput) => {
@@ -64,13 +64,13 @@ describe('R-SWITCH-1: plan and start of a version switch', () => {
     expect(seen).toEqual([['ledger-level-2', '2', 600_000], 'abc']);
   });
 
-  it('beside an upgrade the one that is meant has to be named', async () => {
+  it('requires a selection flag if the files also contain an upgrade', async () => {
     const { code, stderr } = await rollgate(['start', '-f', cluster, '-f', withUpgrades], { client: {} });
     expect(code).toBe(2);
     expect(stderr).toContain('--upgrade or --switch');
   });
 
-  it('R-SWITCH-5: a pipeline has it as a stage', async () => {
+  it('R-SWITCH-5: accepts a version switch as a pipeline stage', async () => {
     const seen: string[] = [];
     const client = {
       planPipeline: ({ stages }: StartPipelineInput) => {
@@ -83,7 +83,7 @@ describe('R-SWITCH-1: plan and start of a version switch', () => {
   });
 });
 
-/** The finished run of the reports, as if a command had switched its three nodes. */
+/** Adapts the report fixture to a finished, command-driven version switch of three nodes. */
 function switched(): SwitchRunState {
   const run = finishedRun();
   const { cluster: of } = run.spec;
@@ -113,8 +113,8 @@ function switched(): SwitchRunState {
   };
 }
 
-describe('R-SWITCH-2: what is shown and reported of it', () => {
-  it('status: where it goes, on which feature level each node is, and where in the log that began', () => {
+describe('R-SWITCH-2: version switch output', () => {
+  it("status shows the target, each node's feature level and the position of the switch", () => {
     const frame = runFrame(switched(), plain);
     expect(frame).toMatch(/^orders: postgres .*feature level 2/);
     expect(frame).toMatch(/NODE +ROLE +VERSION +FEATURE LEVEL +LAG/);
@@ -123,7 +123,7 @@ describe('R-SWITCH-2: what is shown and reported of it', () => {
     expect(frame).toContain('0/11');
   });
 
-  it('summary and report: the same, by their schema', () => {
+  it('the summary matches its schema, and the reports show the switch', () => {
     const summary = summarize(switched());
     expect(Summary.safeParse(JSON.parse(JSON.stringify(summary))).error).toBeUndefined();
     expect(summary).toMatchObject({

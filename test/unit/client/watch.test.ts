@@ -11,7 +11,7 @@ import { specFile } from '../../support/client/spec-file.js';
 const watched = (...looks: (RunState | RollgateError)[]) => ({ get: () => Promise.resolve(fakeRun(looks)) });
 
 describe.concurrent('watch', () => {
-  it('prints each event once, then how the run ended, and exits with that', async () => {
+  it('prints each event once, then the outcome, and exits with its code', async () => {
     const client = watched(rolling(), rolling(), ended('rolled-back'));
     const { code, stdout, stderr } = await rollgate(['watch', 'orders'], { client });
     expect(code).toBe(3);
@@ -22,7 +22,7 @@ describe.concurrent('watch', () => {
     expect(stderr).toBe('');
   });
 
-  it('as ndjson prints events and an end that carries the exit code', async () => {
+  it('prints events and a final record with the exit code as NDJSON', async () => {
     const { code, stdout } = await rollgate(['watch', 'orders', '-o', 'ndjson'], {
       client: watched(rolling(), ended('completed')),
     });
@@ -35,7 +35,7 @@ describe.concurrent('watch', () => {
     expect(lines.at(-1)).toMatchObject({ exitCode: 0, run: { outcome: 'completed' } });
   });
 
-  it('on a terminal draws the node table', async () => {
+  it('draws the node table on a terminal', async () => {
     const { code, stdout } = await rollgate(['watch', 'orders'], {
       client: watched(rolling(), ended('completed')),
       terminal: true,
@@ -61,7 +61,7 @@ describe.concurrent('watch', () => {
     },
   );
 
-  it('says the command once for each approval and keeps waiting', async () => {
+  it('prints the approve command once per approval and keeps waiting', async () => {
     const { code, stderr } = await rollgate(['watch', 'orders'], {
       client: watched(waiting(), waiting(), ended('completed')),
     });
@@ -70,7 +70,7 @@ describe.concurrent('watch', () => {
     expect(stderr).toContain(`--step switchover/default --plan-hash ${plan.hash}`);
   });
 
-  it('says once how a run goes on whose step has failed', async () => {
+  it('prints the recovery commands once after a failed step', async () => {
     const failure = {
       step: 'replace/pg-2',
       code: 'GATE_HELD',
@@ -87,7 +87,7 @@ describe.concurrent('watch', () => {
     );
   });
 
-  it('asks nobody to decide while it waits for a primary, which it does by itself', async () => {
+  it('does not ask for a decision while the run waits for a primary', async () => {
     const failure = {
       code: 'NO_PRIMARY',
       message: 'pg-1 is silent',
@@ -100,7 +100,7 @@ describe.concurrent('watch', () => {
     expect(stderr).toBe('Fix: It goes on by itself.\n');
   });
 
-  it('R-SAGA-6: tells how far a migration is, once for each tenth, and what an approval of it means', async () => {
+  it('R-SAGA-6: prints copy progress once per 10% and explains major upgrade approvals', async () => {
     const copying = copyingRun();
     const { code, stdout, stderr } = await rollgate(['watch', 'orders', '-o', 'ndjson'], {
       client: watched(copying, copying, waitingRun('cutover'), waitingRun('accept'), migratedRun()),
@@ -115,14 +115,14 @@ describe.concurrent('watch', () => {
     });
   });
 
-  it('--exit-on-approval ends with exit code 5', async () => {
+  it('--exit-on-approval exits with 5', async () => {
     const { code } = await rollgate(['watch', 'orders', '--exit-on-approval'], {
       client: watched(waiting()),
     });
     expect(code).toBe(5);
   });
 
-  it('--timeout ends with 124 while the run goes on, also when nobody answers at all', async () => {
+  it('--timeout exits with 124, even if the status query hangs', async () => {
     const late = await rollgate(['watch', 'orders', '--timeout', '100ms'], { client: watched(rolling()) });
     expect(late.code).toBe(124);
     expect(late.stderr).toContain('rollgate watch orders');
@@ -130,7 +130,7 @@ describe.concurrent('watch', () => {
     expect(mute.code).toBe(124);
   });
 
-  it('waits for a worker that is away and says so once', async () => {
+  it('waits through a worker outage and reports it once', async () => {
     const away = new RollgateError('NO_WORKER', 'nobody answered', 'rollgate worker');
     const { code, stderr } = await rollgate(['watch', 'orders'], {
       client: watched(rolling(), away, away, ended('completed')),
@@ -139,7 +139,7 @@ describe.concurrent('watch', () => {
     expect(stderr).toMatch(/^.*retrying: nobody answered\n$/);
   });
 
-  it('an interruption ends with 130, leaves the run alone and says so', async () => {
+  it('exits with 130 when interrupted and reports that the run continues', async () => {
     const interrupt = new AbortController();
     setTimeout(() => interrupt.abort(), 50);
     const { code, stderr } = await rollgate(['watch', 'orders'], {
@@ -150,7 +150,7 @@ describe.concurrent('watch', () => {
     expect(stderr).toMatch(/^interrupted\n {2}The run continues.*rollgate watch orders\n$/);
   });
 
-  it('a failure of another kind ends it', async () => {
+  it('exits on any other error', async () => {
     const client = watched(rolling(), new RollgateError('RUN_NOT_FOUND', 'gone', 'rollgate list'));
     expect((await rollgate(['watch', 'orders'], { client })).code).toBe(6);
   });
@@ -166,7 +166,7 @@ describe.concurrent('start --wait', () => {
     ['completed', 0],
     ['failed', 1],
     ['rolled-back', 3],
-  ] as const)('%s ends with exit code %i; data is the end alone', async (outcome, code) => {
+  ] as const)('a %s run exits with %i and prints only the final state on stdout', async (outcome, code) => {
     const client = started(rolling(), ended(outcome));
     const result = await rollgate(['start', '-f', file, '--wait', '-o', 'json'], { client });
     expect(result.code).toBe(code);
@@ -174,7 +174,7 @@ describe.concurrent('start --wait', () => {
     expect(result.stderr).toContain('pg-2 draining');
   });
 
-  it('keeps waiting for an approval, or ends with 5 where told to', async () => {
+  it('waits for an approval, or exits with 5 with --exit-on-approval', async () => {
     const on = await rollgate(['start', '-f', file, '--wait'], {
       client: started(waiting(), ended('completed')),
     });
@@ -186,7 +186,7 @@ describe.concurrent('start --wait', () => {
     expect(off.code).toBe(5);
   });
 
-  it('--timeout ends with 124', async () => {
+  it('--timeout exits with 124', async () => {
     const { code } = await rollgate(['start', '-f', file, '--wait', '--timeout', '50ms'], {
       client: started(rolling()),
     });
@@ -194,8 +194,8 @@ describe.concurrent('start --wait', () => {
   });
 });
 
-describe('telling events', () => {
-  it('tells what came new although the middle of the timeline was thinned', () => {
+describe('event deduplication', () => {
+  it('returns only new events, even after the timeline was pruned', () => {
     const tell = createEventTeller();
     const event = (text: string) => ({ at: '2026-01-01T00:00:00.000Z', kind: 'step', text }) as const;
     expect(tell([event('a'), event('b'), event('b'), event('c')]).map((e) => e.text)).toEqual([

@@ -12,7 +12,7 @@ afterAll(remove);
 const window = { from: '10:00', to: '16:00', timezone: 'Europe/Berlin' };
 const freezes = [{ from: '2026-12-18', to: '2027-01-05' }];
 
-/** The cluster with a window, and an upgrade of this name with a freeze. */
+/** Writes a spec file in which the cluster has a maintenance window and the named upgrade has a freeze. */
 function files(upgrade: string): string {
   const path = join(directory, `${upgrade}.yaml`);
   const text = readFileSync(file, 'utf8')
@@ -23,31 +23,31 @@ function files(upgrade: string): string {
   return path;
 }
 
-async function typed(argv: string[], state = rolling()) {
+async function runCli(argv: string[], state = rolling()) {
   const told: Told[] = [];
   const client = { get: () => Promise.resolve(fakeRun([state], told)) };
   return { ...(await rollgate(argv, { client })), told };
 }
 
-describe('R-TRAIN-2: the commands for windows', () => {
-  it('proceed needs a reason', async () => {
-    expect(await typed(['proceed', 'orders'])).toMatchObject({ code: 2, told: [] });
-    expect((await typed(['proceed', 'orders', '--reason', 'urgent', '--by', 'ann'])).told).toEqual([
+describe('R-TRAIN-2: maintenance window commands', () => {
+  it('proceed requires a reason', async () => {
+    expect(await runCli(['proceed', 'orders'])).toMatchObject({ code: 2, told: [] });
+    expect((await runCli(['proceed', 'orders', '--reason', 'urgent', '--by', 'ann'])).told).toEqual([
       { action: 'proceed', input: { by: 'ann', reason: 'urgent' } },
     ]);
   });
 
-  it('reschedule sends what the files say; without its document the run keeps its own', async () => {
+  it("reschedule sends the files' calendars, and keeps the run's if its spec is absent", async () => {
     const cluster = { windows: [{ ...window, reserve: 60_000 }] };
     const state = rolling({ calendars: { run: { windows: [window] }, cluster: {} } });
-    const own = await typed(['reschedule', 'orders', '-f', files(state.spec.upgrade.name)], state);
+    const own = await runCli(['reschedule', 'orders', '-f', files(state.spec.upgrade.name)], state);
     expect(own.told.map((t) => t.input.calendars)).toEqual([{ run: { freezes }, cluster }]);
-    const other = await typed(['reschedule', 'orders', '-f', files('another')], state);
+    const other = await runCli(['reschedule', 'orders', '-f', files('another')], state);
     expect(other.told.map((t) => t.input.calendars)).toEqual([{ run: { windows: [window] }, cluster }]);
     expect(other.stderr).toContain('RollingUpgrade "orders-17.10"');
   });
 
-  it('reschedule of the run of a train names the command that changes the windows of the train', async () => {
+  it('reschedule points to train update if the run belongs to a train', async () => {
     const client = { get: () => Promise.resolve({ ...fakeRun([rolling()], []), train: 'spring' }) };
     const { stderr } = await rollgate(['reschedule', 'orders', '-f', files('another')], { client });
     expect(stderr).toMatch(/train spring.*rollgate train update/);

@@ -11,7 +11,7 @@ import { at, dark, sampleCluster, samplePlanInput, sampleView } from './sample.j
 
 const cascade: Aside = { reason: 'follows pg-2', follows: 'pg-2' };
 const late: Aside = { reason: 'applies with a delay of 1h', follows: 'pg-1', late: true };
-/** As an observation finds them. */
+/** The observed state of each kind of non-promotable replica. */
 const following: Partial<NodeView> = { upstream: known('pg-2'), inSync: known(false), aside: cascade };
 const delayed: Partial<NodeView> = {
   upstream: dark,
@@ -23,8 +23,8 @@ const delayed: Partial<NodeView> = {
 const tagged: Partial<NodeView> = { aside: { reason: 'has the tag nofailover' } };
 const kinds = { following, delayed, tagged };
 
-describe('R-ROLL-1: replicas that stand aside', () => {
-  it.each(Object.entries(kinds))('%s: forbids no run, leads nowhere, and the plan says why', (_, change) => {
+describe('R-ROLL-1: non-promotable replicas', () => {
+  it.each(Object.entries(kinds))('%s: is noted in the plan, but is no blocker or candidate', (_, change) => {
     const plan = planRollingUpgrade(samplePlanInput({ view: sampleView({ 'pg-3': change }) }));
     expect(plan.refusals).toEqual([]);
     const move = plan.steps.find((s) => s.action.kind === 'switchover');
@@ -32,14 +32,14 @@ describe('R-ROLL-1: replicas that stand aside', () => {
     expect(plan.notes.join()).toMatch(new RegExp(`pg-3 ${change.aside?.reason ?? ''}.* after`));
   });
 
-  it('refuses a cluster in which nobody else could take over, with the reasons', () => {
+  it('rejects a cluster with no promotable replica and lists the reasons', () => {
     const view = sampleView({ 'pg-2': tagged, 'pg-3': delayed });
     const [refusal] = planRollingUpgrade(samplePlanInput({ view })).refusals;
     expect(refusal?.code).toBe('NO_SUCCESSOR');
     expect(refusal?.message).toMatch(/pg-2 has the tag nofailover; pg-3 applies with a delay of 1h/);
   });
 
-  it.each(Object.entries(kinds))('%s: is no candidate, forward or back', (_, change) => {
+  it.each(Object.entries(kinds))('%s: is never chosen as a promotion candidate', (_, change) => {
     const targets = { 'pg-1': '17.10', 'pg-2': '17.10', 'pg-3': '17.10' };
     const version = known('17.10');
     const view = sampleView({ 'pg-2': { version }, 'pg-3': { ...change, version } });
@@ -65,18 +65,18 @@ describe('R-ROLL-1: replicas that stand aside', () => {
       heldSince: { 'pg-3': at(-1000) },
     });
 
-  it.each(Object.entries(kinds))('%s: is asked only for what it can fulfil', (_, change) => {
+  it.each(Object.entries(kinds))('%s: is exempt from gates that it cannot meet', (_, change) => {
     expect(judged(change).filter((v) => v.verdict !== 'pass')).toEqual([]);
-    // The same facts of any other replica hold the run.
+    // The same state blocks the run on an ordinary replica.
     if (change !== tagged) expect(allPass(judged({ ...change, aside: undefined }))).toBe(false);
   });
 
-  it('one that follows another replica has to follow it, and to catch up', () => {
+  it('requires a cascading replica to stream from its upstream and catch up', () => {
     expect(judged({ ...following, upstream: known(undefined) }).map((v) => v.verdict)).toContain('hold');
     expect(judged({ ...following, lag: known(5) }).map((v) => v.verdict)).toContain('hold');
   });
 
-  it('stands aside by the cluster file too, and as long as the run that was planned with it', () => {
+  it('marks a node with promote: never as non-promotable', () => {
     const cluster = sampleCluster();
     const nodes = cluster.nodes.map((n) => (n.id === 'pg-3' ? { ...n, promote: 'never' as const } : n));
     const view = stillAside(sampleView(), declaredAside({ nodes }));
@@ -89,7 +89,7 @@ describe('R-ROLL-1: replicas that stand aside', () => {
   });
 });
 
-describe('R-ROLL-7: a switchover leaves them with whom they follow', () => {
+describe('R-ROLL-7: a switchover preserves cascading replication', () => {
   const position = { offset: 1, text: '1' };
   const replica = (node: string, upstream: string): NodeState => ({
     node,
@@ -108,7 +108,7 @@ describe('R-ROLL-7: a switchover leaves them with whom they follow', () => {
   };
   const asides = { c: { reason: 'follows b', follows: 'b' } };
 
-  it('while that one is there', () => {
+  it("keeps a replica's upstream unless the upstream is lost", () => {
     const nodes = [primary, replica('b', 'a'), replica('c', 'b')];
     expect(selectStep({ nodes, asides })).toMatchObject({ kind: 'done' });
     expect(selectStep({ nodes })).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'a' });
@@ -117,7 +117,7 @@ describe('R-ROLL-7: a switchover leaves them with whom they follow', () => {
     expect(selectStep(beside)).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'a' });
   });
 
-  it('and brings back one that we have stopped to where it was', () => {
+  it('rejoins a replica that rollgate stopped to its previous upstream', () => {
     const nodes: NodeState[] = [primary, replica('b', 'a'), { ...down, node: 'c', ours: true }];
     expect(selectStep({ nodes, asides })).toMatchObject({ kind: 'rejoin', node: 'c', upstream: 'b' });
   });

@@ -19,10 +19,10 @@ const replacements = { 'pg-1': 'pg-4', 'pg-2': 'pg-5', 'pg-3': 'pg-6' };
 const pairs = Object.entries(replacements).map(([old, fresh]) => ({ old, fresh }));
 const back = pairs.map(({ old, fresh }) => ({ old: fresh, fresh: old }));
 const declared = ['pg-1', 'pg-2', 'pg-3', 'pg-4', 'pg-5', 'pg-6'];
-const comes = (id: string): boolean => Object.values(replacements).includes(id);
+const isReplacement = (id: string): boolean => Object.values(replacements).includes(id);
 
-interface Stand {
-  /** Voters, in any order; who came runs the later version. */
+interface Membership {
+  /** The voting members, in any order. Replacement nodes run the newer version. */
   readonly members: readonly string[];
   readonly leads?: string;
   readonly learner?: string;
@@ -30,10 +30,10 @@ interface Stand {
   readonly versions?: Readonly<Record<string, string>>;
 }
 
-/** A cluster of these members. Its feature level is the lower one as long as somebody runs the lower version. */
-function seen({ members, leads = 'pg-1', learner, level, versions = {} }: Stand): MembersView {
+/** Builds a cluster view. The feature level stays low while any member runs the older version. */
+function seen({ members, leads = 'pg-1', learner, level, versions = {} }: Membership): MembersView {
   const all = [...members, ...(learner === undefined ? [] : [learner])];
-  const versionOf = (id: string): string => versions[id] ?? (comes(id) ? high : low);
+  const versionOf = (id: string): string => versions[id] ?? (isReplacement(id) ? high : low);
   const active = all.every((id) => versionOf(id) === high) ? '3.6' : '3.5';
   const list: Member[] = all.map((id) => ({
     id: `id-of-${id}`,
@@ -63,48 +63,52 @@ function seen({ members, leads = 'pg-1', learner, level, versions = {} }: Stand)
   };
 }
 
-const next = (stand: Stand, cleared: readonly string[] = []): NextReplacement =>
+const next = (stand: Membership, cleared: readonly string[] = []): NextReplacement =>
   nextReplacement({ seen: seen(stand), pairs, level: '3.6', cleared });
 
-describe('R-ROLL-11: the next replacement is decided from the member list alone', () => {
-  const cases: readonly (readonly [string, Stand, NextReplacement])[] = [
-    ['a new member joins before an old one goes', { members: ['pg-1', 'pg-2', 'pg-3'] }, add('pg-5')],
+describe('R-ROLL-11: the next replacement depends only on the member list', () => {
+  const cases: readonly (readonly [string, Membership, NextReplacement])[] = [
+    ['adds a new member before removing an old one', { members: ['pg-1', 'pg-2', 'pg-3'] }, add('pg-5')],
+    ['continues adding a learner', { members: ['pg-1', 'pg-2', 'pg-3'], learner: 'pg-5' }, add('pg-5')],
     [
-      'a learner has not joined: it is gone on with',
-      { members: ['pg-1', 'pg-2', 'pg-3'], learner: 'pg-5' },
-      add('pg-5'),
+      'removes the old member once the new one votes',
+      { members: ['pg-1', 'pg-2', 'pg-3', 'pg-5'] },
+      remove('pg-2'),
     ],
-    ['it has its vote: the old one goes', { members: ['pg-1', 'pg-2', 'pg-3', 'pg-5'] }, remove('pg-2')],
-    ['one at a time', { members: ['pg-1', 'pg-3', 'pg-5'] }, add('pg-6')],
-    ['the one that leads goes last', { members: ['pg-1', 'pg-5', 'pg-6'] }, add('pg-4')],
+    ['replaces one member at a time', { members: ['pg-1', 'pg-3', 'pg-5'] }, add('pg-6')],
+    ['replaces the leader last', { members: ['pg-1', 'pg-5', 'pg-6'] }, add('pg-4')],
     [
-      'and switches over first, to a new one',
+      'transfers leadership to a new member before removing the leader',
       { members: ['pg-1', 'pg-4', 'pg-5', 'pg-6'] },
       { kind: 'switchover', group: 'default', from: 'pg-1', candidates: ['pg-5', 'pg-6', 'pg-4'] },
     ],
     [
-      'a leader that has moved by itself goes last',
+      'replaces a newly elected leader last',
       { members: ['pg-1', 'pg-2', 'pg-3'], leads: 'pg-2' },
       add('pg-4'),
     ],
     [
-      'R-SWITCH-4: the approval comes before the last old one',
+      'R-SWITCH-4: schedules the switch before the last removal',
       { members: ['pg-1', 'pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' },
       { kind: 'switch', group: 'default', how: 'by-last-node', to: '3.6', last: 'pg-1' },
     ],
-    ['nobody is left', { members: ['pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' }, { kind: 'complete' }],
+    [
+      'completes when no old member is left',
+      { members: ['pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' },
+      { kind: 'complete' },
+    ],
   ];
   it.each(cases)('%s', (_what, stand, step) => {
     expect(next(stand)).toEqual(step);
   });
 
-  it('what has been cleared is not asked again', () => {
+  it('does not repeat a cleared version switch', () => {
     const stand = { members: ['pg-1', 'pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' };
     expect(next(stand, ['default'])).toEqual(remove('pg-1'));
     expect(next(stand, ['another'])).toMatchObject({ kind: 'switch' });
   });
 
-  it('a version that is not known may hold the feature level down', () => {
+  it('assumes that a member of unknown version may limit the feature level', () => {
     const view = seen({ members: ['pg-1', 'pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' });
     const [group] = view.view?.groups ?? [];
     const nodes = group?.nodes.map((n) => (n.id === 'pg-1' ? { ...n, version: dark } : n));
@@ -112,18 +116,18 @@ describe('R-ROLL-11: the next replacement is decided from the member list alone'
     expect(nextReplacement({ seen: hidden, pairs, level: '3.6' })).toMatchObject({ kind: 'switch' });
   });
 
-  it('without a change of feature level nobody is asked', () => {
+  it('skips the switch if the feature level does not change', () => {
     const stand = { members: ['pg-1', 'pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' };
     expect(nextReplacement({ seen: seen(stand), pairs, level: '3.5' })).toEqual(remove('pg-1'));
     expect(nextReplacement({ seen: seen(stand), pairs })).toEqual(remove('pg-1'));
   });
 
-  it('the rollback is the same with old and new exchanged', () => {
-    const at = (stand: Stand) => nextReplacement({ seen: seen(stand), pairs: back, level: '3.5' });
+  it('rolls back by swapping old and new members', () => {
+    const at = (stand: Membership) => nextReplacement({ seen: seen(stand), pairs: back, level: '3.5' });
     expect(at({ members: ['pg-1', 'pg-3', 'pg-5'] })).toEqual(add('pg-2'));
     expect(at({ members: ['pg-1', 'pg-2', 'pg-3', 'pg-5'] })).toEqual(remove('pg-5'));
     expect(at({ members: ['pg-1', 'pg-2', 'pg-3'] })).toEqual({ kind: 'complete' });
-    // A learner that has no vote yet is removed like a member.
+    // A learner is removed in the same way as a voter.
     expect(at({ members: ['pg-1', 'pg-2', 'pg-3'], learner: 'pg-5' })).toEqual(remove('pg-5'));
   });
 
@@ -136,7 +140,7 @@ describe('R-ROLL-11: the next replacement is decided from the member list alone'
     });
   });
 
-  it('a downgrade that somebody has begun is withdrawn first', () => {
+  it('cancels a pending downgrade first', () => {
     const level = { active: known('3.6'), downgrade: known<string | undefined>('3.5') };
     expect(next({ members: ['pg-1', 'pg-2', 'pg-3'], level })).toMatchObject({
       kind: 'switch',
@@ -144,7 +148,7 @@ describe('R-ROLL-11: the next replacement is decided from the member list alone'
     });
   });
 
-  it('who leads must be known, and who is a member', () => {
+  it('requires a known leader and member list', () => {
     const view = seen({ members: ['pg-1', 'pg-2', 'pg-3'] });
     expect(nextReplacement({ seen: { ...view, members: dark }, pairs, level: '3.6' })).toMatchObject({
       kind: 'stuck',
@@ -177,18 +181,18 @@ const clusterOf = (ids: readonly string[]): ClusterSpec =>
   });
 
 interface Change extends Partial<MembershipPlanInput> {
-  readonly stand?: Stand;
+  readonly stand?: Membership;
   readonly spec?: Record<string, unknown>;
 }
 
-/** Who stays has the former version on its host, who comes the target, and neither the other. */
+/** Reports only the old version on the old members' hosts and only the target version on the new ones. */
 const artifactsOf = (ids: readonly string[]): ArtifactReport[] =>
   ids.flatMap((id) =>
     [low, high].map((version) => ({
       node: id,
       version,
       state:
-        (version === high) === comes(id)
+        (version === high) === isReplacement(id)
           ? { kind: 'ok', sha256: 'a'.repeat(64) }
           : { kind: 'absent', path: `/opt/${version}` },
     })),
@@ -213,8 +217,8 @@ function planInput({ stand = three, spec = {}, ...change }: Change = {}): Member
 const plan = (change: Change = {}): Plan => planByMembership(planInput(change));
 const stepIds = (made: Plan): string[] => made.steps.map((s) => s.id);
 
-describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
-  it('in the order of the run: the former leader last, the switch before the last removal', () => {
+describe('R-PLAN-1, R-ROLL-11: planning a by-membership upgrade', () => {
+  it('replaces the leader last and switches versions before the last removal', () => {
     const made = plan();
     expect(made.refusals).toEqual([]);
     expect(made.kind).toBe('possible');
@@ -244,7 +248,7 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
     expect(joins?.effects.join(' ')).toMatch(/at most 100\b/);
   });
 
-  it('R-SWITCH-3: the switch is the point of no return, and says why', () => {
+  it('R-SWITCH-3: marks and explains the switch as the point of no return', () => {
     const made = plan();
     expect(made.pointOfNoReturn).toBe('switch/default');
     const step = made.steps.find((s) => s.id === 'switch/default');
@@ -255,7 +259,7 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
     expect(others).not.toContain('none');
   });
 
-  it('a system whose members may join while the feature level is downgraded has a rollback', () => {
+  it('allows rollback if members can join during a downgrade', () => {
     const rules = { ...levelRules, levels: { ...levelRules.levels, joinsWhileDowngrading: true } };
     const made = plan({
       rules: { ...rules, levels: { ...rules.levels, lowered: 'by-command', lowerFrom: '3.6', source: 'x' } },
@@ -264,7 +268,7 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
     expect(made.steps.find((s) => s.id === 'switch/default')?.reversibility).toBe('re-roll');
   });
 
-  it('from where another run has stopped', () => {
+  it('continues where a previous run stopped', () => {
     expect(stepIds(plan({ stand: { members: ['pg-1', 'pg-3', 'pg-5'] } }))).toEqual([
       'prepare',
       'add/pg-6',
@@ -284,9 +288,9 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
     });
   });
 
-  it('approvals by step; those of steps that have been taken stay valid', () => {
+  it('marks approval steps and tolerates the names of completed steps', () => {
     const before = ['add/pg-5', 'remove/pg-1'];
-    const asked = (stand: Stand) =>
+    const asked = (stand: Membership) =>
       plan({ stand, spec: { approvals: { before }, switch: { approval: false } } });
     expect(
       asked(three)
@@ -298,12 +302,12 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
     expect(later.steps.filter((s) => s.approval).map((s) => s.id)).toEqual(['remove/pg-1']);
   });
 
-  it('a node that is declared and neither member nor named takes no part', () => {
+  it('notes a declared node that is neither a member nor a replacement', () => {
     const made = plan({ declared: [...declared, 'pg-7'] });
     expect(made.notes).toEqual([/^pg-7 .*member/]);
   });
 
-  it('its hash covers order and names', () => {
+  it('includes the order and node names in the hash', () => {
     const base = plan().hash;
     const exchanged = { 'pg-1': 'pg-4', 'pg-2': 'pg-6', 'pg-3': 'pg-5' };
     expect(plan({ spec: { replacements: exchanged } }).hash).not.toBe(base);
@@ -313,7 +317,7 @@ describe('R-PLAN-1, R-ROLL-11: the plan of a replacement by membership', () => {
   });
 });
 
-describe('R-PLAN-2: a replacement by membership is refused by name, with a remedy', () => {
+describe('R-PLAN-2: failed by-membership checks have a code and a remedy', () => {
   const refused = (change: Change): { codes: string[]; made: Plan } => {
     const made = plan(change);
     expect(made).toMatchObject({ kind: 'refused', steps: [] });
@@ -329,7 +333,7 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
     expect(made.refusals[0]?.remedy).toMatch(/strategy.*in-place/);
   });
 
-  it('DOWNGRADE_IN_PLACE_ONLY: the way down is not by membership', () => {
+  it('DOWNGRADE_IN_PLACE_ONLY: a downgrade by membership', () => {
     const members = ['pg-1', 'pg-2', 'pg-3'];
     const versions = Object.fromEntries(members.map((id) => [id, high]));
     const { codes, made } = refused({
@@ -357,7 +361,7 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
     expect(made.refusals.find((r) => r.code === 'REPLACEMENT_CLASH')).toMatchObject({ node: 'pg-4' });
   });
 
-  it('UNKNOWN_NODE: a name that the cluster file does not have', () => {
+  it('UNKNOWN_NODE: a node that is missing from the cluster file', () => {
     const { made } = refused({ spec: { replacements: { ...replacements, 'pg-3': 'pg-9' } } });
     expect(made.refusals.find((r) => r.code === 'UNKNOWN_NODE')).toMatchObject({
       node: 'pg-9',
@@ -365,14 +369,14 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
     });
   });
 
-  it('REPLACEMENT_MISSING: a member that would stay on the former version', () => {
+  it('REPLACEMENT_MISSING: a member that would stay on the old version', () => {
     const { codes, made } = refused({ spec: { replacements: { 'pg-1': 'pg-4', 'pg-2': 'pg-5' } } });
     expect(codes).toEqual(['REPLACEMENT_MISSING']);
     expect(made.refusals[0]).toMatchObject({
       node: 'pg-3',
       remedy: /"pg-3: <new node>".*replacements/,
     });
-    // One that is on the target already may stay.
+    // A member that already runs the target version needs no replacement.
     const stays = plan({
       stand: { ...three, versions: { 'pg-3': high } },
       spec: { replacements: { 'pg-1': 'pg-4', 'pg-2': 'pg-5' } },
@@ -380,7 +384,7 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
     expect(stays.kind).toBe('possible');
   });
 
-  it('TARGET_NOT_EMPTY: somebody else’s data, or data that cannot be read', () => {
+  it('TARGET_NOT_EMPTY: a nonempty or unreadable data directory', () => {
     const base = seen(three);
     for (const [empty, says] of [
       [known(false), 'is not empty'],
@@ -395,7 +399,7 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
     }
   });
 
-  it('ARTIFACT_UNKNOWN: the target on the host of the new one, the former version for a rollback', () => {
+  it('ARTIFACT_UNKNOWN: a missing target or rollback artifact', () => {
     const without = (id: string, version: string) =>
       artifactsOf(declared).filter((a) => a.node !== id || a.version !== version);
     const coming = refused({ artifacts: without('pg-5', high) });
@@ -405,7 +409,7 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
     expect(going.made.refusals[0]?.remedy).toMatch(/3\.5\.9 .*rollback/);
   });
 
-  it('what forbids every run: the version path, quorum, a name that is no step', () => {
+  it('applies the common checks of version path, quorum and step names', () => {
     expect(refused({ spec: { to: '3.8.0' }, artifacts: [] }).codes).toContain('TOO_FAR');
     const base = seen(three);
     const [group] = base.view?.groups ?? [];
@@ -417,7 +421,7 @@ describe('R-PLAN-2: a replacement by membership is refused by name, with a remed
     expect(refused({ spec: { approvals: { before: ['add/pg-1'] } } }).codes).toEqual(['UNKNOWN_STEP']);
   });
 
-  it('NODE_UNREACHABLE: a member list that cannot be read, and who does not answer', () => {
+  it('NODE_UNREACHABLE: an unreadable member list and an unreachable node', () => {
     const view = sampleView({ 'pg-1': { reachable: dark } });
     expect(refused({ seen: { members: dark, view, empty: {} } }).codes).toContain('NODE_UNREACHABLE');
   });

@@ -3,7 +3,7 @@ import { fenceFrom, type FenceEvidence } from '../../../core/index.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { switchoverBy } from '../../../activities/effect.js';
 
-it('R-ROLL-7: a promotion without a fence does not compile; one with a fence does', async () => {
+it('R-ROLL-7: a promotion compiles only with a fence', async () => {
   const model = new Model();
   const cluster = model.cluster('orders');
   const switchover = switchoverBy('fence', modelDependencies(model).system(cluster));
@@ -22,7 +22,7 @@ it('R-ROLL-7: a promotion without a fence does not compile; one with a fence doe
   old.guard = { runId: 'r', was: 'primary', at: evidence.at };
   const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
   const limits = { timeoutMs: 1000, pollMs: 10, begun: false };
-  // Never called: it is the compiler that must refuse it, and `npm run types` fails when it does not.
+  // This function is never called. `npm run types` fails if the compiler accepts it.
   const unfenced = (): unknown =>
     // @ts-expect-error evidence that no system has turned into a fence
     switchover.promote(cluster, 'b', evidence, limits, ctx);

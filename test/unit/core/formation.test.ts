@@ -44,7 +44,7 @@ const record = (mode: DataMode, checkpoint = 'some'): ModeRecord => ({
   resumeHint: 'rollgate form init -f FILE',
 });
 
-/** A standalone that nothing speaks against. */
+/** Builds the view of a standalone node that passes all checks. */
 const standalone = (change: Partial<StandaloneView> = {}): StandaloneView => ({
   mode: 'standalone',
   running: known(true),
@@ -73,7 +73,7 @@ const member = (entry: Entry): Member => {
   return { id: `id-of-${given.node ?? 'nobody'}`, role: 'voter', started: true, node: undefined, ...given };
 };
 
-/** A cluster of these members, the first of them the leader unless another is named. */
+/** Builds the view of a formed cluster. The leader defaults to the first member. */
 function formed(entries: readonly Entry[], leader?: string): FormationView {
   const members = entries.map(member);
   const nodes = members.flatMap((m) => (m.node === undefined ? [] : [m.node]));
@@ -106,46 +106,51 @@ const plan = (change: Partial<FormationPlanInput> = {}): Plan => planFormation(p
 const stepIds = (made: Plan): string[] => made.steps.map((s) => s.id);
 const whole = formationSpec({ leader: 'pg-2', remove: ['pg-1'] });
 
-describe('R-FORM-1, R-FORM-3: the next stage is decided from the data and the member list alone', () => {
+describe('R-FORM-1, R-FORM-3: the next stage depends only on the data and the member list', () => {
   const cases: readonly (readonly [string, FormationView, ClusterFormationSpec, NextStage])[] = [
-    ['no mode file: a standalone', ofMode(undefined), whole, { stage: 'init', node: 'pg-1' }],
-    ['preparing, at whatever checkpoint', ofMode('preparing'), whole, { stage: 'init', node: 'pg-1' }],
-    ['seeded', ofMode('seeded'), whole, { stage: 'serve', node: 'pg-1' }],
-    ['a cluster of one', formed(['pg-1']), whole, { stage: 'expand', node: 'pg-2' }],
+    ['initializes a node without a mode file', ofMode(undefined), whole, { stage: 'init', node: 'pg-1' }],
+    ['resumes init in preparing mode', ofMode('preparing'), whole, { stage: 'init', node: 'pg-1' }],
+    ['serves a seeded node', ofMode('seeded'), whole, { stage: 'serve', node: 'pg-1' }],
+    ['expands a single-member cluster', formed(['pg-1']), whole, { stage: 'expand', node: 'pg-2' }],
     [
-      'a learner that an interruption has left is gone on with',
+      'continues adding a learner after an interruption',
       formed(['pg-1', { node: 'pg-2', role: 'learner', started: false }]),
       whole,
       { stage: 'expand', node: 'pg-2' },
     ],
     [
-      'in the order of the spec, not of the names',
+      'adds nodes in spec order',
       formed(['pg-1']),
       formationSpec({ expand: ['pg-3', 'pg-2'] }),
       { stage: 'expand', node: 'pg-3' },
     ],
-    ['one is a voter: the other', formed(['pg-1', 'pg-2']), whole, { stage: 'expand', node: 'pg-3' }],
     [
-      'everybody is a voter: the leader that is wanted',
+      'adds the next node after a promotion',
+      formed(['pg-1', 'pg-2']),
+      whole,
+      { stage: 'expand', node: 'pg-3' },
+    ],
+    [
+      'transfers leadership once all members vote',
       formed(['pg-1', 'pg-2', 'pg-3']),
       whole,
       { stage: 'transfer-leader', node: 'pg-2', from: 'pg-1' },
     ],
     [
-      'it leads: who is to leave',
+      'removes members after the leadership transfer',
       formed(['pg-1', 'pg-2', 'pg-3'], 'pg-2'),
       whole,
       { stage: 'remove-member', node: 'pg-1', leads: false },
     ],
     [
-      'no leader is wanted, and the one that leads is to leave',
+      'removes the current leader if the spec names no leader',
       formed(['pg-1', 'pg-2', 'pg-3']),
       formationSpec({ remove: ['pg-1'] }),
       { stage: 'remove-member', node: 'pg-1', leads: true },
     ],
-    ['all is done', formed(['pg-2', 'pg-3'], 'pg-2'), whole, { stage: 'complete' }],
+    ['completes after the last stage', formed(['pg-2', 'pg-3'], 'pg-2'), whole, { stage: 'complete' }],
     [
-      'one that was added and removed again is not added once more',
+      'does not add a removed member again',
       formed(['pg-1', 'pg-2']),
       formationSpec({ remove: ['pg-3'] }),
       { stage: 'complete' },
@@ -156,7 +161,7 @@ describe('R-FORM-1, R-FORM-3: the next stage is decided from the data and the me
     expect(nextStage(view, formation, formationStages)).toEqual(next);
   });
 
-  it('asked for one stage, nothing of a later one is begun, and none is skipped to', () => {
+  it('runs only requested stages whose prerequisites are met', () => {
     const asked = (stages: readonly FormationStage[], view: FormationView) => nextStage(view, whole, stages);
     expect(asked(['serve'], ofMode('preparing'))).toEqual({ stage: 'complete' });
     expect(asked(['init'], ofMode('seeded'))).toEqual({ stage: 'complete' });
@@ -166,7 +171,7 @@ describe('R-FORM-1, R-FORM-3: the next stage is decided from the data and the me
     expect(asked(['remove-member'], three)).toEqual({ stage: 'remove-member', node: 'pg-1', leads: true });
   });
 
-  it('what is not known is no stage', () => {
+  it('is stuck if the mode, members or leader are unknown', () => {
     const at = (view: FormationView) => nextStage(view, whole, formationStages);
     expect(at({ mode: dark, empty })).toMatchObject({
       stage: 'stuck',
@@ -186,8 +191,8 @@ describe('R-FORM-1, R-FORM-3: the next stage is decided from the data and the me
   });
 });
 
-describe('R-PLAN-1: the plan of a formation', () => {
-  it('from a standalone: every stage in order, and the probe as soon as members serve', () => {
+describe('R-PLAN-1: planning a formation', () => {
+  it('plans all stages for a standalone node and starts the probe after serve', () => {
     const made = plan({ formation: whole });
     expect(made.kind).toBe('possible');
     expect(made.refusals).toEqual([]);
@@ -201,7 +206,8 @@ describe('R-PLAN-1: the plan of a formation', () => {
       'remove-member/pg-1',
       'finish',
     ]);
-    // Nobody takes the standalone's place before: undone for nothing. From then on only its kept data is a rollback.
+    // Rollback is free until the seed replaces the standalone node. After that, only its retained data
+    // remains.
     expect(made.steps[0]?.reversibility).toBe('free');
     expect(made.pointOfNoReturn).toBe('serve/pg-1');
     expect(made.steps[0]?.gates).toContain('seed-verified');
@@ -215,7 +221,7 @@ describe('R-PLAN-1: the plan of a formation', () => {
     expect(made.clientImpact).toEqual([/pg-1 .*unavailable.*init.*serve/]);
   });
 
-  it('of some stages, and of what is still to be done', () => {
+  it('plans only the requested stages that remain', () => {
     expect(stepIds(plan({ stages: ['init'] }))).toEqual(['init/pg-1', 'finish']);
     expect(stepIds(plan({ stages: ['init'], view: ofMode('preparing') }))).toEqual(['init/pg-1', 'finish']);
     expect(stepIds(plan({ stages: ['serve'], view: ofMode('seeded') }))).toEqual(['serve/pg-1', 'finish']);
@@ -231,7 +237,7 @@ describe('R-PLAN-1: the plan of a formation', () => {
     expect(stepIds(removal)).toEqual(['prepare', 'remove-member/pg-1', 'finish']);
   });
 
-  it('a formation that has ended is done, whatever else is so', () => {
+  it('has nothing to do if the requested stages are complete', () => {
     const view = formed(['pg-2', 'pg-3'], 'pg-2');
     const made = plan({ formation: whole, view });
     expect(made).toMatchObject({ kind: 'done', steps: [], refusals: [] });
@@ -239,7 +245,7 @@ describe('R-PLAN-1: the plan of a formation', () => {
     expect(plan({ stages: ['init'], view: ofMode('seeded') }).kind).toBe('done');
   });
 
-  it('R-SAGA-3: approvals by step, and before the first', () => {
+  it('R-SAGA-3: requires approval before named steps or the first step', () => {
     const before = (names: readonly string[], view = ofMode(undefined)) =>
       plan({ formation: formationSpec({ approvals: { before: names } }), view })
         .steps.filter((s) => s.approval)
@@ -248,11 +254,11 @@ describe('R-PLAN-1: the plan of a formation', () => {
     expect(before(['start'])).toEqual(['init/pg-1']);
     expect(before(['start'], formed(['pg-1']))).toEqual(['prepare']);
     expect(before(['expand/pg-3', 'init/pg-1'])).toEqual(['init/pg-1', 'expand/pg-3']);
-    // What has been done by now was a step once.
+    // The names of completed steps remain valid.
     expect(before(['init/pg-1', 'expand/pg-2'], formed(['pg-1', 'pg-2']))).toEqual([]);
   });
 
-  it('its hash covers what it decides, and not when it was made or what was seen beside', () => {
+  it('hashes decisions, but not the time or incidental observations', () => {
     const hash = (change: Partial<FormationPlanInput> = {}): string => plan(change).hash;
     const base = hash();
     expect(base).toMatch(/^[0-9a-f]{16}$/);
@@ -270,7 +276,7 @@ describe('R-PLAN-1: the plan of a formation', () => {
   });
 });
 
-describe('R-PLAN-2: a formation is refused by name, with a remedy, and nothing is left of its steps', () => {
+describe('R-PLAN-2: a refused formation plan has a code, a remedy and no steps', () => {
   interface Refused {
     readonly change: Partial<FormationPlanInput>;
     readonly node?: string;
@@ -537,7 +543,7 @@ describe('R-PLAN-2: a formation is refused by name, with a remedy, and nothing i
     expect(refusal?.remedy).toMatch(remedy);
   });
 
-  it('a learner of ours that was interrupted is no reason: its directory is not empty any more', () => {
+  it('allows a nonempty data directory on a learner from an interrupted run', () => {
     const view = formed(['pg-1', { node: 'pg-2', role: 'learner' }]);
     const made = plan({ view: { ...view, empty: { ...empty, 'pg-2': known(false) } } });
     expect(made.kind).toBe('possible');

@@ -10,7 +10,9 @@ import { at, dark, ids, node, sampleView } from './sample.js';
 type GateKind = Gate['gate'];
 type Path = readonly string[];
 
-/** Mostly well, so that every gate passes often enough; each fact now and then wrong or dark. */
+/**
+ * Generates a node whose facts are only occasionally bad or unknown, so that every gate passes often enough.
+ */
 function randomNode(id: string, random: Random): NodeView {
   const well = node(id);
   const fact = <T>(right: Observed<T>, wrong: T): Observed<T> =>
@@ -84,8 +86,10 @@ const randomContext = (random: Random): GateContext => {
   };
 };
 
-/** Gates that ask for one candidate of several are asked about one here: of two, the other may suffice. */
-const makers: { readonly [K in GateKind]: (random: Random) => Extract<Gate, { gate: K }> } = {
+/**
+ * A generator for each gate. Candidate gates get one candidate, because a second could mask an unknown fact.
+ */
+const generators: { readonly [K in GateKind]: (random: Random) => Extract<Gate, { gate: K }> } = {
   'cluster-healthy': (r) => ({
     gate: 'cluster-healthy',
     group: 'default',
@@ -165,7 +169,9 @@ const makers: { readonly [K in GateKind]: (random: Random) => Extract<Gate, { ga
   'stream-caught-up': () => ({ gate: 'stream-caught-up', direction: 'back', maxLag: 100 }),
 };
 
-/** Facts that a gate reads, seen by a proxy: the kind of an observed fact, the system's verdict on a stop, a route. */
+/**
+ * Wraps `value` in a proxy that records which observed facts, stop verdicts and routing states a gate reads.
+ */
 function watched<T extends object>(value: T, reads: Set<string>, path: Path = []): T {
   return new Proxy(value, {
     get(target, key) {
@@ -178,15 +184,15 @@ function watched<T extends object>(value: T, reads: Set<string>, path: Path = []
   });
 }
 
-/** The same with one fact dark. */
-function darken<T>(value: T, path: Path): T {
+/** Returns a copy of `value` in which the fact at `path` is unknown. */
+function makeUnknown<T>(value: T, path: Path): T {
   const [key, ...rest] = path;
   if (key === undefined) throw new Error('no path');
   const copy: unknown = Array.isArray(value) ? [...(value as unknown[])] : { ...(value as object) };
   const inner: unknown = Reflect.get(copy as object, key);
   const replaced =
     rest.length > 0
-      ? darken(inner, rest)
+      ? makeUnknown(inner, rest)
       : inner === undefined || typeof inner === 'string'
         ? 'unknown'
         : key === 'stop'
@@ -201,12 +207,12 @@ const judge = (gate: Gate, view: Observation, ctx: GateContext): GateVerdict | u
 
 const tries = 1500;
 
-describe.each(Object.entries(makers))('R-ROLL-3: %s, in random clusters', (_name, make) => {
+describe.each(Object.entries(generators))('R-ROLL-3: %s, in random clusters', (_name, make) => {
   it('never passes when a fact that it reads is unknown', () => {
     const random = createRandom(20_260_301);
     let passes = 0;
     let others = 0;
-    let darkened = 0;
+    let mutations = 0;
     for (let i = 0; i < tries; i++) {
       const gate = make(random);
       const view = randomView(random);
@@ -220,19 +226,19 @@ describe.each(Object.entries(makers))('R-ROLL-3: %s, in random clusters', (_name
       }
       passes++;
       for (const read of reads) {
-        const { view: dimmed, routing } = darken({ view, routing: ctx.routing ?? {} }, read.split('.'));
+        const { view: dimmed, routing } = makeUnknown({ view, routing: ctx.routing ?? {} }, read.split('.'));
         const again = judge(gate, dimmed, { ...ctx, routing });
         expect(again?.verdict, `${JSON.stringify(gate)} passes without ${read}`).not.toBe('pass');
-        darkened++;
+        mutations++;
       }
     }
-    // Neither a gate that never passes nor one that always does would be tested by the above.
+    // The loop proves nothing for a gate that always or never passes.
     expect(passes).toBeGreaterThan(20);
     expect(others).toBeGreaterThan(20);
-    expect(darkened).toBeGreaterThanOrEqual(passes);
+    expect(mutations).toBeGreaterThanOrEqual(passes);
   });
 
-  it('holds when every fact is dark', () => {
+  it('never passes when all facts are unknown', () => {
     const random = createRandom(7);
     const blind = (n: NodeView): NodeView => ({
       ...n,
@@ -263,7 +269,7 @@ describe.each(Object.entries(makers))('R-ROLL-3: %s, in random clusters', (_name
     for (let i = 0; i < 50; i++) expect(judge(make(random), view, ctx)?.verdict).not.toBe('pass');
   });
 
-  it('gives the same verdict twice and says why in words', () => {
+  it('is deterministic and gives a readable explanation', () => {
     const random = createRandom(11);
     for (let i = 0; i < 50; i++) {
       const [gate, view, ctx] = [make(random), randomView(random), randomContext(random)];

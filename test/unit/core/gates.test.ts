@@ -14,7 +14,7 @@ interface Case {
   readonly gate?: Partial<Gate>;
   readonly view?: Observation;
   readonly ctx?: Partial<GateContext>;
-  /** Words of the sentence that the operator reads. */
+  /** Matches the verdict's `observed` text. */
   readonly says: RegExp;
 }
 
@@ -60,7 +60,7 @@ const withObstacle = (change: { acceptAs?: string } = {}): ClusterView =>
     },
   );
 
-/** Three nodes that say which feature levels they understand. */
+/** Builds a view of three nodes that report their supported feature levels. */
 const understanding = (levels: readonly string[], changes: Parameters<typeof sampleView>[0] = {}) =>
   sampleView(
     Object.fromEntries(
@@ -68,7 +68,7 @@ const understanding = (levels: readonly string[], changes: Parameters<typeof sam
     ),
   );
 
-/** Three nodes that say where their feature level changed; `undefined`: this one does not. */
+/** Builds a view with the offset of each node's feature level change. `undefined` means not reported. */
 const changedAt = (...offsets: (number | undefined)[]): ClusterView =>
   sampleView(
     Object.fromEntries(
@@ -79,15 +79,15 @@ const changedAt = (...offsets: (number | undefined)[]): ClusterView =>
     ),
   );
 
-/** The compiler asks for a case with each new gate; the test below asks for all three verdicts of each. */
+/** The type requires an entry for every gate, and a test below requires a case for each verdict. */
 const gates: { readonly [K in GateKind]: Cases<K> } = {
   'cluster-healthy': {
     gate: { gate: 'cluster-healthy', group: 'default', except: [] },
     required: /default .*healthy/,
     cases: [
-      { why: 'all are well', verdict: 'pass', says: /pg-1, pg-2 and pg-3/ },
+      { why: 'all are healthy', verdict: 'pass', says: /pg-1, pg-2 and pg-3/ },
       {
-        why: 'a node is away',
+        why: 'a node is unreachable',
         verdict: 'hold',
         view: sampleView({ 'pg-3': away }),
         says: /pg-3 is unreachable/,
@@ -99,26 +99,26 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-3 is not serving/,
       },
       {
-        why: 'the one that is away is excepted',
+        why: 'the unreachable node is excluded',
         verdict: 'pass',
         gate: { except: ['pg-3'] },
         view: sampleView({ 'pg-3': away }),
         says: /^pg-1 and pg-2/,
       },
       {
-        why: 'reachability is dark',
+        why: 'reachability is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { reachable: dark } }),
         says: /pg-2 is reachable: permission denied/,
       },
       {
-        why: 'a role is dark',
+        why: 'a role is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { role: dark } }),
         says: /role .*pg-2/,
       },
       {
-        why: 'serving is dark',
+        why: 'the serving state is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { serving: dark } }),
         says: /pg-2 is serving/,
@@ -155,7 +155,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-1, pg-2.*writes/,
       },
       {
-        why: 'another says it is primary too',
+        why: 'a second node reports the primary role',
         verdict: 'hold',
         view: sampleView({ 'pg-3': { role: known('primary') } }),
         says: /pg-1, pg-3.*role/,
@@ -167,19 +167,19 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-1 .*primary role/,
       },
       {
-        why: 'a node whose role is dark could be a second',
+        why: 'a node of unknown role could be a second primary',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { role: dark } }),
         says: /undetected primary.*role of pg-3/,
       },
       {
-        why: 'a node that is away could be a second',
+        why: 'an unreachable node could be a second primary',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': away }),
         says: /undetected primary.*pg-3 is unreachable/,
       },
       {
-        why: 'none is seen and one is away',
+        why: 'no primary is visible and a node is unreachable',
         verdict: 'unknown',
         view: sampleView({ 'pg-1': away }, { primaries: [] }),
         says: /pg-1 is unreachable/,
@@ -190,22 +190,26 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'quorum-without-node', node: 'pg-2', acceptedWindows: [] },
     required: /pg-2 .*quorum/,
     cases: [
-      { why: 'the system says so', verdict: 'pass', says: /the others suffice without pg-2/ },
       {
-        why: 'the system says no',
+        why: 'the system reports that stopping is safe',
+        verdict: 'pass',
+        says: /the others suffice without pg-2/,
+      },
+      {
+        why: 'the system reports that stopping is unsafe',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { stop: { verdict: 'hold', evidence: 'pg-2 is needed' } } }),
         says: /pg-2 is needed/,
       },
       {
-        why: 'a window is not accepted',
+        why: 'the risk is not acknowledged',
         verdict: 'hold',
         gate: { acceptedWindows: ['another'] },
         view: sampleView({ 'pg-2': { stop: { verdict: 'hold', evidence: 'pg-2 is needed', window } } }),
         says: /^pg-2 is needed$/,
       },
       {
-        why: 'the window is accepted by name',
+        why: 'the risk is acknowledged',
         verdict: 'pass',
         gate: { acceptedWindows: ['no-standby'] },
         view: sampleView({ 'pg-2': { stop: { verdict: 'hold', evidence: 'pg-2 is needed', window } } }),
@@ -218,7 +222,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /no answer/,
       },
       {
-        why: 'an accepted window is no knowledge',
+        why: 'an acknowledged risk does not override an unknown verdict',
         verdict: 'unknown',
         gate: { acceptedWindows: ['no-standby'] },
         view: sampleView({ 'pg-2': { stop: { verdict: 'unknown', evidence: 'no answer', window } } }),
@@ -236,9 +240,9 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'others-in-sync', node: 'pg-2', maxLag: 16_777_216, except: [] },
     required: /except pg-2 .*16777216 bytes/,
     cases: [
-      { why: 'the other is in sync', verdict: 'pass', says: /^pg-3 .*in sync/ },
+      { why: 'the other replica is in sync', verdict: 'pass', says: /^pg-3 .*in sync/ },
       {
-        why: 'its own lag is no matter',
+        why: "the node's own state is ignored",
         verdict: 'pass',
         view: sampleView({ 'pg-2': { inSync: known(false) } }),
         says: /^pg-3 .*in sync/,
@@ -250,38 +254,38 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /at most 16777216 bytes behind/,
       },
       {
-        why: 'the lag is beyond',
+        why: 'the lag exceeds the limit',
         verdict: 'hold',
         view: sampleView({ 'pg-3': { lag: known(16_777_217) } }),
         says: /pg-3 .*\b16777217 bytes/,
       },
       {
-        why: 'the other is not in sync',
+        why: 'the other replica is not in sync',
         verdict: 'hold',
         view: sampleView({ 'pg-3': { inSync: known(false) } }),
         says: /pg-3 is not in sync/,
       },
       {
-        why: 'the other is away',
+        why: 'the other replica is unreachable',
         verdict: 'hold',
         view: sampleView({ 'pg-3': { reachable: known(false) } }),
         says: /pg-3 is unreachable/,
       },
       {
-        why: 'the primary is away',
+        why: 'the primary is unreachable',
         verdict: 'hold',
         view: sampleView({ 'pg-1': { reachable: known(false) } }),
         says: /pg-1 is unreachable/,
       },
       {
-        why: 'the primary is dark and alone',
+        why: 'only the primary remains and its state is unknown',
         verdict: 'unknown',
         gate: { except: ['pg-3'] },
         view: sampleView({ 'pg-1': { reachable: dark } }),
         says: /pg-1 is reachable/,
       },
       {
-        why: 'nobody is primary',
+        why: 'there is no primary',
         verdict: 'hold',
         view: sampleView({}, { primaries: [] }),
         says: /no node .*default/,
@@ -293,14 +297,14 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-1, pg-3.*writes/,
       },
       {
-        why: 'the other is excepted',
+        why: 'the other replica is excluded',
         verdict: 'pass',
         gate: { except: ['pg-3'] },
         view: sampleView({ 'pg-3': away }),
         says: /no other replica/,
       },
       {
-        why: 'lag is dark',
+        why: 'lag is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { lag: dark } }),
         says: /lag .*pg-3/,
@@ -312,13 +316,13 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /-8 bytes/,
       },
       {
-        why: 'lag is no number',
+        why: 'lag is NaN',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { lag: known(Number.NaN) } }),
         says: /invalid.* lag/,
       },
       {
-        why: 'sync is dark',
+        why: 'the sync state is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { inSync: dark } }),
         says: /whether pg-3 is in sync: permission denied/,
@@ -329,7 +333,11 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'version-skew', group: 'default', versions: ['17.5', '17.10'] },
     required: /default .*17\.5 or 17\.10/,
     cases: [
-      { why: 'all on the old', verdict: 'pass', says: /pg-1, pg-2 and pg-3 .*17\.5 or 17\.10/ },
+      {
+        why: 'all nodes run the old version',
+        verdict: 'pass',
+        says: /pg-1, pg-2 and pg-3 .*17\.5 or 17\.10/,
+      },
       {
         why: 'mixed as planned',
         verdict: 'pass',
@@ -343,7 +351,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-3 .*17\.7/,
       },
       {
-        why: 'a version is dark',
+        why: 'a version is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { version: dark } }),
         says: /version .*pg-3/,
@@ -356,25 +364,25 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     cases: [
       { why: 'there is none', verdict: 'pass', says: /no blockers.*pg-1, pg-2, pg-3/ },
       {
-        why: 'the spec accepts it',
+        why: 'the blocker is acknowledged',
         verdict: 'pass',
         view: withObstacle({ acceptAs: 'slots-lost' }),
         says: /no blockers.*pg-1, pg-2, pg-3/,
       },
       {
-        why: 'one has come up',
+        why: 'a blocker has appeared',
         verdict: 'hold',
         view: withObstacle(),
         says: /BACKUP: a backup of pg-2 is in progress/,
       },
       {
-        why: 'it could be accepted, and is not',
+        why: 'a risk is not acknowledged',
         verdict: 'hold',
         view: withObstacle({ acceptAs: 'asynchronous' }),
         says: /BACKUP/,
       },
       {
-        why: 'a node does not answer',
+        why: 'a node does not respond',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { reachable: dark } }),
         says: /pg-3/,
@@ -387,7 +395,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     cases: [
       { why: 'all are routed', verdict: 'pass', says: /pg-1 and pg-3 .*not drained/ },
       {
-        why: 'the node itself is out',
+        why: 'only the node itself is drained',
         verdict: 'pass',
         ctx: { drained: ['pg-2'], routing: { ...context.routing, 'pg-2': 'drained' } },
         says: /pg-1 and pg-3 .*not drained/,
@@ -405,13 +413,13 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-9 is drained/,
       },
       {
-        why: 'somebody else has drained another',
+        why: 'another node was drained externally',
         verdict: 'hold',
         ctx: { routing: { ...context.routing, 'pg-1': 'drained' } },
         says: /pg-1 is drained/,
       },
       {
-        why: 'routing is nobody’s',
+        why: 'routing is not managed',
         verdict: 'pass',
         ctx: { routing: { 'pg-1': 'not-managed', 'pg-2': 'not-managed', 'pg-3': 'not-managed' } },
         says: /not manage.*pg-1, pg-3/,
@@ -423,7 +431,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /to pg-3$/,
       },
       {
-        why: 'the router was not asked',
+        why: 'the router was not queried',
         verdict: 'unknown',
         ctx: { routing: undefined },
         says: /to pg-1, pg-3$/,
@@ -436,31 +444,31 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     cases: [
       { why: 'there is none', verdict: 'pass', says: /pg-2 .*no open/ },
       {
-        why: 'nobody counts them',
+        why: 'the system does not count transactions',
         verdict: 'pass',
         view: sampleView({ 'pg-2': { inFlight: known({ count: 0, oldestMs: 0, counted: false }) } }),
         says: /pg-2 .*did not wait/,
       },
       {
-        why: 'all began after the drain',
+        why: 'all transactions started after the drain',
         verdict: 'pass',
         view: sampleView({ 'pg-2': { inFlight: known({ count: 2, oldestMs: 1000 }) } }),
         says: /pg-2 .* 2 .*1000 ms/,
       },
       {
-        why: 'one is older',
+        why: 'a transaction predates the drain',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { inFlight: known({ count: 1, oldestMs: 1001 }) } }),
         says: /pg-2 .* 1 .*1001 ms/,
       },
       {
-        why: 'the count is dark',
+        why: 'the count is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { inFlight: dark } }),
         says: /pg-2: permission denied/,
       },
       {
-        why: 'the age is no number',
+        why: 'the age is NaN',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { inFlight: known({ count: 1, oldestMs: Number.NaN }) } }),
         says: / age .*pg-2/,
@@ -472,7 +480,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: / age .*pg-2/,
       },
       {
-        why: 'the drain has no time',
+        why: 'the drain time is invalid',
         verdict: 'unknown',
         gate: { since: 'yesterday' },
         view: sampleView({ 'pg-2': { inFlight: known({ count: 1, oldestMs: 1 }) } }),
@@ -484,27 +492,27 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'lag-zero', node: 'pg-2' },
     required: /pg-2 .*no replication lag/,
     cases: [
-      { why: 'it has all', verdict: 'pass', says: /pg-2 .*no replication lag/ },
+      { why: 'the node has no lag', verdict: 'pass', says: /pg-2 .*no replication lag/ },
       {
-        why: 'it lags',
+        why: 'the node lags',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { lag: known(48_123) } }),
         says: /pg-2 .*\b48123 bytes/,
       },
       {
-        why: 'it is away',
+        why: 'the node is unreachable',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { reachable: known(false) } }),
         says: /pg-2 is unreachable/,
       },
       {
-        why: 'lag is dark',
+        why: 'lag is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { lag: dark } }),
         says: /lag .*pg-2/,
       },
       {
-        why: 'it is ahead',
+        why: 'the node is ahead',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { lag: known(-1) } }),
         says: /invalid.* lag/,
@@ -515,27 +523,27 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'node-healthy', node: 'pg-2' },
     required: /pg-2 .*serving/,
     cases: [
-      { why: 'it is well', verdict: 'pass', says: /pg-2 .*healthy/ },
+      { why: 'the node is healthy', verdict: 'pass', says: /pg-2 .*healthy/ },
       {
-        why: 'it is away',
+        why: 'the node is unreachable',
         verdict: 'hold',
         view: sampleView({ 'pg-2': away }),
         says: /pg-2 is unreachable/,
       },
       {
-        why: 'it does not serve',
+        why: 'the node does not serve',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { serving: known(false) } }),
         says: /pg-2 is not serving/,
       },
       {
-        why: 'serving is dark',
+        why: 'the serving state is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { serving: dark } }),
         says: /pg-2 is serving/,
       },
       {
-        why: 'its role is dark',
+        why: 'the role is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { role: dark } }),
         says: /role .*pg-2/,
@@ -547,20 +555,20 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     required: /pg-2 .*17\.10/,
     cases: [
       {
-        why: 'it reports it',
+        why: 'the node reports the version',
         verdict: 'pass',
         view: sampleView({ 'pg-2': { version: known('17.10') } }),
         says: /pg-2 .*17\.10/,
       },
-      { why: 'it reports another', verdict: 'hold', says: /pg-2 .*17\.5/ },
+      { why: 'the node reports a different version', verdict: 'hold', says: /pg-2 .*17\.5/ },
       {
-        why: 'it is away',
+        why: 'the node is unreachable',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { reachable: known(false), version: known('17.10') } }),
         says: /is unreachable/,
       },
       {
-        why: 'it is dark',
+        why: 'the version is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { version: dark } }),
         says: /version .*pg-2/,
@@ -571,45 +579,50 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'caught-up', node: 'pg-2' },
     required: /pg-2 .*in sync.*no replication lag/,
     cases: [
-      { why: 'it follows with lag 0', verdict: 'pass', says: /pg-2 .*in sync.*pg-1/ },
+      { why: 'the node replicates with no lag', verdict: 'pass', says: /pg-2 .*in sync.*pg-1/ },
       {
-        why: 'it is the primary itself',
+        why: 'the node is the primary itself',
         verdict: 'pass',
         gate: { node: 'pg-1' },
         says: /pg-1 is the only primary/,
       },
       {
-        why: 'it is one of two primaries',
+        why: 'the node is one of two primaries',
         verdict: 'hold',
         gate: { node: 'pg-1' },
         view: sampleView({}, { primaries: ['pg-1', 'pg-2'] }),
         says: /pg-1, pg-2.*writes/,
       },
       {
-        why: 'it lags one byte',
+        why: 'the node lags one byte',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { lag: known(1) } }),
         says: /pg-2 .*\b1 bytes/,
       },
       {
-        why: 'it is not in sync',
+        why: 'the node is not in sync',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { inSync: known(false) } }),
         says: /pg-2 is not in sync/,
       },
       {
-        why: 'it follows another',
+        why: 'the node has the wrong upstream',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { upstream: known('pg-3') } }),
         says: /pg-2 .*pg-3 .*pg-1/,
       },
       {
-        why: 'it follows nobody',
+        why: 'the node has no upstream',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { upstream: known(undefined) } }),
         says: /pg-2 .*not replicating.*pg-1/,
       },
-      { why: 'it is away', verdict: 'hold', view: sampleView({ 'pg-2': away }), says: /is unreachable/ },
+      {
+        why: 'the node is unreachable',
+        verdict: 'hold',
+        view: sampleView({ 'pg-2': away }),
+        says: /is unreachable/,
+      },
       {
         why: 'there is no primary',
         verdict: 'hold',
@@ -617,19 +630,19 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /no node .*default/,
       },
       {
-        why: 'upstream is dark',
+        why: 'upstream is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { upstream: dark } }),
         says: /upstream.* pg-2/,
       },
       {
-        why: 'lag is dark',
+        why: 'lag is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { lag: dark } }),
         says: /lag .*pg-2/,
       },
       {
-        why: 'sync is dark',
+        why: 'the sync state is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { inSync: dark } }),
         says: /in sync: permission denied/,
@@ -641,7 +654,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     required: /pg-2 .*10000 ms/,
     cases: [
       {
-        why: 'it has held',
+        why: 'the soak time has elapsed',
         verdict: 'pass',
         ctx: { heldSince: { 'pg-2': at(50 - 10_000) } },
         says: /for 10000 ms/,
@@ -653,45 +666,45 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /for 9999 ms/,
       },
       {
-        why: 'it was interrupted',
+        why: 'the soak was interrupted',
         verdict: 'hold',
         ctx: { heldSince: { 'pg-1': at(-60_000) } },
         says: /pg-2 .*not started/,
       },
       {
-        why: 'there is no memory',
+        why: 'no soak state is recorded',
         verdict: 'hold',
         ctx: { heldSince: undefined },
         says: /pg-2 .*not started/,
       },
       {
-        why: 'it held in the future',
+        why: 'the soak start is in the future',
         verdict: 'hold',
         gate: { forMs: 0 },
         ctx: { heldSince: { 'pg-2': at(60_000) } },
         says: /for 0 ms/,
       },
       {
-        why: 'it is out of sync now',
+        why: 'the node is out of sync now',
         verdict: 'hold',
         view: sampleView({ 'pg-2': { inSync: known(false) } }),
         says: /pg-2 is not in sync/,
       },
       {
-        why: 'a primary is in sync by itself',
+        why: 'a primary needs no sync state',
         verdict: 'pass',
         gate: { node: 'pg-1' },
         view: sampleView({ 'pg-1': { inSync: dark } }),
         says: /pg-1 has been healthy/,
       },
       {
-        why: 'the time is none',
+        why: 'the soak start is invalid',
         verdict: 'unknown',
         ctx: { heldSince: { 'pg-2': 'a while' } },
         says: /invalid.*a while/,
       },
       {
-        why: 'its state is dark now',
+        why: 'the state is unknown now',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { inSync: dark } }),
         says: /in sync: permission denied/,
@@ -728,20 +741,20 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-2 .*\b101 bytes.*; pg-3 .*\b102 bytes/,
       },
       {
-        why: 'the only one is on another version',
+        why: 'the only candidate is on another version',
         verdict: 'hold',
         gate: { version: '17.10' },
         says: /pg-2 .*17\.5/,
       },
       {
-        why: 'the only one is a learner',
+        why: 'the only candidate is a learner',
         verdict: 'hold',
         gate: { candidates: ['pg-2'] },
         view: sampleView({ 'pg-2': { role: known('learner') } }),
         says: /pg-2 is a learner/,
       },
       {
-        why: 'the only one is the primary',
+        why: 'the only candidate is the primary',
         verdict: 'hold',
         gate: { candidates: ['pg-1'] },
         says: /pg-1 is a primary/,
@@ -753,7 +766,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /no promotion candidate/,
       },
       {
-        why: 'all are dark',
+        why: 'all are unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-2': { lag: dark }, 'pg-3': { lag: dark } }),
         says: /lag .*pg-2/,
@@ -775,36 +788,40 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     },
     required: /pg-2, pg-3.*exactly 0\/3E8/,
     cases: [
-      { why: 'both are there', verdict: 'pass', says: /pg-2 and pg-3 .*0\/3E8/ },
       {
-        why: 'one is there',
+        why: 'both candidates have reached the fence position',
+        verdict: 'pass',
+        says: /pg-2 and pg-3 .*0\/3E8/,
+      },
+      {
+        why: 'one candidate has reached the fence position',
         verdict: 'pass',
         view: sampleView({ 'pg-2': { position: known({ offset: 999, text: '0/3E7' }) } }),
         says: /^pg-3 .*0\/3E8/,
       },
       {
-        why: 'it is one short',
+        why: 'the candidate is one byte behind',
         verdict: 'hold',
         gate: { candidates: ['pg-2'] },
         view: sampleView({ 'pg-2': { position: known({ offset: 999, text: '0/3E7' }) } }),
         says: /pg-2 .*0\/3E7/,
       },
       {
-        why: 'it is beyond the fence',
+        why: 'the node is beyond the fence',
         verdict: 'hold',
         gate: { candidates: ['pg-2'] },
         view: sampleView({ 'pg-2': { position: known({ offset: 1001, text: '0/3E9' }) } }),
         says: /pg-2 .*0\/3E9/,
       },
       {
-        why: 'it is away',
+        why: 'the node is unreachable',
         verdict: 'hold',
         gate: { candidates: ['pg-2'] },
         view: sampleView({ 'pg-2': { reachable: known(false) } }),
         says: /is unreachable/,
       },
       {
-        why: 'its position is dark',
+        why: 'the position is unknown',
         verdict: 'unknown',
         gate: { candidates: ['pg-2'] },
         view: sampleView({ 'pg-2': { position: dark } }),
@@ -816,29 +833,29 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'epoch-grew', group: 'default', node: 'pg-2', above: 3 },
     required: /pg-2 .*default.*epoch.* 3/,
     cases: [
-      { why: 'it grew', verdict: 'pass', view: promoted, says: /pg-2 .*epoch 4/ },
+      { why: 'the epoch increased', verdict: 'pass', view: promoted, says: /pg-2 .*epoch 4/ },
       {
-        why: 'it has not grown',
+        why: 'the epoch did not increase',
         verdict: 'hold',
         gate: { above: 4 },
         view: promoted,
         says: /default .*epoch 4/,
       },
-      { why: 'the old one leads still', verdict: 'hold', says: /^pg-2 .*but pg-1/ },
+      { why: 'the old primary still accepts writes', verdict: 'hold', says: /^pg-2 .*but pg-1/ },
       {
-        why: 'both lead',
+        why: 'both nodes accept writes',
         verdict: 'hold',
         view: sampleView({}, { primaries: ['pg-1', 'pg-2'], epoch: known(4) }),
         says: /^pg-2 .*pg-1, pg-2/,
       },
       {
-        why: 'nobody leads',
+        why: 'there is no primary',
         verdict: 'hold',
         view: sampleView({}, { primaries: [], epoch: known(4) }),
         says: /no node .*default/,
       },
       {
-        why: 'the epoch is dark',
+        why: 'the epoch is unknown',
         verdict: 'unknown',
         view: { ...promoted, groups: promoted.groups.map((g) => ({ ...g, epoch: dark })) },
         says: /epoch .*default/,
@@ -849,21 +866,21 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'replicas-caught-up', maxLag: 100 },
     required: /one primary.* 100 bytes/,
     cases: [
-      { why: 'they are', verdict: 'pass', says: /orders .* 100 bytes/ },
+      { why: 'all replicas have caught up', verdict: 'pass', says: /orders .* 100 bytes/ },
       {
-        why: 'whether they count as in sync is another question',
+        why: 'the sync state is ignored',
         verdict: 'pass',
         view: sampleView({ 'pg-3': { inSync: known(false), lag: known(100) } }),
         says: /orders .* 100 bytes/,
       },
       {
-        why: 'one is behind',
+        why: 'one node is behind',
         verdict: 'hold',
         view: sampleView({ 'pg-3': { lag: known(101) } }),
         says: /pg-3 .*\b101 bytes/,
       },
       {
-        why: 'one is away',
+        why: 'one node is unreachable',
         verdict: 'hold',
         view: sampleView({ 'pg-3': away }),
         says: /pg-3 is unreachable/,
@@ -875,7 +892,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /pg-1, pg-2.*writes/,
       },
       {
-        why: 'a lag is dark',
+        why: 'a lag is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { lag: dark } }),
         says: /lag .*pg-3/,
@@ -893,37 +910,37 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     required: /reverse.* 100 bytes/,
     cases: [
       {
-        why: 'it has',
+        why: 'the lag is within the limit',
         verdict: 'pass',
         view: streaming({ back: known({ flowing: known(true), lag: known(100) }) }),
         says: /reverse.* 100 bytes/,
       },
       {
-        why: 'it is behind, and its receiver says why',
+        why: 'the stream lags and reports an error',
         verdict: 'hold',
         view: streaming({ back: known({ flowing: known(true), lag: known(101), error: 'duplicate key' }) }),
         says: /reverse.* 101 .*duplicate key/,
       },
       {
-        why: 'it does not flow, and how far it is behind is dark',
+        why: 'the stream is stopped and its lag is unknown',
         verdict: 'hold',
         view: streaming({ back: known({ flowing: known(false), lag: dark }) }),
         says: /not running.*lag: permission denied/,
       },
       {
-        why: 'its lag is dark',
+        why: 'the lag is unknown',
         verdict: 'unknown',
         view: streaming({ back: known({ flowing: known(true), lag: dark }) }),
         says: /permission denied/,
       },
       {
-        why: 'it could not be asked for',
+        why: 'the stream could not be queried',
         verdict: 'unknown',
         view: streaming({ back: dark }),
         says: /reverse replication: permission denied/,
       },
       {
-        why: 'only the other one was observed',
+        why: 'only the opposite direction was observed',
         verdict: 'unknown',
         view: streaming({ forward: known({ flowing: known(true), lag: known(0) }) }),
         says: /no status.*reverse/,
@@ -934,7 +951,12 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'replicas-follow', group: 'default', primary: 'pg-2', replicas: ['pg-3'] },
     required: /pg-3.*pg-2 .*epoch/,
     cases: [
-      { why: 'they follow', verdict: 'pass', view: promoted, says: /pg-3 .*pg-2 .*epoch 4/ },
+      {
+        why: 'the replicas stream from the new primary',
+        verdict: 'pass',
+        view: promoted,
+        says: /pg-3 .*pg-2 .*epoch 4/,
+      },
       {
         why: 'there is none',
         verdict: 'pass',
@@ -943,38 +965,38 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         says: /no replica .*pg-2/,
       },
       {
-        why: 'one follows the old',
+        why: 'a replica streams from the old primary',
         verdict: 'hold',
         view: withNode(promoted, 'pg-3', { upstream: known('pg-1') }),
         says: /pg-3 .*pg-1 .*pg-2/,
       },
       {
-        why: 'one is on the old epoch',
+        why: 'one node is on the old epoch',
         verdict: 'hold',
         view: withNode(promoted, 'pg-3', { epoch: known(3) }),
         says: /pg-3 .*epoch 3.*pg-2 .*epoch 4/,
       },
       {
-        why: 'one is away',
+        why: 'one node is unreachable',
         verdict: 'hold',
         view: withNode(promoted, 'pg-3', { reachable: known(false) }),
         says: /pg-3 is unreachable/,
       },
-      { why: 'another leads', verdict: 'hold', says: /^pg-2 .*but pg-1/ },
+      { why: 'a different node is the primary', verdict: 'hold', says: /^pg-2 .*but pg-1/ },
       {
-        why: 'the primary’s epoch is dark',
+        why: 'the primary’s epoch is unknown',
         verdict: 'unknown',
         view: withNode(promoted, 'pg-2', { epoch: dark }),
         says: /epoch .*pg-2/,
       },
       {
-        why: 'a replica’s epoch is dark',
+        why: 'a replica’s epoch is unknown',
         verdict: 'unknown',
         view: withNode(promoted, 'pg-3', { epoch: dark }),
         says: /epoch .*pg-3/,
       },
       {
-        why: 'a replica’s upstream is dark',
+        why: 'a replica’s upstream is unknown',
         verdict: 'unknown',
         view: withNode(promoted, 'pg-3', { upstream: dark }),
         says: /upstream.* pg-3/,
@@ -996,54 +1018,54 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     },
     required: /pg-1 .*17\.5, pg-2 .*17\.5/,
     cases: [
-      { why: 'all are', verdict: 'pass', says: /pg-1, pg-2 and pg-3 .*target/ },
+      { why: 'all nodes meet the requirement', verdict: 'pass', says: /pg-1, pg-2 and pg-3 .*target/ },
       {
-        why: 'one is not',
+        why: 'one node runs a different version',
         verdict: 'hold',
         view: sampleView({ 'pg-3': { version: known('17.10') } }),
         says: /pg-3 .*17\.10/,
       },
       {
-        why: 'one has no target',
+        why: 'one node has no target',
         verdict: 'hold',
         gate: { versions: { 'pg-1': '17.5', 'pg-2': '17.5' } },
         says: /pg-3 .*17\.5/,
       },
       {
-        why: 'one is dark',
+        why: 'one node is unknown',
         verdict: 'unknown',
         view: sampleView({ 'pg-3': { version: dark } }),
         says: /version .*pg-3/,
       },
       {
-        why: 'one was not observed',
+        why: 'one node was not observed',
         verdict: 'unknown',
         view: sampleView({}, { nodes: [node('pg-1'), node('pg-2')] }),
         says: /no status.* pg-3/,
       },
       {
-        why: 'the one that is not is excepted',
+        why: 'the only mismatched node is excluded',
         verdict: 'pass',
         gate: { except: ['pg-3'] },
         view: sampleView({ 'pg-3': { version: known('17.10') } }),
         says: /^pg-1 and pg-2 .*target/,
       },
       {
-        why: 'another than the excepted one is not',
+        why: 'an included node runs a different version',
         verdict: 'hold',
         gate: { except: ['pg-3'] },
         view: sampleView({ 'pg-2': { version: known('17.10') }, 'pg-3': { version: known('17.10') } }),
         says: /^pg-2 .*17\.10$/,
       },
       {
-        why: 'another than the excepted one is dark',
+        why: "an included node's version is unknown",
         verdict: 'unknown',
         gate: { except: ['pg-3'] },
         view: sampleView({ 'pg-2': { version: dark } }),
         says: /version .*pg-2/,
       },
       {
-        why: 'all are excepted: nobody is left to say it',
+        why: 'all nodes are excluded',
         verdict: 'unknown',
         gate: { except: ['pg-1', 'pg-2', 'pg-3'] },
         says: /any node.* default/,
@@ -1054,32 +1076,37 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'node-feature-level', node: 'pg-2', level: '3.5' },
     required: /pg-2 .*3\.5/,
     cases: [
-      { why: 'it is', verdict: 'pass', view: leveledView(), says: /pg-2 .*3\.5/ },
+      { why: 'the node meets the requirement', verdict: 'pass', view: leveledView(), says: /pg-2 .*3\.5/ },
       {
-        why: 'the group is another matter',
+        why: "the group's level is ignored",
         verdict: 'pass',
         view: leveledView({ group: { featureLevel: { active: known('3.6'), downgrade: dark } } }),
         says: /pg-2 .*3\.5/,
       },
       {
-        why: 'it has not followed the group yet',
+        why: 'the node is at a different level',
         verdict: 'hold',
         view: leveledView({ changes: { 'pg-2': { featureLevel: known('3.6') } } }),
         says: /pg-2 .*3\.6/,
       },
       {
-        why: 'it is away',
+        why: 'the node is unreachable',
         verdict: 'hold',
         view: leveledView({ changes: { 'pg-2': { reachable: known(false) } } }),
         says: /pg-2 is unreachable/,
       },
       {
-        why: 'its feature level is dark',
+        why: 'the feature level is unknown',
         verdict: 'unknown',
         view: leveledView({ changes: { 'pg-2': { featureLevel: dark } } }),
         says: /feature level .*pg-2: permission denied/,
       },
-      { why: 'it tells none', verdict: 'unknown', view: sampleView(), says: /pg-2 does not report/ },
+      {
+        why: 'the node reports no level',
+        verdict: 'unknown',
+        view: sampleView(),
+        says: /pg-2 does not report/,
+      },
     ],
   },
   'feature-level-active': {
@@ -1087,60 +1114,60 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     required: /default .*3\.5.*no downgrade/,
     cases: [
       {
-        why: 'all are',
+        why: 'all nodes meet the requirement',
         verdict: 'pass',
         view: leveledView(),
         says: /default .*pg-1, pg-2, pg-3.*3\.5/,
       },
       {
-        why: 'the group is not',
+        why: 'the group is at a different level',
         verdict: 'hold',
         view: leveledView({ group: { featureLevel: { active: known('3.6'), downgrade: known(undefined) } } }),
         says: /default .*3\.6/,
       },
       {
-        why: 'one node is not',
+        why: 'one node is at a different level',
         verdict: 'hold',
         view: leveledView({ changes: { 'pg-3': { featureLevel: known('3.6') } } }),
         says: /^pg-3 .*3\.6$/,
       },
       {
-        why: 'one node is away',
+        why: 'one node is unreachable',
         verdict: 'hold',
         view: leveledView({ changes: { 'pg-3': { reachable: known(false) } } }),
         says: /pg-3 is unreachable/,
       },
       {
-        why: 'a downgrade would take it back',
+        why: 'a downgrade is in progress',
         verdict: 'hold',
         view: leveledView({ downgrade: known('3.4') }),
         says: /default is being downgraded to 3\.4/,
       },
       {
-        why: 'a downgrade to this very feature level has not ended',
+        why: 'a downgrade to this level has not finished',
         verdict: 'hold',
         view: leveledView({ downgrade: known('3.5') }),
         says: /default is being downgraded to 3\.5/,
       },
       {
-        why: 'the feature level is dark',
+        why: 'the feature level is unknown',
         verdict: 'unknown',
         view: leveledView({ group: { featureLevel: { active: dark, downgrade: known(undefined) } } }),
         says: /feature level .*default/,
       },
       {
-        why: 'whether it is lowered is dark',
+        why: 'the downgrade status is unknown',
         verdict: 'unknown',
         view: leveledView({ downgrade: dark }),
         says: /default .*downgraded: permission denied/,
       },
       {
-        why: 'the feature level of a node is dark',
+        why: 'the feature level of a node is unknown',
         verdict: 'unknown',
         view: leveledView({ changes: { 'pg-2': { featureLevel: dark } } }),
         says: /feature level .*pg-2/,
       },
-      { why: 'the group tells none', verdict: 'unknown', says: /default does not report/ },
+      { why: 'the group reports no level', verdict: 'unknown', says: /default does not report/ },
       {
         why: 'there is no node',
         verdict: 'unknown',
@@ -1154,26 +1181,30 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     required: /default .*level 2/,
     cases: [
       {
-        why: 'all say so',
+        why: 'all nodes support the level',
         verdict: 'pass',
         view: understanding(['1', '2']),
         says: /level 2 .*pg-1, pg-2, pg-3$/,
       },
       {
-        why: 'one does not',
+        why: 'one node does not support the level',
         verdict: 'hold',
         view: understanding(['1', '2'], { 'pg-3': { understands: known(['1']) } }),
         says: /^pg-3 .*level 2 .*: 1\)$/,
       },
       {
-        why: 'one does not say',
+        why: 'one node reports nothing',
         verdict: 'unknown',
         view: understanding(['1', '2'], { 'pg-3': { understands: dark } }),
         says: /levels pg-3 .*permission denied/,
       },
-      { why: 'the system never says', verdict: 'unknown', says: /pg-1 does not report/ },
       {
-        why: 'one is away',
+        why: 'the system does not report supported levels',
+        verdict: 'unknown',
+        says: /pg-1 does not report/,
+      },
+      {
+        why: 'one node is unreachable',
         verdict: 'hold',
         view: understanding(['1', '2'], { 'pg-3': { reachable: known(false) } }),
         says: /pg-3 is unreachable/,
@@ -1185,20 +1216,20 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     required: /default .*same position/,
     cases: [
       {
-        why: 'all say the same',
+        why: 'all nodes report the same position',
         verdict: 'pass',
         view: changedAt(7, 7, 7),
         says: /default .*position 7/,
       },
-      { why: 'the system does not say', verdict: 'pass', says: /default does not report/ },
+      { why: 'the system reports nothing', verdict: 'pass', says: /default does not report/ },
       {
-        why: 'one says another',
+        why: 'one node reports a different position',
         verdict: 'hold',
         view: changedAt(7, 7, 9),
         says: /^pg-3 .* 9,.* 7$/,
       },
       {
-        why: 'one does not say',
+        why: 'one node reports nothing',
         verdict: 'unknown',
         view: changedAt(7, undefined, 7),
         says: /pg-2 does not report/,
@@ -1209,27 +1240,32 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     gate: { gate: 'version-understands-level', group: 'default', version: '3.6.1', levels: ['3.5', '3.6'] },
     required: /3\.6\.1 .*default/,
     cases: [
-      { why: 'it does', verdict: 'pass', view: leveledView(), says: /3\.6\.1 .*default/ },
       {
-        why: 'others have switched to one that it does not know',
+        why: 'the version supports the level',
+        verdict: 'pass',
+        view: leveledView(),
+        says: /3\.6\.1 .*default/,
+      },
+      {
+        why: 'the group has switched to an unsupported level',
         verdict: 'hold',
         view: leveledView({ active: known('3.7') }),
         says: /default .*3\.7.*3\.6\.1 .*3\.5, 3\.6\)$/,
       },
       {
-        why: 'nobody knows which',
+        why: 'no supported levels are known',
         verdict: 'hold',
         gate: { levels: [] },
         view: leveledView(),
         says: /3\.6\.1 .*none known/,
       },
       {
-        why: 'the feature level is dark',
+        why: 'the feature level is unknown',
         verdict: 'unknown',
         view: leveledView({ group: { featureLevel: { active: dark, downgrade: known(undefined) } } }),
         says: /feature level .*default/,
       },
-      { why: 'the group tells none', verdict: 'unknown', says: /default does not report/ },
+      { why: 'the group reports no level', verdict: 'unknown', says: /default does not report/ },
     ],
   },
   'learner-caught-up': {
@@ -1237,30 +1273,45 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
     required: /pg-3 .*learner.* 100 bytes/,
     cases: [
       {
-        why: 'it is',
+        why: 'the node meets the requirement',
         verdict: 'pass',
         view: learning(),
         says: /pg-3 .* 100 bytes/,
       },
-      { why: 'by the last entry', verdict: 'pass', view: learning({ lag: known(100) }), says: /at most 100/ },
-      { why: 'it lags', verdict: 'hold', view: learning({ lag: known(101) }), says: /pg-3 .*\b101 bytes/ },
-      { why: 'it has a vote', verdict: 'hold', says: /pg-3 is a replica/ },
       {
-        why: 'it is away',
+        why: 'the lag equals the limit',
+        verdict: 'pass',
+        view: learning({ lag: known(100) }),
+        says: /at most 100/,
+      },
+      {
+        why: 'the node lags',
+        verdict: 'hold',
+        view: learning({ lag: known(101) }),
+        says: /pg-3 .*\b101 bytes/,
+      },
+      { why: 'the node is a voter', verdict: 'hold', says: /pg-3 is a replica/ },
+      {
+        why: 'the node is unreachable',
         verdict: 'hold',
         view: learning({ reachable: known(false) }),
         says: /pg-3 is unreachable/,
       },
-      { why: 'lag is dark', verdict: 'unknown', view: learning({ lag: dark }), says: /lag .*pg-3/ },
-      { why: 'it is ahead', verdict: 'unknown', view: learning({ lag: known(-1) }), says: /invalid.* lag/ },
+      { why: 'lag is unknown', verdict: 'unknown', view: learning({ lag: dark }), says: /lag .*pg-3/ },
       {
-        why: 'its role is dark',
+        why: 'the node is ahead',
+        verdict: 'unknown',
+        view: learning({ lag: known(-1) }),
+        says: /invalid.* lag/,
+      },
+      {
+        why: 'the role is unknown',
         verdict: 'unknown',
         view: learning({ role: dark }),
         says: /role .*pg-3/,
       },
       {
-        why: 'it was not observed',
+        why: 'the node was not observed',
         verdict: 'unknown',
         gate: { node: 'pg-9' },
         says: /no status.* pg-9/,
@@ -1300,14 +1351,14 @@ describe.each(Object.entries(gates))('R-ROLL-3: %s', (_name, { gate, required, c
     expect(seen.verdict).toBe(verdict);
   });
 
-  it('has a case of each verdict, and says what it wants', () => {
+  it('has a case for each verdict and states its requirement', () => {
     expect(new Set(cases.map((c) => c.verdict))).toEqual(new Set(['pass', 'hold', 'unknown']));
     expect(judge(gate, sampleView()).required).toMatch(required);
   });
 
   it.each([
     {
-      why: 'no observation',
+      why: 'missing',
       view: undefined,
       ctx: { failure: 'no route to host' },
       says: /no route to host/,
@@ -1315,13 +1366,18 @@ describe.each(Object.entries(gates))('R-ROLL-3: %s', (_name, { gate, required, c
     { why: 'too old', view: sampleView(), ctx: { now: at(5001) }, says: /5001 ms old.*5000 ms/ },
     { why: 'from the future', view: sampleView(), ctx: { now: at(-5001) }, says: /5001 ms in the future/ },
     {
-      why: 'without a time',
+      why: 'incorrectly timestamped',
       view: sampleView({}, {}, { observedAt: 'soon' }),
       ctx: {},
       says: /timestamp.*soon/,
     },
-    { why: 'without a limit', view: sampleView(), ctx: { maxAgeMs: Number.NaN }, says: /ms old/ },
-  ])('never passes on an observation that is $why', ({ view, ctx, says }) => {
+    {
+      why: 'checked against an invalid age limit',
+      view: sampleView(),
+      ctx: { maxAgeMs: Number.NaN },
+      says: /ms old/,
+    },
+  ])('never passes if the observation is $why', ({ view, ctx, says }) => {
     for (const test of cases.filter((c) => c.verdict === 'pass')) {
       const base = view && { ...(test.view ?? view), observedAt: view.observedAt };
       const seen = judge({ ...gate, ...test.gate } as Gate, base, { ...test.ctx, ...ctx });
@@ -1332,14 +1388,14 @@ describe.each(Object.entries(gates))('R-ROLL-3: %s', (_name, { gate, required, c
 });
 
 describe('R-ROLL-3: verdicts', () => {
-  it('covers every gate of the contract', () => {
+  it('have test cases for every gate', () => {
     const source = readFileSync(new URL('../../../core/gates/gate.ts', import.meta.url), 'utf8');
     const named = [...source.matchAll(/readonly gate: '([a-z-]+)'/g)].map((m) => m[1]);
     expect(named.length).toBeGreaterThan(10);
     expect(Object.keys(gates).sort()).toEqual([...new Set(named)].sort());
   });
 
-  it('is one a gate, in order, with node and time', () => {
+  it('are returned one per gate, in order, with the node and time', () => {
     const asked = Object.values(gates).map((g) => g.gate);
     const seen = evaluateGates(asked, sampleView(), context);
     expect(seen.map((v) => v.name)).toEqual(asked.map((g) => g.gate));
@@ -1347,7 +1403,7 @@ describe('R-ROLL-3: verdicts', () => {
     expect(new Set(seen.map((v) => v.at))).toEqual(new Set([context.now]));
   });
 
-  it('is fresh up to and including the limit, in both directions', () => {
+  it('accept an observation exactly at the age limit, in the past or future', () => {
     const gate = gates['node-healthy'].gate;
     expect(judge(gate, sampleView(), { now: at(5000) }).verdict).toBe('pass');
     expect(judge(gate, sampleView(), { now: at(-5000) }).verdict).toBe('pass');
@@ -1364,7 +1420,7 @@ describe('R-ROLL-3: verdicts', () => {
     ...change,
   });
 
-  it('all pass only if there are some and each does', () => {
+  it('allPass requires a nonempty list of passing verdicts', () => {
     expect(allPass([verdict(), verdict()])).toBe(true);
     expect(allPass([])).toBe(false);
     expect(allPass([verdict(), verdict({ verdict: 'hold' })])).toBe(false);
@@ -1376,7 +1432,7 @@ describe('R-ROLL-3: verdicts', () => {
     { same: false, change: { verdict: 'hold' } },
     { same: false, change: { node: 'pg-3' } },
     { same: false, change: { name: 'caught-up' } },
-  ] as const)('are the same ($same) with $change', ({ same, change }) => {
+  ] as const)('sameVerdicts returns $same for $change', ({ same, change }) => {
     expect(sameVerdicts([verdict()], [verdict(change)])).toBe(same);
     expect(sameVerdicts([verdict()], [verdict(), verdict(change)])).toBe(false);
   });

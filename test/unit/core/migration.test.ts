@@ -60,8 +60,8 @@ const moved = (direction: SideSwitch['direction'], result: SideSwitch['result'] 
 
 const backAgain = [moved('forward'), moved('back')];
 
-/** Everything has been shown that any phase asks for. */
-function shown(phase: MigrationPhase): MigrationState {
+/** Returns a state in `phase` that has the export, copy and validations that transitions require. */
+function readyState(phase: MigrationPhase): MigrationState {
   const onDestination = phase === 'observing' || phase === 'accepted';
   return {
     phase,
@@ -102,33 +102,33 @@ const allowed: Readonly<Record<MigrationPhase, readonly MigrationPhase[]>> = {
   discarded: [],
 };
 
-describe('R-MIG-1: a phase is entered only when the one before was accepted', () => {
+describe('R-MIG-1: phase transitions', () => {
   const transitions = migrationPhases.flatMap((from) => migrationPhases.map((to) => [from, to] as const));
 
   it.each(transitions)('%s → %s', (from, to) => {
-    const objection = objectionToPhase(shown(from), to);
+    const objection = objectionToPhase(readyState(from), to);
     if (allowed[from].includes(to)) expect(objection).toBeUndefined();
     else expect(objection).toMatch(/cannot enter phase|accepting writes/);
   });
 
-  it('the side that takes the writes decides between observing, cut-back and discarded', () => {
-    const destination = { ...shown('cutting-over'), authority: 'destination' as const };
+  it('the active cluster determines whether observing, cut-back or discarded is allowed', () => {
+    const destination = { ...readyState('cutting-over'), authority: 'destination' as const };
     expect(objectionToPhase(destination, 'observing')).toBeUndefined();
     expect(objectionToPhase(destination, 'discarded')).toContain('cannot be discarded');
-    expect(objectionToPhase(shown('observing'), 'cut-back')).toContain('source cluster is not');
-    expect(objectionToPhase({ ...shown('observing'), authority: 'source' }, 'cut-back')).toBeUndefined();
-    expect(objectionToPhase({ ...shown('observing'), authority: 'source' }, 'accepted')).toContain(
+    expect(objectionToPhase(readyState('observing'), 'cut-back')).toContain('source cluster is not');
+    expect(objectionToPhase({ ...readyState('observing'), authority: 'source' }, 'cut-back')).toBeUndefined();
+    expect(objectionToPhase({ ...readyState('observing'), authority: 'source' }, 'accepted')).toContain(
       'target cluster is not',
     );
     expect(
-      objectionToPhase({ ...shown('cut-back'), authority: 'destination' }, 'validating-cutover'),
+      objectionToPhase({ ...readyState('cut-back'), authority: 'destination' }, 'validating-cutover'),
     ).toContain('target cluster is already');
   });
 
-  it('a copy needs an export, and a comparison a whole copy', () => {
-    const exporting = { ...shown('exporting'), export: undefined };
+  it('copying requires an export, and validation requires a complete copy', () => {
+    const exporting = { ...readyState('exporting'), export: undefined };
     expect(objectionToPhase(exporting, 'bootstrapping')).toContain('no snapshot');
-    const { copy, ...nothing } = shown('bootstrapping');
+    const { copy, ...nothing } = readyState('bootstrapping');
     if (!copy) throw new Error('no copy');
     expect(objectionToPhase(nothing, 'validating-export')).toContain('copy is incomplete');
     for (const part of [{ done: 3 }, { endedAt: undefined }]) {
@@ -145,46 +145,46 @@ describe('R-MIG-1: a phase is entered only when the one before was accepted', ()
     ['cut-back', 'validating-cutover', 'cut-back-1'],
   ];
 
-  it.each(gated)('%s → %s needs a passed comparison at its own cut', (from, to, cut) => {
-    const state = shown(from);
+  it.each(gated)('%s → %s requires a passed validation of the matching snapshot', (from, to, cut) => {
+    const state = readyState(from);
     const others = state.validations.filter((v) => v.cut !== cut);
     expect(objectionToPhase({ ...state, validations: others }, to)).toContain(
       `have not been compared at validation snapshot ${cut}`,
     );
-    // The latest counts, in both directions.
+    // Only the latest validation counts, whether it passed or failed.
     const [good, bad] = [validation(cut), validation(cut, 2)];
     expect(objectionToPhase({ ...state, validations: [...others, good, bad] }, to)).toContain('mismatched');
     expect(objectionToPhase({ ...state, validations: [...others, bad, good] }, to)).toBeUndefined();
   });
 
-  it('a comparison at an export that was made anew since says nothing', () => {
-    const state = shown('validating-export');
+  it('a validation of a superseded export does not count', () => {
+    const state = readyState('validating-export');
     const stale = { ...state, validations: [validation('at-export', 0, '0/3')] };
     expect(objectionToPhase(stale, 'dual-writing')).toContain('different snapshot');
   });
 
-  it('each cutover asks for a comparison of its own, also after one that was undone', () => {
+  it('each cutover requires a new validation, and aborted attempts are not counted', () => {
     const switches = [moved('forward'), moved('back'), moved('forward', 'undone')];
     expect([cutovers({ switches }), cutoverCut({ switches }), fenceCut({ switches })]).toEqual([
       1,
       'before-cutover-2',
       'cutover-1',
     ]);
-    const state = { ...shown('awaiting-approval'), switches };
+    const state = { ...readyState('awaiting-approval'), switches };
     const after = (...validations: Validation[]): string | undefined =>
       objectionToPhase({ ...state, validations }, 'cutting-over');
     expect(after(validation('before-cutover-1'))).toContain('before-cutover-2');
     expect(after(validation('before-cutover-2'))).toBeUndefined();
-    // Both copies as they were when the writes came back are of the same account; the latest counts.
+    // The validation taken at the rollback also qualifies. The latest one counts.
     expect(after(validation('before-cutover-1'), validation('cut-back-1'))).toBeUndefined();
     expect(after(validation('cut-back-1'), validation('before-cutover-2', 3))).toContain('mismatched');
     expect(after(validation('cut-back-2'))).toContain('have not been compared');
   });
 });
 
-it('R-MIG-8: a standby flows once it is upgraded, and no cutover is prepared before it has been compared', () => {
+it('R-MIG-8: a standby must be upgraded before replication and validated before cutover', () => {
   const from = (phase: MigrationPhase, reached: FromStandby['reached']): MigrationState => ({
-    ...shown(phase),
+    ...readyState(phase),
     standby: { node: 'n', reached, indexes: { checked: 0, rebuilt: 0 } },
   });
   expect(objectionToPhase(from('bootstrapping', 'following'), 'dual-writing')).toBeDefined();
@@ -193,8 +193,8 @@ it('R-MIG-8: a standby flows once it is upgraded, and no cutover is prepared bef
   expect(objectionToPhase(from('dual-writing', 'compared'), 'validating-cutover')).toBeUndefined();
 });
 
-describe('R-MIG-3: what a comparison says', () => {
-  it('only tables that were compared, all of them equal, make a pass', () => {
+describe('R-MIG-3: validation results', () => {
+  it('passes only if tables were compared and none differ', () => {
     expect(passedFrom(validation('c'))).toMatchObject({ id: 'c@0/7' });
     expect(passedFrom(validation('c', 1))).toBeUndefined();
     expect(passedFrom({ ...validation('c'), tables: 0 })).toBeUndefined();
@@ -221,7 +221,7 @@ describe('R-MIG-3: what a comparison says', () => {
     ...more,
   });
 
-  it('parts are added up, whatever they are and in whatever order', () => {
+  it('sums chunk hashes regardless of their boundaries and order', () => {
     const huge = 2n ** 63n;
     const { tables, unread } = compareSums(both, [
       hash('t', 'destination', 1, -huge),
@@ -236,12 +236,12 @@ describe('R-MIG-3: what a comparison says', () => {
   it.each([
     ['another sum', 1, 6n],
     ['another number of rows', 2, 5n],
-  ])('%s differs', (_, rows, sum) => {
+  ])('reports a mismatch for %s', (_, rows, sum) => {
     const { tables } = compareSums(both, [hash('t', 'source', 1, 5n), hash('t', 'destination', rows, sum)]);
     expect(tables.map((t) => t.equal)).toEqual([false]);
   });
 
-  it('a table of which a part cannot be read on either side is neither equal nor different', () => {
+  it('reports a table as unread if a chunk is unreadable on either cluster', () => {
     const a = hash('t', 'source', 1, 5n);
     const b = hash('t', 'destination', 1, 5n);
     for (const hashes of [
@@ -254,7 +254,7 @@ describe('R-MIG-3: what a comparison says', () => {
       expect(compareSums(both, hashes)).toEqual({ tables: [], unread: ['t'] });
   });
 
-  it('a table that only one side has differs, also without rows, and is never taken for unread', () => {
+  it('reports a table that exists on only one cluster as a mismatch, even if empty', () => {
     const { tables, unread } = compareSums({ source: sizes('t'), destination: sizes('u') }, [
       hash('t', 'source', 0, 0n),
       hash('u', 'destination', 2, 9n),
@@ -270,7 +270,7 @@ describe('R-MIG-3: what a comparison says', () => {
 describe('R-MIG-3: ranges and batches', () => {
   const size = (table: string, pages: number): TableSize => ({ table, pages, bytes: pages * 8192 });
 
-  it('a table is in ranges without gap or overlap, the last one open-ended; the largest table first', () => {
+  it('splits tables, largest first, into contiguous ranges with an open-ended last one', () => {
     expect(rangesOf([size('small', 0), size('big', 10_000)])).toEqual([
       { table: 'big', from: 0, below: 4096 },
       { table: 'big', from: 4096, below: 8192 },
@@ -281,7 +281,7 @@ describe('R-MIG-3: ranges and batches', () => {
     expect(rangesOf([size('t', 4097)])).toHaveLength(2);
   });
 
-  it('with more data the ranges grow, not the history of the run', () => {
+  it('uses larger ranges for more data to bound the workflow history', () => {
     // 32 TiB.
     const ranges = rangesOf([size('huge', 2 ** 32), size('big', 2 ** 20)]);
     expect(ranges.length).toBeLessThan(4200);
@@ -290,12 +290,12 @@ describe('R-MIG-3: ranges and batches', () => {
       if (below !== undefined) expect(ranges[i + 1]?.from).toBe(below);
   });
 
-  it('the same sizes make the same ranges: what was copied before a crash is found again', () => {
+  it('produces deterministic ranges, so that a copy can resume after a crash', () => {
     const sizes = [size('b', 5), size('a', 5), size('c', 9000)];
     expect(rangesOf([...sizes].reverse())).toEqual(rangesOf(sizes));
   });
 
-  it('batches have every range once, in order, at most 16 whole ones or 100 in all', () => {
+  it('batches each range once, in order, with at most 16 full ranges or 100 in total', () => {
     const sizes = [
       size('big', 100 * 4096),
       ...Array.from({ length: 250 }, (_, i) => size(`t${i + 1000}`, 1)),
@@ -308,7 +308,7 @@ describe('R-MIG-3: ranges and batches', () => {
     expect(batchesOf([])).toEqual([]);
   });
 
-  it('a few tables of some hundred MiB keep every lane busy, and none is left alone with much at the end', () => {
+  it('balances a few medium-sized tables across parallel lanes', () => {
     const sizes = [size('a', 10_000), size('b', 10_000), size('c', 4000), size('d', 3000), size('e', 1)];
     for (const lanes of [2, 3, 8]) {
       const ranges = rangesOf(sizes, lanes);
@@ -321,14 +321,14 @@ describe('R-MIG-3: ranges and batches', () => {
       }
       expect(Math.min(...free) / Math.max(...free)).toBeGreaterThan(0.7);
     }
-    // One lane has nobody to share with, and what is tiny is one call whoever shares it.
+    // A single lane needs only one batch here, and tiny tables need only one for any number of lanes.
     expect(batchesOf(rangesOf(sizes), sizes)).toHaveLength(1);
     expect(
       batchesOf(rangesOf([size('x', 5), size('y', 3)], 3), [size('x', 5), size('y', 3)], 3),
     ).toHaveLength(1);
   });
 
-  it('the bytes of all ranges of a table are those of the table, whatever its size', () => {
+  it('range sizes add up to the table size', () => {
     const sizes = [
       { table: 'odd', pages: 9001, bytes: 73_740_001 },
       { table: 'empty', pages: 0, bytes: 8192 },
@@ -342,7 +342,7 @@ describe('R-MIG-3: ranges and batches', () => {
   });
 });
 
-describe('R-MIG-1: the window of the cutover', () => {
+describe('R-MIG-1: the cutover window', () => {
   const wait = (from: string, to: string, time: string): number =>
     untilOpen({ from, to }, `2026-03-01T${time}Z`) / 1000;
 
@@ -365,36 +365,36 @@ describe('R-MIG-1: the window of the cutover', () => {
     expect(wait(from, to, time)).toBe(seconds);
   });
 
-  it('without one it is always open', () => {
+  it('is always open if none is configured', () => {
     expect(untilOpen(undefined, at)).toBe(0);
   });
 });
 
-describe('R-MIG-1: the moment of an approved cutover', () => {
+describe('R-MIG-1: scheduling an approved cutover', () => {
   const on = (time: string): string => `2026-03-01T${time}:00.000Z`;
   const compared = { startedAt: on('08:00'), endedAt: on('10:00') };
   const minutes = (n: number): number => n * 60_000;
 
   it.each([
-    ['within the hour', undefined, on('11:00'), { kind: 'now' }],
-    ['after it', undefined, '2026-03-01T11:00:00.001Z', { kind: 'compare' }],
-    ['in the window', { from: '10:00', to: '12:00' }, on('10:30'), { kind: 'now' }],
+    ['proceeds within an hour of the validation', undefined, on('11:00'), { kind: 'now' }],
+    ['revalidates after an hour', undefined, '2026-03-01T11:00:00.001Z', { kind: 'compare' }],
+    ['proceeds inside the window', { from: '10:00', to: '12:00' }, on('10:30'), { kind: 'now' }],
     [
-      'before it, and young enough then',
+      'waits for the window if the validation will still be fresh',
       { from: '10:50', to: '12:00' },
       on('10:30'),
       { kind: 'wait', ms: minutes(20) },
     ],
-    // The comparison took two hours: it is begun two hours before the window.
+    // The validation took two hours, so the next one starts two hours before the window.
     [
-      'before it, and too old then',
+      'waits to revalidate if the validation will be stale',
       { from: '20:00', to: '21:00' },
       on('10:30'),
       { kind: 'wait', ms: minutes(450) },
     ],
-    ['when that time has come', { from: '20:00', to: '21:00' }, on('18:00'), { kind: 'compare' }],
+    ['revalidates in time for the window', { from: '20:00', to: '21:00' }, on('18:00'), { kind: 'compare' }],
     [
-      'when there is less left than it takes',
+      'revalidates immediately if the window is too close',
       { from: '20:00', to: '21:00' },
       on('19:00'),
       { kind: 'compare' },
@@ -403,12 +403,12 @@ describe('R-MIG-1: the moment of an approved cutover', () => {
     expect(momentOfCutover(compared, window, now)).toEqual(moment);
   });
 
-  it('without a comparison there is none', () => {
+  it('validates first if there is no validation yet', () => {
     expect(momentOfCutover(undefined, undefined, at)).toEqual({ kind: 'compare' });
   });
 });
 
-describe('R-PLAN: the plan of a migration', () => {
+describe('R-PLAN: planning a major upgrade', () => {
   const cluster = (name: string, ...ids: string[]): ClusterSpec =>
     ClusterSpec.parse({
       name,
@@ -435,7 +435,7 @@ describe('R-PLAN: the plan of a migration', () => {
     ...more,
   });
 
-  it('has the steps in order, the nodes of both sides, and says where there is no rollback', () => {
+  it("lists the steps, both clusters' nodes and the point of no return", () => {
     const plan = planMigration(input());
     expect(plan.kind).toBe('possible');
     expect(plan.steps.map((s) => [s.id, s.reversibility, s.approval])).toEqual([
@@ -460,7 +460,7 @@ describe('R-PLAN: the plan of a migration', () => {
     expect(plan.windows).toEqual([]);
   });
 
-  it('R-MIG-8: from a standby has other steps up to the cutover, and says when none is in reserve', () => {
+  it('R-MIG-8: uses different steps when copying from a standby, and warns if none is spare', () => {
     const from = (approvals: readonly string[]) =>
       planMigration(
         input({ migration: spec({ copy: { from: 'standby' }, approvals: { before: approvals } }) }),
@@ -481,7 +481,7 @@ describe('R-PLAN: the plan of a migration', () => {
     expect(() => spec({ copy: { maxRate: '1MiB' } })).toThrow('standby');
   });
 
-  it('is refused for the log-in of the probe only where one writes, and tells no size that was not counted', () => {
+  it('requires the probe login only if the probe is enabled, and omits unmeasured sizes', () => {
     const obstacles = [{ code: 'PROBE_LOGIN', message: 'no rule', remedy: 'Add one.' }];
     const refused = planMigration(input({ view: { ...view, obstacles, tables: [] } }));
     expect(refused.refusals).toMatchObject([{ code: 'PROBE_LOGIN' }]);
@@ -490,7 +490,7 @@ describe('R-PLAN: the plan of a migration', () => {
     expect(planMigration(input({ view: { ...view, obstacles }, migration })).kind).toBe('possible');
   });
 
-  it('asks where the spec says so', () => {
+  it('requires the approvals that the spec configures', () => {
     const migration = spec({
       cutover: { approval: false },
       observe: { acceptance: false },
@@ -503,7 +503,7 @@ describe('R-PLAN: the plan of a migration', () => {
   it.each([
     [true, 'are redirected'],
     [false, 'clients must reconnect to b'],
-  ])('R-ROUTE-2: says how clients get to the other side; by a router: %s', (takesClients, text) => {
+  ])('R-ROUTE-2: explains how clients reach the target (with a router: %s)', (takesClients, text) => {
     expect(String(planMigration(input({ takesClients })).clientImpact)).toContain(text);
   });
 
@@ -515,27 +515,35 @@ describe('R-PLAN: the plan of a migration', () => {
       { pair: { source: cluster('a', 'a1'), destination: { ...cluster('b', 'b1'), system: 'other' } } },
       'NO_MIGRATION',
     ],
-    ['one cluster', { pair: { source: cluster('a', 'a1'), destination: cluster('a', 'b1') } }, 'SAME_NODES'],
-    ['a node of both', { pair: { source: cluster('a', 'x'), destination: cluster('b', 'x') } }, 'SAME_NODES'],
+    [
+      'the same cluster as source and target',
+      { pair: { source: cluster('a', 'a1'), destination: cluster('a', 'b1') } },
+      'SAME_NODES',
+    ],
+    [
+      'a node that is in both clusters',
+      { pair: { source: cluster('a', 'x'), destination: cluster('b', 'x') } },
+      'SAME_NODES',
+    ],
     [
       'asynchronous reverse replication',
       { migration: spec({ observe: { synchronousReverse: false } }) },
       'WINDOW_NOT_ACCEPTED',
     ],
-    ['an obstacle on either side', { view: { ...view, obstacles: [obstacle] } }, 'NO_KEY'],
+    ['a blocker on either cluster', { view: { ...view, obstacles: [obstacle] } }, 'NO_KEY'],
     [
       'a cluster that is too slow for the write pause',
       { view: { ...view, shortestWritePauseMs: 6600 } },
       'WRITE_PAUSE_TOO_SHORT',
     ],
-    ['a cluster that is not well', { obstacles: [obstacle] }, 'NO_KEY'],
+    ['an unhealthy cluster', { obstacles: [obstacle] }, 'NO_KEY'],
     [
-      'something left on the source',
+      'leftovers on the source',
       { view: { ...view, residue: { source: ['slot x'], destination: [] } } },
       'LEFT_OVER',
     ],
     [
-      'something left on the destination',
+      'leftovers on the target',
       { view: { ...view, residue: { source: [], destination: ['slot y'] } } },
       'LEFT_OVER',
     ],
@@ -547,7 +555,7 @@ describe('R-PLAN: the plan of a migration', () => {
     ],
   ];
 
-  it.each(refusals)('%s is refused, with a remedy', (_, more, code) => {
+  it.each(refusals)('rejects %s with a remedy', (_, more, code) => {
     const plan = planMigration(input(more));
     expect(plan.kind).toBe('refused');
     expect(plan.refusals.map((r) => r.code)).toEqual([code]);
@@ -556,7 +564,7 @@ describe('R-PLAN: the plan of a migration', () => {
     expect(plan.pointOfNoReturn).toBeUndefined();
   });
 
-  it('what may be accepted by name is accepted by that name alone', () => {
+  it('requires the exact name to acknowledge a risk', () => {
     const obstacles = [{ ...obstacle, acceptAs: 'no-key' }];
     const plan = (accept: string[]) => planMigration(input({ obstacles, migration: spec({ accept }) }));
     expect(plan(['something-else']).kind).toBe('refused');
@@ -564,7 +572,7 @@ describe('R-PLAN: the plan of a migration', () => {
     expect(plan(['no-key']).windows).toEqual([{ name: 'no-key', risk: obstacle.message }]);
   });
 
-  it('R-MIG-4: what forbids synchronous reverse replication stands where the spec wants one, whatever it accepts', () => {
+  it('R-MIG-4: a blocker of synchronous reverse replication cannot be waived while that mode is on', () => {
     const obstacles = [{ ...obstacle, acceptAs: 'reverse-asynchronous' }];
     const plan = (synchronousReverse: boolean) =>
       planMigration(
@@ -577,12 +585,12 @@ describe('R-PLAN: the plan of a migration', () => {
     expect(plan(false).kind).toBe('possible');
   });
 
-  it('asynchronous reverse replication that is accepted is a window of the plan', () => {
+  it('lists acknowledged asynchronous reverse replication as a risk', () => {
     const migration = spec({ observe: { synchronousReverse: false }, accept: ['reverse-asynchronous'] });
     expect(planMigration(input({ migration })).windows.map((w) => w.name)).toEqual(['reverse-asynchronous']);
   });
 
-  it('R-PLAN-1: the hash is the same for the same decisions, and another for others', () => {
+  it('R-PLAN-1: changes the hash only when a decision changes', () => {
     const { hash } = planMigration(input());
     const pair = input().pair;
     const same: Partial<MigrationPlanInput>[] = [

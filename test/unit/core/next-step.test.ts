@@ -23,7 +23,7 @@ const next = (view: ClusterView, change: Partial<Parameters<typeof nextStep>[0]>
     ...change,
   });
 
-/** pg-2 leads by now, as after a switchover. */
+/** The state after a switchover to pg-2. */
 const moved = {
   changes: {
     'pg-1': { role: known('replica'), upstream: known('pg-2') },
@@ -42,30 +42,30 @@ const mine = (status: NodeProgress['status']): NodeProgress => ({
   status,
 });
 
-describe('R-SWITCH-4: where the last node raises the feature level, the switch is a step before it', () => {
+describe('R-SWITCH-4: a switch step precedes the last node if that node raises the feature level', () => {
   it.each<{ why: string; view: ClusterView; step: Partial<NextStep> }>([
     {
-      why: 'not before the first',
+      why: 'does not switch before the first node',
       view: leveledView(),
       step: { kind: 'replace', node: 'pg-2', to: high },
     },
     {
-      why: 'not before the last but one',
+      why: 'does not switch before the second-to-last node',
       view: leveledView({ versions: [low, high, low] }),
       step: { kind: 'replace', node: 'pg-3' },
     },
     {
-      why: 'the switchover comes before it',
+      why: 'performs the switchover before the version switch',
       view: leveledView({ versions: [low, high, high] }),
       step: { kind: 'switchover', from: 'pg-1', candidates: ['pg-2', 'pg-3'] },
     },
     {
-      why: 'before the last',
+      why: 'switches before the last node',
       view: leveledView({ versions: [low, high, high], ...moved }),
       step: { kind: 'switch', how: 'by-last-node', group: 'default', to: '3.6', last: 'pg-1' },
     },
     {
-      why: 'nothing when all are there',
+      why: 'completes when all nodes are upgraded',
       view: leveledView({ versions: [high, high, high], active: known('3.6') }),
       step: { kind: 'complete' },
     },
@@ -73,24 +73,24 @@ describe('R-SWITCH-4: where the last node raises the feature level, the switch i
     expect(next(view)).toMatchObject(step);
   });
 
-  it('when it is cleared, the last node is replaced', () => {
+  it('upgrades the last node once the switch is cleared', () => {
     const view = leveledView({ versions: [low, high, high], ...moved });
     expect(next(view, { cleared: ['default'] })).toMatchObject({ kind: 'replace', node: 'pg-1' });
     expect(next(view, { cleared: ['another'] })).toMatchObject({ kind: 'switch' });
   });
 
-  it('a node that the operator skipped keeps the feature level down: no other is the last', () => {
+  it('does not switch if a skipped node keeps the feature level low', () => {
     const view = leveledView({ versions: [low, high, low], ...moved });
     expect(next(view, { skipped: ['pg-3'] })).toMatchObject({ kind: 'replace', node: 'pg-1' });
   });
 
-  it('a node that has no target keeps nothing down', () => {
+  it('ignores a node that has no target version', () => {
     const view = leveledView({ versions: [low, high, low], ...moved });
     const targets = { 'pg-1': high, 'pg-2': high };
     expect(next(view, { targets })).toMatchObject({ kind: 'switch', last: 'pg-1' });
   });
 
-  it('a patch release of a series switches nothing', () => {
+  it('does not switch for a patch release', () => {
     const versions = ['3.6.0', high, high] as const;
     for (const level of ['3.6', undefined]) {
       const view = leveledView({ versions, active: known('3.6'), ...moved });
@@ -98,14 +98,14 @@ describe('R-SWITCH-4: where the last node raises the feature level, the switch i
     }
   });
 
-  it('while rolling back to the lower series nothing is raised', () => {
+  it('does not raise the level during a rollback to the older series', () => {
     const view = leveledView({ versions: [low, low, high], active: known('3.5') });
     expect(next(view, { targets: all(low), level: '3.5' })).toMatchObject({ kind: 'replace', node: 'pg-3' });
   });
 
   it.each([
     {
-      why: 'the version of the last',
+      why: "the last node's version",
       view: leveledView({
         versions: [low, high, high],
         ...moved,
@@ -121,11 +121,11 @@ describe('R-SWITCH-4: where the last node raises the feature level, the switch i
         group: { ...moved.group, featureLevel: undefined },
       }),
     },
-  ])('$why is not known: nobody is passed over', ({ view }) => {
+  ])('still schedules the switch if $why is unknown', ({ view }) => {
     expect(next(view)).toMatchObject({ kind: 'switch', how: 'by-last-node', last: 'pg-1' });
   });
 
-  it('another node whose version is not known may be the last as well', () => {
+  it("treats no node as last while another node's version is unknown", () => {
     const view = leveledView({
       versions: [low, high, high],
       ...moved,
@@ -135,12 +135,12 @@ describe('R-SWITCH-4: where the last node raises the feature level, the switch i
     if (!group) throw new Error('no group');
     expect(switchByLast(group, 'pg-1', all(high), '3.6')).toBeUndefined();
     expect(switchByLast(group, 'pg-3', all(high), '3.6')).toBeUndefined();
-    // Neither is the last for sure; the one whose version nobody knows is replaced before that is asked again.
+    // Either node could be last, so the node of unknown version is upgraded before deciding again.
     expect(next(view)).toMatchObject({ kind: 'replace', node: 'pg-3' });
   });
 });
 
-describe('R-SWITCH-3: what is said to the system before any node changes', () => {
+describe('R-SWITCH-3: feature level commands before any node changes', () => {
   const group = (active: string, downgrade?: string): GroupView => {
     const [seen] = leveledView({ active: known(active), downgrade: known(downgrade) }).groups;
     if (!seen) throw new Error('no group');
@@ -157,38 +157,35 @@ describe('R-SWITCH-3: what is said to the system before any node changes', () =>
     { active: '3.5', downgrade: '3.5', to: '3.6', how: 'cancel' },
     { active: '3.6', downgrade: '3.5', to: '3.6', how: 'cancel' },
     { active: '3.10', downgrade: undefined, to: '3.9', how: 'lower' },
-  ])('on $active, being downgraded to $downgrade, towards $to: $how', ({ active, downgrade, to, how }) => {
+  ])('active $active, downgrade $downgrade, target $to: $how', ({ active, downgrade, to, how }) => {
     expect(switchBefore(group(active, downgrade), to)?.how).toBe(how);
   });
 
   it.each([
     { why: 'the feature level', level: { active: dark, downgrade: known(undefined) } },
     { why: 'any feature level', level: undefined },
-  ])('without knowing $why nothing is said', ({ level }) => {
+  ])('issues no command without knowing $why', ({ level }) => {
     expect(switchBefore({ ...group('3.6'), featureLevel: level }, '3.5')).toBeUndefined();
   });
 
   it.each([
-    { why: 'all are later: it may rise at any moment', versions: [high, high, high], how: 'lower' },
-    { why: 'one holds it down', versions: [high, low, high], how: undefined },
-    { why: 'patch releases of it', versions: [low, '3.5.30', '3.5.31'], how: undefined },
-  ] as const)(
-    'a feature level that the nodes could leave is waited for before it is lowered: $why',
-    ({ versions, how }) => {
-      for (const active of [known('3.5'), dark]) {
-        const [seen] = leveledView({ versions, active }).groups;
-        expect(seen && switchBefore(seen, '3.5')?.how).toBe(how);
-      }
-    },
-  );
+    { why: 'all nodes run a newer series', versions: [high, high, high], how: 'lower' },
+    { why: 'one node runs the older series', versions: [high, low, high], how: undefined },
+    { why: 'all nodes run the older series', versions: [low, '3.5.30', '3.5.31'], how: undefined },
+  ] as const)('lowers a feature level only if it could still rise: $why', ({ versions, how }) => {
+    for (const active of [known('3.5'), dark]) {
+      const [seen] = leveledView({ versions, active }).groups;
+      expect(seen && switchBefore(seen, '3.5')?.how).toBe(how);
+    }
+  });
 
-  it('a node whose version is not known may hold it down: its own gate asks it', () => {
+  it("leaves a node of unknown version to that node's gate", () => {
     const view = leveledView({ versions: [high, high, high], changes: { 'pg-2': { version: dark } } });
     const [seen] = view.groups;
     expect(seen && switchBefore(seen, '3.5')).toBeUndefined();
   });
 
-  it('a downgrade comes before the first node', () => {
+  it('enables a downgrade before the first node', () => {
     const view = leveledView({ versions: [high, high, high], active: known('3.6') });
     expect(next(view, { targets: all(low), level: '3.5' })).toMatchObject({
       kind: 'switch',
@@ -203,14 +200,14 @@ describe('R-SWITCH-3: what is said to the system before any node changes', () =>
     expect(next(under, { targets: all(low), level: '3.5' })).toMatchObject({ kind: 'replace', node: 'pg-2' });
   });
 
-  it('a downgrade under way is cancelled before the first node, and even if the switch was cleared', () => {
+  it('cancels a pending downgrade before the first node, even if the switch was cleared', () => {
     const view = leveledView({ versions: [high, low, low], downgrade: known('3.5') });
     for (const cleared of [[], ['default']]) {
       expect(next(view, { cleared })).toMatchObject({ kind: 'switch', how: 'cancel', to: '3.6' });
     }
   });
 
-  it('a cluster whose feature level was raised under the run is lowered before a node of ours is put back', () => {
+  it('lowers a level that rose during the run before reverting an in-progress node', () => {
     const view = leveledView({ versions: [high, high, high], active: known('3.6'), ...moved });
     const back = { targets: all(low), level: '3.5', progress: [mine('rejoining')] };
     expect(next(view, back)).toMatchObject({ kind: 'switch', how: 'lower', to: '3.5' });
@@ -223,7 +220,7 @@ describe('R-SWITCH-3: what is said to the system before any node changes', () =>
     expect(next(lowered, back)).toMatchObject({ kind: 'replace', node: 'pg-1', resume: true });
   });
 
-  it('a node of ours that is down is put back before a downgrade is cancelled: only that heals it', () => {
+  it('restores a failed in-progress node before canceling a downgrade', () => {
     const view = leveledView({
       versions: [low, high, high],
       downgrade: known('3.5'),
@@ -237,7 +234,7 @@ describe('R-SWITCH-3: what is said to the system before any node changes', () =>
     });
   });
 
-  it('a system without feature levels is never asked', () => {
+  it('issues no command for a system without feature levels', () => {
     const view = leveledView({ versions: [high, high, high], active: known('3.6') });
     expect(next(view, { targets: all(low), level: undefined })).toMatchObject({ kind: 'replace' });
   });

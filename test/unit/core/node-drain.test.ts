@@ -16,21 +16,21 @@ function drain(node: string, change: Partial<PlanInput> = {}, accept: readonly s
 
 const codes = (plan: Plan): string[] => plan.refusals.map((r) => r.code);
 
-describe('R-ROLL-4: the plan of a drain', () => {
-  it('needs no artifact; a primary is moved before it is drained', () => {
+describe('R-ROLL-4: planning a drain', () => {
+  it('needs no artifact, and switches over before draining a primary', () => {
     const replica = drain('pg-2', { cluster: { ...sampleCluster(), artifacts: {} } });
     expect(replica).toMatchObject({ kind: 'possible', refusals: [], target: 'pg-2' });
     expect(replica.steps.map((s) => s.id)).toEqual(['prepare', 'drain/pg-2', 'rejoin/pg-2']);
     expect(drain('pg-1').steps.map((s) => s.id)).toContain('switchover/default');
   });
 
-  it('R-PLAN-2: is refused when another node lags; its own lag is what the drain waits for', () => {
+  it('R-PLAN-2: is refused if another node lags, but not if the node to drain does', () => {
     const behind = { inSync: known(false), lag: known(99_000_000) };
     expect(codes(drain('pg-2', { view: sampleView({ 'pg-3': behind }) }))).toEqual(['NOT_IN_SYNC']);
     expect(drain('pg-2', { view: sampleView({ 'pg-2': behind }) }).kind).toBe('possible');
   });
 
-  it('R-PLAN-2: a primary that nothing can move, or start again, stays', () => {
+  it('R-PLAN-2: rejects a primary that cannot be switched over or restarted', () => {
     const capabilities = { switchover: undefined, probe: true, backup: false };
     const fixed = drain('pg-1', { capabilities });
     expect(codes(fixed)).toEqual(['SWITCHOVER_UNSUPPORTED']);
@@ -40,7 +40,7 @@ describe('R-ROLL-4: the plan of a drain', () => {
     expect(drain('pg-2', { installed: {} }).kind).toBe('possible');
   });
 
-  it('a window is opened only when it is accepted by name', () => {
+  it('requires a durability risk to be acknowledged', () => {
     const window = { name: 'sole', risk: 'a commit is on pg-1 alone', borrow: [] };
     const stop = { verdict: 'hold', evidence: 'a commit needs it', window } as const;
     const view = sampleView({ 'pg-2': { stop } });
@@ -51,7 +51,7 @@ describe('R-ROLL-4: the plan of a drain', () => {
     });
   });
 
-  it('no older replica has to follow a newer primary', () => {
+  it('chooses a candidate that is no newer than the other replicas', () => {
     const [group] = sampleView({ 'pg-2': { version: known('17.10') } }).groups;
     if (!group) throw new Error('no group');
     expect(successorsOf(group, 'pg-1')).toEqual({ version: '17.5', candidates: ['pg-3'] });
@@ -59,7 +59,7 @@ describe('R-ROLL-4: the plan of a drain', () => {
 });
 
 describe('install: by-caller', () => {
-  it('needs no artifact, and says who installs', () => {
+  it('needs no artifact and tells the operator to install the version', () => {
     const upgrade: RollingUpgradeSpec = sampleUpgrade({ install: 'by-caller' });
     const input = samplePlanInput({ upgrade, artifacts: [] });
     const plan = planRollingUpgrade(input);

@@ -14,7 +14,7 @@ const berlin = (from: string, to: string, more: Partial<WindowSpec> = {}): Windo
   ...more,
 });
 
-/** `open until …`, or `… to …` of the next opening, in UTC. */
+/** Describes the calendar state at `time`, in UTC: when it closes, or why it is closed and when it opens. */
 function at(time: string, ...calendars: Calendar[]): string {
   const seen = opennessAt(calendars, utc(time));
   const text = (ms: number): string => new Date(ms).toISOString().slice(5, 16);
@@ -22,20 +22,20 @@ function at(time: string, ...calendars: Calendar[]): string {
   return `${seen.why}: ${seen.next ? `${text(seen.next.from)} to ${text(seen.next.to)}` : 'never'}`;
 }
 
-describe('R-TRAIN-2, failure 4: when windows and freezes are open', () => {
-  it('a window follows both changes of the clock', () => {
+describe('R-TRAIN-2, failure 4: maintenance windows and change freezes', () => {
+  it('a window follows both daylight saving time (DST) transitions', () => {
     const day = { windows: [berlin('10:00', '16:00')] };
     expect(at('2027-03-27T15:00', day)).toBe('outside the maintenance window: 03-28T08:00 to 03-28T14:00');
     expect(at('2027-10-30T14:00', day)).toBe('outside the maintenance window: 10-31T09:00 to 10-31T15:00');
   });
 
-  it('one over a change is an hour shorter, or longer', () => {
+  it('a window that spans a DST transition is an hour shorter or longer', () => {
     const night = { windows: [berlin('01:00', '04:00')] };
     expect(at('2027-03-27T12:00', night)).toBe('outside the maintenance window: 03-28T00:00 to 03-28T02:00');
     expect(at('2027-10-30T12:00', night)).toBe('outside the maintenance window: 10-30T23:00 to 10-31T03:00');
   });
 
-  it('one that the clock skips opens a week later; one that comes twice opens once', () => {
+  it('a window in a skipped hour is postponed, and one in a repeated hour opens once', () => {
     expect(at('2027-03-27T12:00', { windows: [berlin('02:00', '03:00', { days: ['sun'] })] })).toBe(
       'outside the maintenance window: 04-04T00:00 to 04-04T01:00',
     );
@@ -44,19 +44,19 @@ describe('R-TRAIN-2, failure 4: when windows and freezes are open', () => {
     expect(at('2027-10-31T01:20', twice)).toBe('outside the maintenance window: 11-01T01:10 to 11-01T01:40');
   });
 
-  it('one over midnight belongs to the day on which it opens', () => {
+  it('a window that spans midnight belongs to the day on which it opens', () => {
     const friday = { windows: [berlin('22:00', '02:00', { days: ['fri'], reserve: 30 * minute })] };
     expect(at('2027-01-09T00:29', friday)).toBe('open until 01-09T00:30');
     expect(at('2027-01-09T00:30', friday)).toBe('outside the maintenance window: 01-15T21:00 to 01-16T00:30');
     expect(at('2027-01-08T00:00', friday)).toBe('outside the maintenance window: 01-08T21:00 to 01-09T00:30');
   });
 
-  it('windows that touch are one, with one reserve at the end', () => {
+  it('adjacent windows merge and have a single reserve at the end', () => {
     const weekend = { windows: [berlin('00:00', '24:00', { days: ['sat', 'sun'], reserve: 60 * minute })] };
     expect(at('2027-01-09T22:30', weekend)).toBe('open until 01-10T22:00');
   });
 
-  it('a freeze that begins in a window closes it, and its last day belongs to it', () => {
+  it('a freeze closes an open window and includes its last day', () => {
     const calendar = {
       windows: [berlin('10:00', '16:00')],
       freezes: [{ from: '2026-12-18 12:00', to: '2027-01-05', reason: 'year end' }],
@@ -67,7 +67,7 @@ describe('R-TRAIN-2, failure 4: when windows and freezes are open', () => {
     );
   });
 
-  it('a freeze without a time zone has that of the first window, else UTC, and not that of another freeze', () => {
+  it("a freeze's time zone defaults to that of the first window, then to UTC", () => {
     const own = { from: '2027-02-01', to: '2027-02-01' };
     const other = { from: '2027-06-01', to: '2027-06-01', timezone: 'Asia/Tokyo' };
     expect(at('2027-01-31T12:00', { freezes: [other, own] })).toBe('open until 02-01T00:00');
@@ -76,7 +76,7 @@ describe('R-TRAIN-2, failure 4: when windows and freezes are open', () => {
     );
   });
 
-  it('windows that never meet; and those that do only while one country has changed its clock', () => {
+  it('handles windows that never overlap, or overlap only between two DST transitions', () => {
     expect(
       at(
         '2027-01-01T00:00',
@@ -90,16 +90,16 @@ describe('R-TRAIN-2, failure 4: when windows and freezes are open', () => {
     );
   });
 
-  it('times are told as the people have them', () => {
+  it('formats times in the given time zone', () => {
     expect(wallTime(utc('2027-01-05T09:00'), 'Europe/Berlin')).toBe('Tue 2027-01-05 10:00 Europe/Berlin');
   });
 });
 
-describe('R-TRAIN-2: what a plan says of windows', () => {
+describe('R-TRAIN-2: maintenance windows in a plan', () => {
   const plan = { kind: 'possible', hash: 'abc', notes: [], refusals: [] } as unknown as Plan;
   const calendar = { windows: [berlin('10:00', '16:00', { days: ['tue'], reserve: 30 * minute })] };
 
-  it('when steps may begin, and the next opening; its hash is the same at every hour', () => {
+  it('notes the schedule and next opening without changing the hash', () => {
     const [open, closed] = ['10:00', '20:00'].map((time) =>
       withCalendars(plan, [calendar, {}], utc(`2027-01-05T${time}`)),
     );
@@ -114,7 +114,7 @@ describe('R-TRAIN-2: what a plan says of windows', () => {
     });
   });
 
-  it("failure 4: it is refused where they never meet the hours of a migration's cutover", () => {
+  it('failure 4: rejects windows that never overlap the cutover window', () => {
     const cutover = { window: { from: '02:00', to: '03:00' }, approval: true, maxWritePause: 1000 };
     expect(withCalendars(plan, [{ cutover }, calendar], utc('2027-01-05T10:00'))).toMatchObject({
       kind: 'refused',
@@ -123,9 +123,12 @@ describe('R-TRAIN-2: what a plan says of windows', () => {
   });
 });
 
-describe('R-TRAIN-2: against a clock on the wall that is read minute by minute', () => {
+describe('R-TRAIN-2: agreement with a minute-by-minute reference model', () => {
   const days = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'] as const;
-  /** Zone → the instant of a change of its clock, and its offsets in minutes before and after. Nobody else is asked. */
+  /**
+   * Maps each zone to a DST transition and its UTC offsets in minutes before and after. The values are
+   * hard-coded to keep the model independent of the time zone database.
+   */
   const seasons: readonly Readonly<Record<string, readonly [string, number, number]>>[] = [
     { 'Europe/Berlin': ['2027-03-28T01:00', 60, 120], 'Australia/Lord_Howe': ['2027-04-03T15:00', 660, 630] },
     { 'Europe/Berlin': ['2027-10-31T01:00', 120, 60], 'America/New_York': ['2027-11-07T06:00', -240, -300] },
@@ -146,7 +149,7 @@ describe('R-TRAIN-2: against a clock on the wall that is read minute by minute',
     });
     const first = (zones[0]?.changes ?? 0) - 2 * 1440;
     const iso = (m: number): string => new Date(m * minute).toISOString();
-    // What a time means that the clock skips or repeats, the tests above say.
+    // Avoid the hours that DST skips or repeats. The tests above cover them.
     const hour = (): number => ((4 + below(21)) % 24) * 60 + 15 * below(4);
 
     const made = zones.slice(0, 1 + below(2)).map((zone) => {
@@ -184,7 +187,7 @@ describe('R-TRAIN-2: against a clock on the wall that is read minute by minute',
     const calendars = made.map((m) => m.calendar);
     const oracle = Array.from({ length: span }, (_, i) => made.every((m) => m.isOpen(first + i)));
 
-    // At each edge, the minute before it, and anywhere.
+    // Check each transition, the minute before it, and some random times.
     const edges = oracle.flatMap((open, i) => (i > 0 && open !== oracle[i - 1] ? [i - 1, i] : []));
     for (const i of [...edges, ...Array.from({ length: 10 }, () => below(span))]) {
       const changes = oracle.indexOf(oracle[i] !== true, i);

@@ -14,30 +14,30 @@ const group = (nodes: readonly NodeView[], primaries: readonly string[] = ['pg-1
 const order = (nodes: readonly NodeView[], primaries?: readonly string[]) =>
   replacementOrder(group(nodes, primaries), Object.fromEntries(nodes.map((n) => [n.id, '17.10'])));
 
-describe('R-ROLL-1: replicas first, those in sync before others, the primary last', () => {
+describe('R-ROLL-1: upgrades in-sync replicas, then other replicas, then the primary', () => {
   it.each([
     {
-      why: 'by id when all are alike',
+      why: 'breaks ties by ID',
       nodes: [node('pg-1'), node('pg-3'), node('pg-2')],
       expected: ['pg-2', 'pg-3', 'pg-1'],
     },
     {
-      why: 'by lag before id',
+      why: 'sorts by lag before ID',
       nodes: [node('pg-1'), node('pg-2', { lag: known(9) }), node('pg-3', { lag: known(3) })],
       expected: ['pg-3', 'pg-2', 'pg-1'],
     },
     {
-      why: 'in sync before lag',
+      why: 'sorts by sync state before lag',
       nodes: [node('pg-2', { inSync: known(false) }), node('pg-3', { lag: known(99) }), node('pg-1')],
       expected: ['pg-3', 'pg-2', 'pg-1'],
     },
     {
-      why: 'dark is not in sync',
+      why: 'treats an unknown sync state as out of sync',
       nodes: [node('pg-2', { inSync: dark }), node('pg-3'), node('pg-1')],
       expected: ['pg-3', 'pg-2', 'pg-1'],
     },
     {
-      why: 'dark or impossible lag last of its kind',
+      why: 'orders unknown or invalid lag after valid lag',
       nodes: [
         node('pg-1'),
         node('pg-2', { lag: dark }),
@@ -47,7 +47,7 @@ describe('R-ROLL-1: replicas first, those in sync before others, the primary las
       expected: ['pg-4', 'pg-2', 'pg-3', 'pg-1'],
     },
     {
-      why: 'the primary last, whatever its figures',
+      why: 'orders the primary last regardless of lag',
       nodes: [
         node('pg-1', { lag: known(0), inSync: known(true) }),
         node('pg-2', { inSync: known(false), lag: known(1e9) }),
@@ -55,12 +55,12 @@ describe('R-ROLL-1: replicas first, those in sync before others, the primary las
       expected: ['pg-2', 'pg-1'],
     },
     {
-      why: 'a node on its target is left alone',
+      why: 'skips a replica on the target version',
       nodes: [node('pg-1'), node('pg-2', { version: known('17.10') }), node('pg-3')],
       expected: ['pg-3', 'pg-1'],
     },
     {
-      why: 'a primary on its target too',
+      why: 'skips a primary on the target version',
       nodes: [node('pg-1', { version: known('17.10') }), node('pg-2')],
       expected: ['pg-2'],
     },
@@ -70,7 +70,7 @@ describe('R-ROLL-1: replicas first, those in sync before others, the primary las
       expected: ['pg-2', 'pg-3', 'pg-1'],
     },
     {
-      why: 'who stands aside after the other replicas',
+      why: 'orders non-promotable replicas after the others',
       nodes: [
         node('pg-1'),
         node('pg-2', { aside: { reason: 'follows pg-3', follows: 'pg-3' } }),
@@ -83,11 +83,11 @@ describe('R-ROLL-1: replicas first, those in sync before others, the primary las
     expect(order(nodes)).toEqual(expected);
   });
 
-  it('a node that says it is primary but takes no writes is not taken for a replica', () => {
+  it('orders a primary last even if it does not accept writes', () => {
     expect(order([node('pg-1'), node('pg-2')], [])).toEqual(['pg-2', 'pg-1']);
   });
 
-  it('a node without a target is left alone', () => {
+  it('skips a node without a target version', () => {
     expect(replacementOrder(group([node('pg-1'), node('pg-2')]), { 'pg-1': '17.10' })).toEqual(['pg-1']);
   });
 

@@ -14,7 +14,7 @@ const stages: PipelineState['stages'] = ['one', 'two', 'three'].map((name, i) =>
 const named = <S extends RunState>(state: S, id: string): S => ({ ...state, run: { ...state.run, id } });
 const done = (n: number): RunState => named(finishedRun(), `p.${n}`);
 
-/** In its third stage, of which two have completed. */
+/** Returns a pipeline in its third stage, with the first two completed. */
 function third(changes: Partial<PipelineState> = {}, state: RunState = runInProgress()): RunState {
   const pipeline: PipelineState = {
     name: 'all',
@@ -28,33 +28,33 @@ function third(changes: Partial<PipelineState> = {}, state: RunState = runInProg
   return { ...named(state, 'p.3'), pipeline, chapters: [done(1), done(2)] };
 }
 
-describe('R-SAGA-6, R-SWITCH-5: what a rollback in a pipeline means', () => {
+describe('R-SAGA-6, R-SWITCH-5: the scope of a pipeline rollback', () => {
   test.each<[string, RunState, RegExp]>([
-    ['all stages before it', third(), /^A rollback .* two, .* one \(onFailure: rollback\)/],
+    ['includes all earlier stages', third(), /^A rollback .* two, .* one \(onFailure: rollback\)/],
     [
-      'those after the point of no return',
+      'includes only stages after the point of no return',
       third({ pointOfNoReturn: 'one' }),
       /^A rollback .*back two \(onFailure: rollback\)/,
     ],
     [
-      'none, when the one before cannot be undone',
+      'is empty if the previous stage is irreversible',
       third({ pointOfNoReturn: 'two' }),
       / two .*point of no return/,
     ],
-    ['none, when the spec says stay', third({ onFailure: 'stay' }), /one, two.*onFailure: stay/],
-    ['of the first stage: the end', { ...third({ stage: 0 }), chapters: [] }, /pipeline then ends/],
+    ['is empty with onFailure: stay', third({ onFailure: 'stay' }), /one, two.*onFailure: stay/],
+    ['ends the pipeline in the first stage', { ...third({ stage: 0 }), chapters: [] }, /pipeline then ends/],
     [
-      'of a stage that is being undone',
+      'is shown while the current stage rolls back',
       { ...third(), direction: 'back' },
       /being rolled back.* two, .* one \(onFailure: rollback\)/,
     ],
     [
-      'of a rollback',
+      'is shown while an earlier stage rolls back',
       { ...named(third({ stage: 1, direction: 'back' }), 'p.2.back') },
       /being rolled back.*back one \(onFailure: rollback\)/,
     ],
     [
-      'R-MIG-2: once the destination takes the writes, one rung at a time',
+      'R-MIG-2: requires a second rollback after a cutover',
       third({}, waitingRun('accept')),
       /source.*second rollback.* two, .* one \(onFailure: rollback\)/,
     ],
@@ -62,7 +62,7 @@ describe('R-SAGA-6, R-SWITCH-5: what a rollback in a pipeline means', () => {
     expect(undoAcrossStages(state)).toMatch(says);
   });
 
-  test('a stage that had nothing to do is not undone', () => {
+  test('excludes a stage that made no changes', () => {
     const idle = (n: number): RunState => {
       const state = done(n);
       return { ...state, plan: state.plan && { ...state.plan, kind: 'done' } };
@@ -71,7 +71,7 @@ describe('R-SAGA-6, R-SWITCH-5: what a rollback in a pipeline means', () => {
     expect(undoAcrossStages({ ...third(), chapters: [idle(1), idle(2)] })).toMatch(/one, two.*no changes/);
   });
 
-  test('nothing is offered where nothing can be undone: no pipeline, a stage or a pipeline that is over, a source that is being retired', () => {
+  test('is absent without a pipeline, after a stage or pipeline ends, and while retiring the source', () => {
     const asked = waitingRun('accept');
     const course = { kind: 'retiring' } as const;
     const retiring = third({}, { ...asked, migration: { ...asked.migration, course } });
@@ -81,8 +81,8 @@ describe('R-SAGA-6, R-SWITCH-5: what a rollback in a pipeline means', () => {
   });
 });
 
-describe('R-SWITCH-5: where a pipeline stands', () => {
-  test('the stage, its aim, and what was before it', () => {
+describe('R-SWITCH-5: the pipeline status line', () => {
+  test('shows the stage, its target and earlier stages', () => {
     expect(stageText(third())).toBe(
       'stage 3 of 3 in pipeline all: three (rolling upgrade to 17.2); earlier stages: one completed, two completed',
     );
@@ -92,7 +92,7 @@ describe('R-SWITCH-5: where a pipeline stands', () => {
     expect(stageText(runInProgress())).toBeUndefined();
   });
 
-  test('by the chapter that runs, not by the stage that comes next', () => {
+  test('shows the running stage, not the next one', () => {
     const back = named(third({ stage: 0, direction: 'back' }), 'p.2.back');
     expect(stageText(back)).toMatch(/^rollback of stage 2 of 3 .*all: two/);
   });

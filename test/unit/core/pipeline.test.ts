@@ -9,7 +9,7 @@ import { observedAt, samplePlanInput, sampleUpgrade } from './sample.js';
 
 const digest = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-/** As if the hosts had every version. */
+/** Returns plan input in which every host also has artifacts for `versions`. */
 const input = (...versions: string[]) => {
   const { artifacts, ...rest } = samplePlanInput();
   const more = artifacts.flatMap((a) => versions.map((version) => ({ ...a, version })));
@@ -26,7 +26,7 @@ const input = (...versions: string[]) => {
 const upgrades = (seen: ReturnType<typeof input>, ...targets: string[]): SeenStage[] =>
   targets.map((to) => ({ upgrade: sampleUpgrade({ name: `to-${to}`, to }), seen }));
 
-/** From the sample cluster, as it runs 17.5 now, to orders-18. */
+/** Returns a major upgrade stage from the sample cluster, which currently runs 17.5, to orders-18. */
 function migration(obstacles: readonly Obstacle[] = []): SeenStage {
   const source = input().cluster;
   const destination = ClusterSpec.parse({
@@ -55,8 +55,8 @@ function migration(obstacles: readonly Obstacle[] = []): SeenStage {
   };
 }
 
-describe('R-SWITCH-5: the plan of a pipeline', () => {
-  it('plans each stage from what the ones before would leave', () => {
+describe('R-SWITCH-5: planning a pipeline', () => {
+  it('plans each stage from the expected result of the earlier stages', () => {
     const plan = planPipeline(upgrades(input('17.7'), '17.7', '17.10'), digest);
     expect(plan.kind).toBe('possible');
     expect(plan.stages.map((s) => s.plan.nodes.map((n) => [n.from, n.to])[0])).toEqual([
@@ -68,13 +68,13 @@ describe('R-SWITCH-5: the plan of a pipeline', () => {
     expect(describePipelinePlan(plan)).toMatch(/2-stage pipeline: ready[\s\S]*Stage 2: to-17\.10/);
   });
 
-  it('is refused when a later stage is, before anything has changed', () => {
+  it('is refused up front if a later stage is refused', () => {
     const plan = planPipeline(upgrades(input('17.7'), '17.7', '18.1'), digest);
     expect(plan.kind).toBe('refused');
     expect(plan.stages[1]?.plan.refusals.map((r) => r.code)).toContain('MAJOR_NEEDS_MIGRATION');
   });
 
-  it('is done when every stage is, and its hash is of all stages', () => {
+  it('is done if every stage is done, and hashes all stages', () => {
     expect(planPipeline(upgrades(input(), '17.5'), digest).kind).toBe('done');
     const [one, two] = [['17.7', '17.10'], ['17.7']].map((to) =>
       planPipeline(upgrades(input('17.7'), ...to), digest),
@@ -83,8 +83,8 @@ describe('R-SWITCH-5: the plan of a pipeline', () => {
   });
 });
 
-describe('R-MIG-7: the plan of a pipeline with a migration', () => {
-  it('plans the migration from the version that the upgrade before it leaves', () => {
+describe('R-MIG-7: planning a pipeline with a major upgrade', () => {
+  it("plans the major upgrade from the previous stage's target version", () => {
     const plan = planPipeline([...upgrades(input(), '17.10'), migration()], digest);
     expect(plan.kind).toBe('possible');
     expect(plan.stages[1]?.plan.nodes.map((n) => [n.id, n.from])).toEqual([
@@ -97,14 +97,14 @@ describe('R-MIG-7: the plan of a pipeline with a migration', () => {
     expect(describePipelinePlan(plan)).toMatch(/Point of no return: finalize .*to-18/);
   });
 
-  it('is not refused for what the upgrade before it takes away', () => {
+  it('ignores a blocker that the preceding upgrade resolves', () => {
     const stage = migration([{ code: 'OLD_MINOR', message: 'it runs 17.5', remedy: 'upgrade it' }]);
     const after = (to: string) =>
       planPipeline([...upgrades(input(), to), stage], digest).stages[1]?.plan.kind;
     expect([after('17.8'), after('17.9'), after('17.10')]).toEqual(['refused', 'possible', 'possible']);
   });
 
-  it('is refused for what forbids the migration, before the upgrade begins', () => {
+  it('is refused up front if the major upgrade has a blocker', () => {
     const obstacle = { code: 'LARGE_OBJECTS', message: 'there are 3', remedy: 'remove them' };
     const plan = planPipeline([...upgrades(input(), '17.10'), migration([obstacle])], digest);
     expect(plan.kind).toBe('refused');

@@ -8,7 +8,7 @@ import { at, node, sampleCluster, samplePlanInput, sampleUpgrade, sampleView } f
 
 const hash = (change: Partial<PlanInput> = {}): string => planRollingUpgrade(samplePlanInput(change)).hash;
 
-/** The same value with the keys of every object in the opposite order. */
+/** Returns a deep copy with the keys of every object in reverse order. */
 function reversed<T>(value: T): T {
   if (Array.isArray(value)) return (value as unknown[]).map(reversed) as T;
   if (typeof value !== 'object' || value === null) return value;
@@ -23,17 +23,17 @@ const window = (risk: string, value: string) => ({
 });
 const accepting = sampleUpgrade({ accept: ['no-standby'] });
 
-describe('R-PLAN-1: the hash stays while the decisions stay', () => {
+describe('R-PLAN-1: the hash is stable while the decisions are the same', () => {
   const cluster = sampleCluster();
   it.each<{ why: string; change: Partial<PlanInput> }>([
     { why: 'planned again', change: {} },
     { why: 'observed later', change: { view: sampleView({}, {}, { observedAt: at(3_600_000) }) } },
     {
-      why: 'with lag that turns the replicas round',
+      why: 'with lag that reorders the replicas',
       change: { view: sampleView({ 'pg-2': { lag: known(48_123) } }) },
     },
     {
-      why: 'with positions, transactions and starts that moved',
+      why: 'with different positions, transactions and start times',
       change: {
         view: sampleView({
           'pg-1': {
@@ -58,7 +58,7 @@ describe('R-PLAN-1: the hash stays while the decisions stay', () => {
       change: { view: sampleView({}, { nodes: [node('pg-3'), node('pg-1'), node('pg-2')] }) },
     },
     {
-      why: 'with an artifact more that it does not use',
+      why: 'with an additional unused artifact',
       change: {
         cluster: {
           ...cluster,
@@ -70,7 +70,7 @@ describe('R-PLAN-1: the hash stays while the decisions stay', () => {
     expect(hash(change)).toBe(hash());
   });
 
-  it('the order itself may still turn', () => {
+  it('lag can still change the order of the steps', () => {
     const { steps } = planRollingUpgrade(
       samplePlanInput({ view: sampleView({ 'pg-2': { lag: known(48_123) } }) }),
     );
@@ -88,7 +88,7 @@ describe('R-PLAN-1: the hash stays while the decisions stay', () => {
     expect(hashed.match(/"[^"]* [^"]*"/g)).toBeNull();
   });
 
-  it('a risk may be worded with other figures', () => {
+  it('with a reworded risk', () => {
     const view = (risk: string) => sampleView({ 'pg-2': { stop: window(risk, '') } });
     expect(hash({ upgrade: accepting, view: view('up to 5 bytes') })).toBe(
       hash({ upgrade: accepting, view: view('up to 6 bytes') }),
@@ -100,9 +100,9 @@ describe('R-PLAN-1: the hash changes with every decision', () => {
   const cluster = sampleCluster();
   const differing: readonly { why: string; change: Partial<PlanInput> }[] = [
     { why: 'another target', change: { upgrade: sampleUpgrade({ to: '17.11' }) } },
-    { why: 'another version before', change: { view: sampleView({ 'pg-2': { version: known('17.6') } }) } },
+    { why: 'another current version', change: { view: sampleView({ 'pg-2': { version: known('17.6') } }) } },
     {
-      why: 'a node that is there already',
+      why: 'a node that is already upgraded',
       change: { view: sampleView({ 'pg-2': { version: known('17.10') } }) },
     },
     {
@@ -119,7 +119,7 @@ describe('R-PLAN-1: the hash changes with every decision', () => {
       },
     },
     {
-      why: 'other data behind the addresses',
+      why: 'another cluster identity',
       change: {
         view: sampleView({
           'pg-1': { identity: known('1') },
@@ -144,7 +144,7 @@ describe('R-PLAN-1: the hash changes with every decision', () => {
       },
     },
     {
-      why: 'another rollback',
+      why: 'another rollback artifact',
       change: {
         cluster: {
           ...cluster,
@@ -156,21 +156,24 @@ describe('R-PLAN-1: the hash changes with every decision', () => {
       why: 'another approval',
       change: { upgrade: sampleUpgrade({ approvals: { before: ['switchover'] } }) },
     },
-    { why: 'another effect', change: { upgrade: sampleUpgrade({ soak: '20s' }) } },
+    { why: 'another soak time', change: { upgrade: sampleUpgrade({ soak: '20s' }) } },
     { why: 'another timeout', change: { upgrade: sampleUpgrade({ timeouts: { switchover: '7s' } }) } },
     { why: 'an external updater', change: { upgrade: sampleUpgrade({ install: 'by-caller' }) } },
     { why: 'no probe', change: { upgrade: sampleUpgrade({ probe: { enabled: false } }) } },
     { why: 'other routing', change: { cluster: { ...cluster, routing: { kind: 'proxy' } } } },
     {
-      why: 'a window',
+      why: 'an acknowledged risk',
       change: { upgrade: accepting, view: sampleView({ 'pg-2': { stop: window('some', '') } }) },
     },
     {
-      why: 'another borrowed value',
+      why: 'another temporary override',
       change: { upgrade: accepting, view: sampleView({ 'pg-2': { stop: window('some', 'ANY 1 (*)') } }) },
     },
-    { why: 'a refusal', change: { view: sampleView({ 'pg-3': { inSync: known(false) } }) } },
-    { why: 'a refusal of another node', change: { view: sampleView({ 'pg-2': { inSync: known(false) } }) } },
+    { why: 'a failed check', change: { view: sampleView({ 'pg-3': { inSync: known(false) } }) } },
+    {
+      why: 'a failed check on another node',
+      change: { view: sampleView({ 'pg-2': { inSync: known(false) } }) },
+    },
     { why: 'another name', change: { cluster: { ...cluster, name: 'billing' } } },
   ];
 
@@ -178,12 +181,12 @@ describe('R-PLAN-1: the hash changes with every decision', () => {
     expect(hash(change)).not.toBe(hash());
   });
 
-  it('each in its own way', () => {
+  it('each change produces a distinct hash', () => {
     const all = [hash(), ...differing.map(({ change }) => hash(change))];
     expect(new Set(all).size).toBe(all.length);
   });
 
-  it('is the digest that the caller passed in, cut to 16', () => {
+  it('is the first 16 characters of the supplied digest', () => {
     expect(hash({ digest: () => 'f'.repeat(64) })).toBe('f'.repeat(16));
   });
 });

@@ -18,10 +18,10 @@ const step = (p: Plan, id: string): PlanStep => {
 
 const [low, high] = ['3.5.9', '3.6.1'];
 const raised = { versions: [high, high, high], active: known('3.6') } as const;
-/** A downgrade that another run has left: pg-1 has not changed yet. */
+/** A partial downgrade from an earlier run, in which only pg-1 still runs the newer version. */
 const halfDown = { versions: [high, low, low], active: known('3.5'), downgrade: known('3.5') } as const;
 
-describe('R-SWITCH-4: the feature level goes up with the last node', () => {
+describe('R-SWITCH-4: upgrading the last node raises the feature level', () => {
   it('the switch is a step after the switchover and before the last node', () => {
     const made = plan();
     expect(made).toMatchObject({ kind: 'possible', refusals: [], levels: { from: '3.5', to: '3.6' } });
@@ -46,7 +46,7 @@ describe('R-SWITCH-4: the feature level goes up with the last node', () => {
     });
   });
 
-  it('its gates in the order in which they are asked, and that the feature level is verified at the end', () => {
+  it('lists the switch gates in order and verifies the feature level at the end', () => {
     const made = plan();
     const asked = ['cluster-healthy', 'one-primary', 'no-obstacles', 'all-on-target'];
     expect(step(made, 'switch/default').gates).toEqual([...asked, 'copies-identical', 'backup-verified']);
@@ -60,31 +60,31 @@ describe('R-SWITCH-4: the feature level goes up with the last node', () => {
     expect(step(made, 'replace/pg-2').gates).not.toContain('node-feature-level');
   });
 
-  it('the last node is another one where the primary is on the target already', () => {
+  it('switches before the last replica if the primary is already upgraded', () => {
     const made = plan({ view: leveledView({ versions: [high, low, low] }) });
     expect(ids(made)).toEqual(['prepare', 'replace/pg-2', 'switch/default', 'replace/pg-3', 'finish']);
   });
 
-  it('R-PLAN-3: the last node alone is still asked for', () => {
+  it('R-PLAN-3: includes the switch if only the last node remains', () => {
     const made = plan({ view: leveledView({ versions: [low, high, high] }) });
     expect(ids(made)).toEqual(['prepare', 'switchover/default', 'switch/default', 'replace/pg-1', 'finish']);
   });
 
-  it('a patch release switches nothing', () => {
+  it('plans no switch for a patch release', () => {
     const made = plan({ view: leveledView(), to: '3.5.30' });
     expect(made).toMatchObject({ kind: 'possible', levels: undefined });
     expect(ids(made)).not.toContain('switch/default');
     expect(step(made, 'finish').gates).not.toContain('feature-level-active');
   });
 
-  it('a feature level that lags behind its nodes is looked at in the end all the same', () => {
+  it('verifies a feature level that lags behind the node versions at the end', () => {
     const made = plan({ view: leveledView({ versions: [high, high, high] }), to: '3.6.2' });
     expect(made.levels).toEqual({ from: '3.6', to: '3.6' });
     expect(ids(made)).not.toContain('switch/default');
     expect(step(made, 'finish').gates).toContain('feature-level-active');
   });
 
-  it('a system without feature levels has none of this', () => {
+  it('plans no switch for a system without feature levels', () => {
     const rules = { ...levelRules, levels: undefined };
     const made = plan({ rules });
     expect(made).toMatchObject({ kind: 'possible', levels: undefined });
@@ -121,14 +121,14 @@ describe('R-SWITCH-1: approval and burn-in', () => {
     ).toEqual(marked);
   });
 
-  it('is bound to the plan, and a person reads it', () => {
+  it('shows the approval and the hash in the plan text', () => {
     const text = describePlan(plan(), undefined, { verbose: true });
     expect(text).toMatch(/Approvals: .*switch\/default/);
     expect(text).toContain(plan().hash);
     expect(text).toMatch(/final checks before pg-1/);
   });
 
-  it('a burn-in is in the text and among the gates; without one it is in neither', () => {
+  it('includes a burn-in in the text and gates only if configured', () => {
     const long = step(plan({ spec: { switch: { burnIn: '2h' } } }), 'switch/default');
     expect(long.effects.join('\n')).toMatch(/2h.*burn-in/);
     expect(long.gates.slice(-3)).toEqual(['copies-identical', 'soak-held', 'backup-verified']);
@@ -149,21 +149,21 @@ describe('R-SWITCH-1: approval and burn-in', () => {
     },
   );
 
-  it('an approval of a switch of nothing is refused', () => {
+  it('rejects an approval for an unknown switch step', () => {
     const made = plan({ spec: { approvals: { before: ['switch/another'] } } });
     expect(codes(made)).toEqual(['UNKNOWN_STEP']);
   });
 });
 
 describe('R-SWITCH-3: reversibility', () => {
-  it('where the system can be told to go down, every step can be undone', () => {
+  it('every step is reversible if the system supports downgrades', () => {
     const made = plan();
     expect(made.pointOfNoReturn).toBeUndefined();
     expect(step(made, 'switch/default').reversibility).toBe('re-roll');
     expect(step(made, 'switch/default').effects.at(-1)).toMatch(/^can .*pg-1.*downgrade.*3\.5/);
   });
 
-  it('where it cannot, the switch is the point of no return', () => {
+  it('the switch is the point of no return if the system cannot downgrade', () => {
     const rules = { ...levelRules, levels: { lowered: 'never', lowerFrom: '3.6.0', source: 'x' } } as const;
     const made = plan({ rules });
     expect(made.pointOfNoReturn).toBe('switch/default');
@@ -172,8 +172,8 @@ describe('R-SWITCH-3: reversibility', () => {
   });
 });
 
-describe('R-SWITCH-3: a target of the lower series', () => {
-  it('the downgrade comes before any node, and each node is asked for its own feature level', () => {
+describe('R-SWITCH-3: downgrading to the previous series', () => {
+  it("enables the downgrade first and checks each node's feature level", () => {
     const made = plan({ view: leveledView(raised), to: '3.5.9' });
     expect(made).toMatchObject({ kind: 'possible', levels: { from: '3.6', to: '3.5' } });
     expect(ids(made)).toEqual([
@@ -194,7 +194,7 @@ describe('R-SWITCH-3: a target of the lower series', () => {
     }
   });
 
-  it('a feature level that has not come up yet is lowered as well: it could rise between two nodes', () => {
+  it('also lowers a level that has not risen yet, because it could rise during the run', () => {
     const made = plan({ view: leveledView({ versions: [high, high, high] }), to: low });
     expect(step(made, 'switch/default')).toMatchObject({
       title: /Downgrade.*3\.6 to 3\.5/,
@@ -202,7 +202,7 @@ describe('R-SWITCH-3: a target of the lower series', () => {
     });
   });
 
-  it('a downgrade that was left half-way goes on: no second downgrade, and the rest is still asked', () => {
+  it('resumes a partial downgrade without enabling it again, and keeps the gates', () => {
     const made = plan({ view: leveledView(halfDown), to: low });
     expect(made).toMatchObject({ kind: 'possible', levels: { from: '3.5', to: '3.5' } });
     expect(ids(made)).toEqual(['prepare', 'switchover/default', 'replace/pg-1', 'finish']);
@@ -210,7 +210,7 @@ describe('R-SWITCH-3: a target of the lower series', () => {
     expect(step(made, 'finish').gates).toContain('feature-level-active');
   });
 
-  it('upwards again it is cancelled by a step of its own, and the last node asks by itself', () => {
+  it('an upgrade cancels a partial downgrade and needs a separate approval for the switch', () => {
     const made = plan({ view: leveledView(halfDown) });
     expect(ids(made)).toEqual([
       'prepare',
@@ -229,25 +229,25 @@ describe('R-SWITCH-3: a target of the lower series', () => {
   });
 
   it.each([known('3.6'), known('3.5')])(
-    'a downgrade that no node has followed is cancelled, on %o',
+    'cancels a downgrade that has not changed any node, at level %o',
     (active) => {
       const view = leveledView({ versions: [high, high, high], active, downgrade: known('3.5') });
       const made = plan({ view, to: '3.6.2' });
       expect(ids(made).slice(0, 3)).toEqual(['prepare', 'cancel/default', 'replace/pg-2']);
-      // All nodes are of the later series: the feature level goes up with the withdrawal, not with the last node.
+      // All nodes run the newer series, so the cancellation itself raises the feature level.
       expect(ids(made)).not.toContain('switch/default');
       expect(made.levels).toEqual({ from: '3.6', to: '3.6' });
     },
   );
 
-  it('a bad target and a system without a way down are refused', () => {
+  it('rejects a known-bad target and a system that cannot downgrade', () => {
     expect(codes(plan({ view: leveledView(raised), to: '3.5.1' }))).toEqual(['VERSION_KNOWN_BAD']);
     const rules = { ...levelRules, levels: { lowered: 'never', lowerFrom: '3.6.0', source: 'x' } } as const;
     expect(codes(plan({ view: leveledView(raised), to: low, rules }))).toEqual(['VERSION_DOWNGRADE']);
     expect(plan({ view: leveledView(raised), to: low, rules }).levels).toBeUndefined();
   });
 
-  it('R-PLAN-3: a cluster on the target whose feature level is elsewhere is done, and says so', () => {
+  it('R-PLAN-3: notes a mismatched feature level if all nodes already run the target', () => {
     const done = plan({ view: leveledView({ versions: [high, high, high], downgrade: known('3.5') }) });
     expect(done).toMatchObject({ kind: 'done', steps: [], levels: undefined });
     expect(done.notes).toEqual([/3\.6\.1.*default .*downgraded.*3\.5/]);
@@ -257,28 +257,28 @@ describe('R-SWITCH-3: a target of the lower series', () => {
   });
 });
 
-describe('R-PLAN-2: a feature level that is not known', () => {
+describe('R-PLAN-2: an unknown feature level', () => {
   const refused = (group: NonNullable<Parameters<typeof leveledView>[0]>['group']): Plan =>
     plan({ view: leveledView({ group }) });
 
   it.each([
     {
-      why: 'the feature level is dark',
+      why: 'the feature level is unknown',
       group: { featureLevel: { active: dark, downgrade: known(undefined) } },
       says: /default: feature level \(permission denied\)$/,
     },
     {
-      why: 'the downgrade is dark',
+      why: 'the downgrade is unknown',
       group: { featureLevel: { active: known('3.5'), downgrade: dark } },
       says: /: downgrade status \(permission denied\)$/,
     },
     {
-      why: 'both are',
+      why: 'both are unknown',
       group: { featureLevel: { active: dark, downgrade: dark } },
       says: /feature level, downgrade status \(/,
     },
     {
-      why: 'there is none',
+      why: 'no level is reported',
       group: { featureLevel: undefined },
       says: /feature level \(not reported\)/,
     },
@@ -290,7 +290,7 @@ describe('R-PLAN-2: a feature level that is not known', () => {
     expect(made.refusals[0]?.remedy).toMatch(/same feature level/);
   });
 
-  it('a node that is away is refused by its own name alone', () => {
+  it('reports only NODE_UNREACHABLE if a node is unreachable', () => {
     const view = leveledView({
       group: { featureLevel: { active: dark, downgrade: dark } },
       changes: { 'pg-3': { reachable: known(false) } },
@@ -298,14 +298,14 @@ describe('R-PLAN-2: a feature level that is not known', () => {
     expect(codes(plan({ view }))).toEqual(['NODE_UNREACHABLE']);
   });
 
-  it('a system without feature levels is not asked for one', () => {
+  it('is allowed for a system without feature levels', () => {
     const rules = { ...levelRules, levels: undefined };
     expect(plan({ rules, view: leveledView({ group: { featureLevel: undefined } }) }).kind).toBe('possible');
   });
 });
 
-describe('R-ROLL-7: switchover by a committed operation of the system', () => {
-  it('is reported as such: no fence, no candidate at it', () => {
+describe('R-ROLL-7: switchover by leadership transfer', () => {
+  it('is planned without a fence or the candidate-at-fence gate', () => {
     const made = plan();
     expect(made.means).toEqual({ switchover: 'transfer', backup: true });
     const { gates, effects } = step(made, 'switchover/default');
@@ -315,10 +315,10 @@ describe('R-ROLL-7: switchover by a committed operation of the system', () => {
     expect(effects.join('\n')).not.toMatch(/fences|writes pause/);
   });
 
-  it('the former primary is replaced as any other replica afterwards', () => {
+  it('upgrades the old primary like any other replica', () => {
     const made = plan();
     const [former, replica] = [step(made, 'replace/pg-1'), step(made, 'replace/pg-2')];
-    // With the last node the feature level comes up.
+    // The last node also raises the feature level.
     expect(former.gates).toEqual([...replica.gates, 'feature-level-active']);
     expect(former.effects).toEqual(replica.effects.map((e) => e.replaceAll('pg-2', 'pg-1')));
   });
@@ -334,14 +334,14 @@ describe('R-PLAN-1: backups', () => {
     }
   });
 
-  it('are not spoken of where the system has none', () => {
+  it('are omitted if the system does not support them', () => {
     const made = plan({ capabilities: { switchover: 'transfer', probe: true, backup: false } });
     expect(made.steps.flatMap((s) => [...s.gates, ...s.effects]).join('\n')).not.toMatch(/backup|identical/);
   });
 });
 
 describe('R-PLAN-1: the hash', () => {
-  it('holds every decision about the switch', () => {
+  it('covers every decision about the switch', () => {
     const hashes = [
       plan(),
       plan({ spec: { switch: { approval: false } } }),
@@ -357,7 +357,7 @@ describe('R-PLAN-1: the hash', () => {
     expect(new Set(hashes).size).toBe(hashes.length);
   });
 
-  it('and nothing that a second look may tell otherwise', () => {
+  it('ignores transient observations', () => {
     const again = plan({ view: leveledView({ changes: { 'pg-2': { featureLevel: dark, lag: known(3) } } }) });
     expect(again.hash).toBe(plan().hash);
   });

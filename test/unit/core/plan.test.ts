@@ -31,23 +31,23 @@ const needed: StopSafety = {
 const artifact = (node: string, version: string, state: ArtifactReport['state']): ArtifactReport[] =>
   sampleArtifacts().map((a) => (a.node === node && a.version === version ? { ...a, state } : a));
 
-describe('R-PLAN-2: what a rehearsal of the switchover has found', () => {
+describe('R-PLAN-2: a failed switchover preflight check', () => {
   const rehearsed = [
     { code: 'REPLICATION_LOGIN', message: 'pg-1 cannot log in on pg-2', remedy: 'Let it in.' },
   ];
 
-  it('refuses a plan that moves the primary', () => {
+  it('blocks a plan that includes a switchover', () => {
     expect(plan({ rehearsed })).toMatchObject({ kind: 'refused', refusals: rehearsed });
   });
 
-  it('is nothing to one that leaves it where it is', () => {
+  it('does not block a plan without a switchover', () => {
     const view = sampleView({ 'pg-1': onTarget });
     expect(codes(plan({ view, rehearsed }))).toEqual([]);
   });
 });
 
 describe('R-PLAN-1: the steps, in order', () => {
-  it('replaces replicas, switches over, replaces the old primary', () => {
+  it('upgrades the replicas, switches over, then upgrades the old primary', () => {
     const { kind, steps, refusals, pointOfNoReturn, nodes, hash } = plan();
     expect({ kind, refusals, pointOfNoReturn }).toEqual({
       kind: 'possible',
@@ -77,7 +77,7 @@ describe('R-PLAN-1: the steps, in order', () => {
     expect(hash).toMatch(/^[0-9a-f]{16}$/);
   });
 
-  it('names the gates in the order in which they are asked', () => {
+  it('lists the gates in evaluation order', () => {
     const gates = Object.fromEntries(plan().steps.map((s) => [s.id, s.gates]));
     expect(gates['prepare']).toEqual(['canary-replicated']);
     expect(gates['replace/pg-2']).toEqual([
@@ -115,11 +115,11 @@ describe('R-PLAN-1: the steps, in order', () => {
     expect(gates['finish']).toEqual(['cluster-healthy', 'one-primary', 'all-on-target']);
   });
 
-  it('every step says what it does', () => {
+  it('describes the actions of every step', () => {
     for (const step of plan().steps) expect(step.effects.length, step.id).toBeGreaterThan(0);
   });
 
-  it('a learner is no candidate', () => {
+  it('excludes learners from the promotion candidates', () => {
     const view = sampleView({ 'pg-3': { role: known('learner') } });
     expect(plan({ view }).steps.find((s) => s.action.kind === 'switchover')?.action).toMatchObject({
       candidates: ['pg-2'],
@@ -142,12 +142,12 @@ describe('R-PLAN-1: the steps, in order', () => {
   it.each([
     { kind: 'none', says: /does not redirect clients/ },
     { kind: 'proxy', says: /disables pg-2 in proxy/ },
-  ])('says what routing $kind means', ({ kind, says }) => {
+  ])('describes the behavior of routing kind $kind', ({ kind, says }) => {
     const { steps } = plan({ cluster: { ...sampleCluster(), routing: { kind } } });
     expect(steps.find((s) => s.id === 'replace/pg-2')?.effects.join('\n')).toMatch(says);
   });
 
-  it('says that without a probe nothing is proven', () => {
+  it('states that the write probe is skipped if disabled', () => {
     const upgrade = sampleUpgrade({ probe: { enabled: false } });
     const { steps, kind } = plan({
       upgrade,
@@ -159,8 +159,8 @@ describe('R-PLAN-1: the steps, in order', () => {
   });
 });
 
-describe('R-PLAN-3: what is on the target is left alone', () => {
-  it('a cluster wholly on the target makes an empty plan', () => {
+describe('R-PLAN-3: nodes that already run the target version', () => {
+  it('produces an empty plan if all nodes are upgraded', () => {
     const view = sampleView({ 'pg-1': onTarget, 'pg-2': onTarget, 'pg-3': onTarget });
     expect(plan({ view, artifacts: [] })).toMatchObject({
       kind: 'done',
@@ -171,7 +171,7 @@ describe('R-PLAN-3: what is on the target is left alone', () => {
     });
   });
 
-  it('a replica on the target is left out, and its approval stays valid', () => {
+  it('skips an upgraded replica, whose step name stays valid in approvals', () => {
     const upgrade = sampleUpgrade({ approvals: { before: ['replace/pg-2'] } });
     const { kind, steps } = plan({ view: sampleView({ 'pg-2': onTarget }), upgrade });
     expect(kind).toBe('possible');
@@ -184,7 +184,7 @@ describe('R-PLAN-3: what is on the target is left alone', () => {
     ]);
   });
 
-  it('a primary on the target is not switched over', () => {
+  it('plans no switchover for an upgraded primary', () => {
     const { steps } = plan({
       view: sampleView({ 'pg-1': onTarget }),
       capabilities: { probe: true, backup: false },
@@ -192,12 +192,12 @@ describe('R-PLAN-3: what is on the target is left alone', () => {
     expect(steps.map((s) => s.id)).toEqual(['prepare', 'replace/pg-2', 'replace/pg-3', 'finish']);
   });
 
-  it('asks no artifact of a node that does not change', () => {
+  it('requires no artifact on a node that does not change', () => {
     const artifacts = artifact('pg-2', '17.5', { kind: 'absent', path: '/opt/17.5' });
     expect(plan({ view: sampleView({ 'pg-2': onTarget }), artifacts }).kind).toBe('possible');
   });
 
-  it('a silent node is not "done"', () => {
+  it('does not report "done" if a node is unreachable', () => {
     const view = sampleView({ 'pg-1': onTarget, 'pg-2': onTarget, 'pg-3': { ...onTarget, reachable: dark } });
     expect(plan({ view })).toMatchObject({
       kind: 'refused',
@@ -205,7 +205,7 @@ describe('R-PLAN-3: what is on the target is left alone', () => {
     });
   });
 
-  it('nothing observed is not "done"', () => {
+  it('does not report "done" if no node was observed', () => {
     for (const view of [sampleView({}, {}, { groups: [] }), sampleView({}, { nodes: [] })]) {
       const refused = plan({ view });
       expect(refused.kind).toBe('refused');
@@ -217,7 +217,7 @@ describe('R-PLAN-3: what is on the target is left alone', () => {
     }
   });
 
-  it('a foreign node is not "done"', () => {
+  it('does not report "done" if a node belongs to another cluster', () => {
     const view = sampleView({
       'pg-1': onTarget,
       'pg-2': onTarget,
@@ -226,7 +226,7 @@ describe('R-PLAN-3: what is on the target is left alone', () => {
     expect(codes(plan({ view }))).toEqual(['FOREIGN_NODE']);
   });
 
-  it('says what is wrong with a cluster that is done', () => {
+  it('notes health problems of a cluster that needs no upgrade', () => {
     const all = { 'pg-1': onTarget, 'pg-2': onTarget, 'pg-3': { ...onTarget, inSync: known(false) } };
     const done = plan({ view: sampleView(all) });
     expect(done.kind).toBe('done');
@@ -242,7 +242,7 @@ interface RefusalCase {
   readonly message: RegExp;
   readonly remedy: RegExp;
   readonly acceptAs?: string;
-  /** Others that the same state must bring. */
+  /** Other error codes that the same input must produce. */
   readonly also?: readonly string[];
 }
 
@@ -266,14 +266,14 @@ const refusals: readonly RefusalCase[] = [
     remedy: /rollgate grow FILE --add/,
   },
   {
-    why: 'only learners besides',
+    why: 'all other nodes are learners',
     code: 'SINGLE_NODE',
     change: { view: sampleView({ 'pg-2': { role: known('learner') }, 'pg-3': { role: known('learner') } }) },
     message: /pg-1, pg-2, pg-3/,
     remedy: /rollgate grow/,
   },
   {
-    why: 'a node away',
+    why: 'a node unreachable',
     code: 'NODE_UNREACHABLE',
     node: 'pg-3',
     change: { view: sampleView({ 'pg-3': { reachable: known(false) } }) },
@@ -281,7 +281,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /pg-3 is running/,
   },
   {
-    why: 'reachability dark',
+    why: 'reachability unknown',
     code: 'NODE_UNREACHABLE',
     node: 'pg-3',
     change: { view: sampleView({ 'pg-3': { reachable: dark } }) },
@@ -299,7 +299,7 @@ const refusals: readonly RefusalCase[] = [
   ...(
     ['role', 'version', 'serving', 'identity', 'inSync', 'lag', 'upstream', 'epoch', 'inFlight'] as const
   ).map((fact): RefusalCase => ({
-    why: `${fact} of a replica dark`,
+    why: `${fact} of a replica unknown`,
     code: 'NODE_STATE_UNKNOWN',
     node: 'pg-3',
     change: { view: sampleView({ 'pg-3': { [fact]: dark } }) },
@@ -307,7 +307,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /privilege/,
   })),
   ...(['role', 'version', 'serving', 'identity', 'epoch'] as const).map((fact): RefusalCase => ({
-    why: `${fact} of the primary dark`,
+    why: `${fact} of the primary unknown`,
     code: 'NODE_STATE_UNKNOWN',
     node: 'pg-1',
     change: { view: sampleView({ 'pg-1': { [fact]: dark } }) },
@@ -315,7 +315,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /privilege/,
   })),
   {
-    why: 'whether a node may stop is dark',
+    why: 'whether a node may stop is unknown',
     code: 'NODE_STATE_UNKNOWN',
     node: 'pg-2',
     change: {
@@ -328,14 +328,14 @@ const refusals: readonly RefusalCase[] = [
     remedy: /privilege/,
   },
   {
-    why: 'the epoch of the group dark',
+    why: 'the epoch of the group unknown',
     code: 'NODE_STATE_UNKNOWN',
     change: { view: sampleView({}, { epoch: dark }) },
     message: /group default: epoch/,
     remedy: /privileges/,
   },
   {
-    why: 'durability dark',
+    why: 'durability unknown',
     code: 'NODE_STATE_UNKNOWN',
     change: { view: sampleView({}, { durability: dark }) },
     message: /replication mode/,
@@ -371,7 +371,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /addresses/,
   },
   {
-    why: 'a node nobody declared',
+    why: 'an undeclared node',
     code: 'FOREIGN_NODE',
     node: 'pg-4',
     change: {
@@ -422,7 +422,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /^Add a replica, [^"]*$/,
   },
   {
-    why: 'a window not accepted',
+    why: 'an unacknowledged risk',
     code: 'NO_QUORUM',
     node: 'pg-2',
     acceptAs: 'no-standby',
@@ -431,7 +431,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /--accept no-standby.*a crash of pg-1/,
   },
   {
-    why: 'the primary needs a window',
+    why: 'an unacknowledged risk on the primary',
     code: 'NO_QUORUM',
     node: 'pg-1',
     acceptAs: 'no-standby',
@@ -440,7 +440,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /no-standby/,
   },
   {
-    why: 'an obstacle',
+    why: 'a blocker',
     code: 'REPLAY_PAUSED',
     node: 'pg-3',
     change: { view: sampleView({}, {}, { obstacles: [replayPaused] }) },
@@ -448,7 +448,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /^Resume it\.$/,
   },
   {
-    why: 'an obstacle that could be accepted',
+    why: 'a blocker that can be acknowledged',
     code: 'REPLAY_PAUSED',
     node: 'pg-3',
     acceptAs: 'paused',
@@ -457,7 +457,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /Resume it\. .*--accept paused.*spec\.accept/,
   },
   {
-    why: 'an obstacle that nobody may accept',
+    why: 'a blocker that cannot be acknowledged',
     code: 'REPLAY_PAUSED',
     change: {
       upgrade: sampleUpgrade({ accept: ['REPLAY_PAUSED'] }),
@@ -506,7 +506,7 @@ const refusals: readonly RefusalCase[] = [
     also: ['ARTIFACT_UNKNOWN'],
   },
   {
-    why: 'a version that is none',
+    why: 'an unparsable version',
     code: 'VERSION_UNREADABLE',
     change: { view: sampleView({ 'pg-3': { version: known('17beta1') } }) },
     message: /"17beta1"/,
@@ -568,7 +568,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /artifacts\."17\.10"/,
   },
   {
-    why: 'the target undeclared, and its machine has not heard of it',
+    why: 'the target undeclared and unknown to the host',
     code: 'ARTIFACT_UNDECLARED',
     node: 'pg-3',
     change: { artifacts: artifact('pg-3', '17.10', { kind: 'undeclared', remedy: 'Run apt-get update' }) },
@@ -576,7 +576,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /^Run apt-get update\.$/,
   },
   {
-    why: 'the former version absent',
+    why: 'the previous version absent',
     code: 'NO_WAY_BACK',
     node: 'pg-2',
     change: { artifacts: artifact('pg-2', '17.5', { kind: 'absent', path: '/opt/17.5' }) },
@@ -584,7 +584,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /17\.5 .*rollback/,
   },
   {
-    why: 'the former package gone',
+    why: 'the previous package gone',
     code: 'NO_WAY_BACK',
     node: 'pg-2',
     change: {
@@ -594,7 +594,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /^Fetch it\. .*rollback/,
   },
   {
-    why: 'the former version differs',
+    why: 'the previous version differs',
     code: 'ARTIFACT_MISMATCH',
     node: 'pg-2',
     change: { artifacts: artifact('pg-2', '17.5', { kind: 'differs', expected: 'aa', actual: 'cc' }) },
@@ -602,7 +602,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /rollback/,
   },
   {
-    why: 'the former version undeclared',
+    why: 'the previous version undeclared',
     code: 'NO_WAY_BACK',
     node: 'pg-2',
     change: { artifacts: artifact('pg-2', '17.5', { kind: 'undeclared' }) },
@@ -618,7 +618,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /worker can read/,
   },
   {
-    why: 'an artifact that nobody looked at',
+    why: 'an unverified artifact',
     code: 'ARTIFACT_UNKNOWN',
     node: 'pg-2',
     change: { artifacts: sampleArtifacts().filter((a) => a.node !== 'pg-2' || a.version !== '17.10') },
@@ -634,7 +634,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /installed version.*17\.5/,
   },
   {
-    why: 'the host would start another version than runs',
+    why: 'the installed and running versions differ',
     code: 'NOT_INSTALLED',
     node: 'pg-2',
     change: { installed: { 'pg-1': known('17.5'), 'pg-2': known('17.10'), 'pg-3': known('17.5') } },
@@ -642,7 +642,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /installed version.*17\.5/,
   },
   {
-    why: 'the host does not tell what is installed',
+    why: 'the installed version is unreadable',
     code: 'NOT_INSTALLED',
     node: 'pg-3',
     change: { installed: { 'pg-1': known('17.5'), 'pg-2': known('17.5'), 'pg-3': unknown('EACCES') } },
@@ -665,7 +665,7 @@ const refusals: readonly RefusalCase[] = [
     remedy: /probe\.enabled to false/,
   },
   {
-    why: 'an approval of nothing',
+    why: 'an approval for an unknown step',
     code: 'UNKNOWN_STEP',
     change: { upgrade: sampleUpgrade({ approvals: { before: ['replace/pg-9'] } }) },
     message: /replace\/pg-9/,
@@ -673,7 +673,7 @@ const refusals: readonly RefusalCase[] = [
   },
 ];
 
-describe('R-PLAN-2: refused, with code, reason and remedy', () => {
+describe('R-PLAN-2: failed checks have a code, a reason and a remedy', () => {
   it.each(refusals)('$code: $why', (test) => {
     const refused = plan(test.change);
     expect(refused.kind).toBe('refused');
@@ -685,15 +685,15 @@ describe('R-PLAN-2: refused, with code, reason and remedy', () => {
     expect(first?.remedy).toMatch(test.remedy);
     expect(first?.acceptAs).toBe(test.acceptAs);
     if (test.node !== undefined) expect(first?.node).toBe(test.node);
-    // Nothing else is claimed to be wrong.
+    // No other check may fail.
     expect(codes(refused)).toEqual([test.code, ...(test.also ?? [])].sort());
   });
 
-  it('the baseline of these cases is possible', () => {
+  it('the unmodified input passes all checks', () => {
     expect(plan()).toMatchObject({ kind: 'possible', refusals: [] });
   });
 
-  it('names every reason at once', () => {
+  it('reports all failed checks together', () => {
     const view = sampleView(
       { 'pg-2': { inSync: known(false) }, 'pg-3': { reachable: dark } },
       {},
@@ -708,7 +708,7 @@ describe('R-PLAN-2: refused, with code, reason and remedy', () => {
     ]);
   });
 
-  it('a silent primary is not taken for "no primary"', () => {
+  it('does not report an unreachable primary as NO_PRIMARY', () => {
     const view = sampleView(
       { 'pg-1': { reachable: known(false), role: dark, version: dark } },
       { primaries: [], epoch: dark },
@@ -717,20 +717,20 @@ describe('R-PLAN-2: refused, with code, reason and remedy', () => {
   });
 });
 
-test('a client transaction that is older than a drain waits is told', () => {
+test('notes a client transaction that is older than the drain timeout', () => {
   const noted = (oldestMs: number) =>
     plan({ view: sampleView({ 'pg-2': { inFlight: known({ count: 1, oldestMs }) } }) }).notes;
   expect(noted(30_000)).toEqual([]);
   expect(noted(94_000).join()).toMatch(/pg-2 .*94 s.*30 s/);
 });
 
-describe('R-PLAN-2: a window of loss is opened only by name', () => {
+describe('R-PLAN-2: an acknowledged risk', () => {
   const accepted = {
     upgrade: sampleUpgrade({ accept: ['no-standby'] }),
     view: sampleView({ 'pg-2': { stop: needed } }),
   };
 
-  it('is in the plan, its step and its notes', () => {
+  it('appears in the plan, the affected step and the notes', () => {
     const { kind, windows, steps, notes } = plan(accepted);
     expect(kind).toBe('possible');
     expect(windows).toEqual([{ name: 'no-standby', risk: needed.window?.risk }]);
@@ -740,7 +740,7 @@ describe('R-PLAN-2: a window of loss is opened only by name', () => {
     expect(notes).toEqual([/no-standby .*: replace\/pg-2$/]);
   });
 
-  it('is not opened for a node that does not change', () => {
+  it('does not apply to a node that does not change', () => {
     const { windows, notes } = plan({
       ...accepted,
       view: sampleView({ 'pg-2': { stop: needed, ...onTarget } }),
@@ -749,7 +749,7 @@ describe('R-PLAN-2: a window of loss is opened only by name', () => {
     expect(notes).toEqual([/no-standby .*does not apply/]);
   });
 
-  it('is not opened where the node can be stopped without it', () => {
+  it('does not apply if the node can be stopped safely', () => {
     const view = sampleView({ 'pg-2': { stop: { ...needed, verdict: 'pass' } } });
     const { windows, steps, notes } = plan({ ...accepted, view });
     expect(windows).toEqual([]);
@@ -757,7 +757,7 @@ describe('R-PLAN-2: a window of loss is opened only by name', () => {
     expect(notes).toEqual([/no-standby .*does not apply/]);
   });
 
-  it('an accepted obstacle is in the plan too, of each node that has it', () => {
+  it('is listed once for each affected node', () => {
     const paused = { ...replayPaused, acceptAs: 'paused' };
     const also = { ...paused, node: 'pg-2', message: 'replay is paused on pg-2' };
     const view = sampleView({}, {}, { obstacles: [paused, also, paused] });
@@ -769,7 +769,7 @@ describe('R-PLAN-2: a window of loss is opened only by name', () => {
     });
   });
 
-  it('a name that nothing has is a note', () => {
+  it('produces only a note if its name is unknown', () => {
     const { kind, notes } = plan({ upgrade: sampleUpgrade({ accept: ['no-such-thing'] }) });
     expect(kind).toBe('possible');
     expect(notes.join('\n')).toMatch(/^UNKNOWN_ACCEPT: .*no-such-thing/);
@@ -777,7 +777,7 @@ describe('R-PLAN-2: a window of loss is opened only by name', () => {
 });
 
 describe('R-PLAN-1: notes', () => {
-  it('a bad version is left, with the reason', () => {
+  it('allows upgrading from a known-bad version and notes its defect', () => {
     const artifacts = sampleArtifacts().map((a) => (a.version === '17.5' ? { ...a, version: '17.1' } : a));
     const bad = { version: known('17.1') };
     const { kind, notes } = plan({ view: sampleView({ 'pg-1': bad, 'pg-2': bad, 'pg-3': bad }), artifacts });
@@ -785,13 +785,13 @@ describe('R-PLAN-1: notes', () => {
     expect(notes).toEqual([/17\.1.*breaks extensions.*example\.org\/17\.2/]);
   });
 
-  it('says up to when releases that are known to be bad are known', () => {
+  it('states the date of the known-bad release list', () => {
     const { rules } = samplePlanInput();
     const asOf = { day: '2026-02-26', notes: 'https://example.org/releases' };
     expect(plan({ rules: { ...rules, asOf } }).notes).toEqual([/2026-02-26.*3 days.*example\.org\/releases/]);
   });
 
-  it('says what asynchronous replication loses', () => {
+  it('warns about asynchronous replication', () => {
     expect(plan({ view: sampleView({}, { durability: known('asynchronous') }) }).notes.join('\n')).toMatch(
       /default .*asynchronous/,
     );

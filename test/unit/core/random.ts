@@ -1,6 +1,6 @@
-/** Random choices that are the same in every run (mulberry32). */
+/** A seeded pseudorandom generator (mulberry32) for reproducible property tests. */
 export interface Random {
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   next(): number;
   chance(probability: number): boolean;
   pick<T>(items: readonly [T, ...T[]]): T;

@@ -13,19 +13,25 @@ import {
   valueOf,
 } from '../../../core/view.js';
 
+/*
+ * Fixtures for planner and gate tests: a healthy three-node cluster with its specs and version rules. Tests
+ * override only the fields that they exercise.
+ */
+
 export const observedAt = '2026-03-01T12:00:00.000Z';
 const before = '17.5';
 const target = '17.10';
 
-/** Milliseconds from the observation, as ISO 8601. */
+/** Returns the ISO 8601 timestamp `ms` milliseconds after `observedAt`. */
 export const at = (ms: number): string => new Date(Date.parse(observedAt) + ms).toISOString();
 
+/** A fact that could not be observed. */
 export const dark = unknown('permission denied');
 
 type NodeChange = Partial<NodeView>;
 type Changes = Readonly<Record<string, NodeChange>>;
 
-/** A replica that is in sync with pg-1, or pg-1 itself. */
+/** Returns a healthy node. pg-1 is the primary, and any other ID is an in-sync replica of it. */
 export function node(id: string, change: NodeChange = {}): NodeView {
   const primary = id === 'pg-1';
   return {
@@ -51,7 +57,7 @@ export function node(id: string, change: NodeChange = {}): NodeView {
 
 export const ids = ['pg-1', 'pg-2', 'pg-3'] as const;
 
-/** Three nodes, pg-1 the primary, all well; changed node by node, or as a group. */
+/** Returns a healthy three-node cluster with primary pg-1, applying node, group and cluster overrides. */
 export function sampleView(
   changes: Changes = {},
   group: Partial<GroupView> = {},
@@ -98,7 +104,9 @@ export const sampleRules: VersionRules = {
   ],
 };
 
-/** Two components name a series, one series may be taken at a time, and the nodes agree on one as their feature level. */
+/**
+ * Rules like etcd's: a series is major.minor, upgrades cannot skip one, and the feature level is a series.
+ */
 export const levelRules: VersionRules = {
   seriesDepth: 2,
   reversible: 'always',
@@ -122,7 +130,7 @@ export const levelRules: VersionRules = {
 };
 
 export interface Leveled {
-  /** Of pg-1, pg-2, pg-3. */
+  /** The versions of pg-1, pg-2 and pg-3. */
   readonly versions?: readonly [string, string, string];
   readonly active?: Observed<string>;
   readonly downgrade?: Observed<string | undefined>;
@@ -130,7 +138,7 @@ export interface Leveled {
   readonly group?: Partial<GroupView>;
 }
 
-/** The three nodes as members of a system with feature levels; each on the feature level of the group, unless changed. */
+/** Returns the sample cluster with feature levels. Each node defaults to the group's level. */
 export function leveledView({
   versions,
   active,
@@ -151,7 +159,7 @@ export function leveledView({
   return { ...view, positionUnit: 'entries' };
 }
 
-/** All that planning needs for an upgrade by one series with a version switch, by default 3.5.9 → 3.6.1. */
+/** Returns plan input for an upgrade with a version switch, by default from 3.5.9 to 3.6.1. */
 export function leveledPlanInput(
   change: Partial<PlanInput> & { readonly to?: string; readonly spec?: Record<string, unknown> } = {},
 ): PlanInput {
@@ -200,7 +208,7 @@ export const sampleArtifacts = (): ArtifactReport[] =>
 
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-/** All that planning needs, for a plan that is possible; changed where a test wants it otherwise. */
+/** Returns plan input that passes all checks, with `change` applied. */
 export const samplePlanInput = (change: Partial<PlanInput> = {}): PlanInput => ({
   cluster: sampleCluster(),
   upgrade: sampleUpgrade(),

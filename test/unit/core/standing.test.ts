@@ -35,137 +35,177 @@ const down = (node: string, rest: object = {}): NodeState => ({
   ...rest,
 });
 const silent = (node: string): NodeState => ({ node, kind: 'replica' });
-const dark = (node: string): NodeState => ({ node, kind: 'unknown', reason: 'no answer' });
-const unasked = { ...guard, heir: undefined };
+const unreachable = (node: string): NodeState => ({ node, kind: 'unknown', reason: 'no answer' });
+const noCandidate = { ...guard, heir: undefined };
 
 const move = { from: 'a', candidates: ['b', 'c'] };
 const wanted = { move };
 
-describe('R-ROLL-7: the next safe step towards one primary that everything follows', () => {
+describe('R-ROLL-7: choosing the next safe step toward a single primary', () => {
   const cases: [string, NodeState[], Partial<Parameters<typeof nextSwitchoverStep>[0]>, object][] = [
-    ['nothing is wanted', [primary('a'), replica('b')], {}, { kind: 'done', primary: 'a' }],
     [
-      'it is to move',
+      'is done if no switchover is requested',
+      [primary('a'), replica('b')],
+      {},
+      { kind: 'done', primary: 'a' },
+    ],
+    [
+      'fences the primary to start a switchover',
       [primary('a'), replica('b'), replica('c')],
       wanted,
       { kind: 'fence', node: 'a', heir: 'b' },
     ],
     [
-      'only the second answers',
+      'chooses the candidate that responds',
       [primary('a'), silent('b'), replica('c')],
       wanted,
       { kind: 'fence', heir: 'c' },
     ],
     [
-      'what another one does is not known: nobody could take over',
-      [primary('a'), replica('b'), dark('c')],
+      "waits while a node's role is unknown",
+      [primary('a'), replica('b'), unreachable('c')],
       wanted,
       { kind: 'wait' },
     ],
-    ['its time is over', [primary('a'), replica('b'), dark('c')], {}, { kind: 'done', primary: 'a' }],
-    ['no candidate answers', [primary('a'), silent('b'), down('c')], wanted, { kind: 'done', primary: 'a' }],
-    ['a fence went no further', [primary('a', { guard }), replica('b')], {}, { kind: 'resume', node: 'a' }],
     [
-      'fenced',
-      [closed('a', { guard: unasked }), replica('b'), replica('c')],
+      'keeps the primary on timeout',
+      [primary('a'), replica('b'), unreachable('c')],
+      {},
+      { kind: 'done', primary: 'a' },
+    ],
+    [
+      'keeps the primary if no candidate responds',
+      [primary('a'), silent('b'), down('c')],
+      wanted,
+      { kind: 'done', primary: 'a' },
+    ],
+    [
+      'resumes the primary after an incomplete fence',
+      [primary('a', { guard }), replica('b')],
+      {},
+      { kind: 'resume', node: 'a' },
+    ],
+    [
+      'promotes after the fence',
+      [closed('a', { guard: noCandidate }), replica('b'), replica('c')],
       wanted,
       { kind: 'promote', node: 'b' },
     ],
     [
-      'fenced by the one who looks, who has asked nobody yet: nobody needs to be stopped',
+      'resumes the primary directly if this attempt requested no promotion',
       [closed('a'), replica('b', { position: at(90) }), replica('c', { position: at(90) })],
       { unasked: true },
       { kind: 'resume', node: 'a' },
     ],
     [
-      'fenced, and the first is behind for a moment',
-      [closed('a', { guard: unasked }), replica('b', { position: at(90) }), replica('c')],
+      'briefly waits for a lagging preferred candidate',
+      [closed('a', { guard: noCandidate }), replica('b', { position: at(90) }), replica('c')],
       { move, patient: true },
       { kind: 'wait' },
     ],
     [
-      'fenced, and the first is behind for longer',
-      [closed('a', { guard: unasked }), replica('b', { position: at(90) }), replica('c')],
+      'promotes the next candidate if the preferred one keeps lagging',
+      [closed('a', { guard: noCandidate }), replica('b', { position: at(90) }), replica('c')],
       wanted,
       { kind: 'promote', node: 'c' },
     ],
     [
-      'the first has died in the fence',
-      [closed('a', { guard: unasked }), down('b'), replica('c')],
+      'promotes the next candidate if the preferred one is down',
+      [closed('a', { guard: noCandidate }), down('b'), replica('c')],
       wanted,
       { kind: 'promote', node: 'c' },
     ],
     [
-      'nobody is left',
-      [closed('a', { guard: unasked }), down('b'), down('c')],
+      'resumes the primary if all candidates are down',
+      [closed('a', { guard: noCandidate }), down('b'), down('c')],
       wanted,
       { kind: 'resume', node: 'a' },
     ],
-    ['its time is over', [closed('a', { guard: unasked }), replica('b')], {}, { kind: 'resume', node: 'a' }],
-    ['its time is over, and one was asked', [closed('a'), replica('b')], {}, { kind: 'restrain', node: 'b' }],
     [
-      'another one would be promoted while the first may still be',
+      'resumes the primary on timeout',
+      [closed('a', { guard: noCandidate }), replica('b')],
+      {},
+      { kind: 'resume', node: 'a' },
+    ],
+    [
+      'stops a candidate with a pending promotion after the deadline',
+      [closed('a'), replica('b')],
+      {},
+      { kind: 'restrain', node: 'b' },
+    ],
+    [
+      'stops a candidate with a pending promotion before promoting another',
       [closed('a'), replica('b', { position: at(90) }), replica('c')],
       wanted,
       { kind: 'restrain', node: 'b' },
     ],
     [
-      'a promotion was cut short',
+      'restarts a candidate that crashed during promotion',
       [closed('a'), down('b', { latest: 2, startsAs: 'primary' }), replica('c')],
       {},
       { kind: 'revive', node: 'b' },
     ],
     [
-      'it is back, and its epoch has begun',
+      'completes a promotion whose epoch has started',
       [closed('a'), replica('b', { latest: 2, position: at(101) }), replica('c')],
       {},
       { kind: 'promote', node: 'b', begun: true },
     ],
     [
-      'it does not come back',
+      'gives up on a candidate that does not restart',
       [closed('a'), down('b', { latest: 2, startsAs: 'primary' }), replica('c')],
       { hopeless: true },
       { kind: 'restrain', node: 'b' },
     ],
     [
-      'promoted',
+      'rejoins the old primary after promotion',
       [closed('a'), primary('b', { epoch: 2 })],
       wanted,
       { kind: 'rejoin', node: 'a', upstream: 'b' },
     ],
     [
-      'one follows the former primary',
+      'repoints a replica that streams from the old primary',
       [replica('a', { upstream: 'b' }), primary('b', { epoch: 2 }), replica('c')],
       {},
       { kind: 'rejoin', node: 'c', upstream: 'b' },
     ],
     [
-      'another step brings a node back',
+      'ignores a node that another step restarts',
       [down('a', { ours: true }), primary('b')],
       { leave: ['a'] },
       { kind: 'done', primary: 'b' },
     ],
-    ['somebody else has stopped a replica', [primary('a'), down('b')], {}, { kind: 'done', primary: 'a' }],
+    ['ignores an externally stopped replica', [primary('a'), down('b')], {}, { kind: 'done', primary: 'a' }],
     [
-      'somebody else has stopped the primary',
+      'waits if the primary was stopped externally',
       [closed('a', { ours: false, guard: undefined }), replica('b')],
       {},
       { kind: 'wait', lost: 'a' },
     ],
-    ['a node may take writes', [closed('a'), dark('b'), replica('c')], wanted, { kind: 'wait' }],
-    ['two take writes', [primary('a'), primary('b')], wanted, { kind: 'split', primaries: ['a', 'b'] }],
-    ['two were the primary', [closed('a'), closed('b', { epoch: 2 })], {}, { kind: 'resume', node: 'b' }],
+    [
+      'does not promote while another node might accept writes',
+      [closed('a'), unreachable('b'), replica('c')],
+      wanted,
+      { kind: 'wait' },
+    ],
+    ['reports a split brain', [primary('a'), primary('b')], wanted, { kind: 'split', primaries: ['a', 'b'] }],
+    [
+      'resumes the stopped primary with the latest epoch',
+      [closed('a'), closed('b', { epoch: 2 })],
+      {},
+      { kind: 'resume', node: 'b' },
+    ],
   ];
   it.each(cases)('%s', (_what, nodes, rest, expected) => {
     expect(nextSwitchoverStep({ nodes, ...rest })).toMatchObject(expected);
   });
 });
 
-describe('R-SAGA-1: whether a run has left something in the middle', () => {
+describe('R-SAGA-1: detecting an interrupted switchover', () => {
   it.each<[string, NodeState[], boolean]>([
-    ['all is well', [primary('a'), replica('b')], false],
+    ['a healthy cluster', [primary('a'), replica('b')], false],
     [
-      'others have stopped a primary that the former one had followed',
+      'a new primary that was stopped externally after the old one rejoined',
       [
         { node: 'a', kind: 'replica', guard, position: at(200), upstream: 'b', latest: 2 },
         closed('b', { epoch: 2, ours: false, guard: undefined }),
@@ -173,29 +213,21 @@ describe('R-SAGA-1: whether a run has left something in the middle', () => {
       false,
     ],
     [
-      'others have started a fenced primary, which is a standby by its guard',
-      [{ node: 'a', kind: 'replica', guard: unasked, position: at(100), latest: 1 }, replica('b')],
+      'a fenced primary that was restarted externally as a standby',
+      [{ node: 'a', kind: 'replica', guard: noCandidate, position: at(100), latest: 1 }, replica('b')],
       true,
     ],
     [
-      'who was to take over is no node of the cluster file',
+      'a candidate that is missing from the cluster file',
       [closed('a', { guard: { ...guard, heir: 'z' } }), replica('b')],
       false,
     ],
-    ['nobody leads after a fence', [closed('a', { guard }), replica('b')], true],
+    ['no primary after a fence', [closed('a', { guard }), replica('b')], true],
     ['a replica was stopped by a run', [primary('a'), down('b', { ours: true })], true],
-    [
-      'others have stopped the primary',
-      [closed('a', { ours: false, guard: undefined }), replica('b')],
-      false,
-    ],
-    ['others have stopped a replica', [primary('a'), down('b')], false],
-    ['one may take writes still', [closed('a', { guard }), dark('b')], false],
-    [
-      'a replica follows another by choice',
-      [primary('a'), replica('b'), replica('c', { upstream: 'b' })],
-      false,
-    ],
+    ['an externally stopped primary', [closed('a', { ours: false, guard: undefined }), replica('b')], false],
+    ['an externally stopped replica', [primary('a'), down('b')], false],
+    ['a node that might still accept writes', [closed('a', { guard }), unreachable('b')], false],
+    ['a cascading replica', [primary('a'), replica('b'), replica('c', { upstream: 'b' })], false],
   ])('%s', (_, nodes, expected) => {
     expect(isCutOff(nodes)).toBe(expected);
   });

@@ -8,7 +8,7 @@ import { VersionSwitchSpec } from '../../../core/spec.js';
 import { known, type NodeView, type Observed } from '../../../core/view.js';
 import { dark, ids, leveledPlanInput, levelRules, sampleUpgrade, sampleView, sha256 } from './sample.js';
 
-/** A release that knows the former behaviour, one that knows both, one that knows the new one alone. */
+/** Release 1.0 supports only the old feature level, 1.1 supports both, and 1.2 only the new one. */
 const rules: VersionRules = {
   ...levelRules,
   levels: undefined,
@@ -16,7 +16,7 @@ const rules: VersionRules = {
   understands: { '1.0': ['1'], '1.1': ['1', '2'], '1.2': ['2'] },
 };
 
-type Seen = Omit<SwitchPlanInput, 'versionSwitch'>;
+type BaseInput = Omit<SwitchPlanInput, 'versionSwitch'>;
 
 interface Cluster {
   readonly version?: string;
@@ -27,8 +27,14 @@ interface Cluster {
   readonly active?: Observed<string>;
 }
 
-/** Three nodes whose feature level a command changes; the hosts have every version. */
-function seen({ version = '1.1.0', level = '1', lowers = true, changes = {}, ...more }: Cluster = {}): Seen {
+/** Returns plan input for three nodes whose feature level changes by command. Hosts have every version. */
+function baseInput({
+  version = '1.1.0',
+  level = '1',
+  lowers = true,
+  changes = {},
+  ...more
+}: Cluster = {}): BaseInput {
   const { understands = rules.understands?.[version.slice(0, 3)] ?? [] } = more;
   const view = sampleView(
     Object.fromEntries(
@@ -68,11 +74,11 @@ function seen({ version = '1.1.0', level = '1', lowers = true, changes = {}, ...
 const switchTo = (to: string, spec: Record<string, unknown> = {}): VersionSwitchSpec =>
   VersionSwitchSpec.parse({ name: `level-${to}`, cluster: 'orders', to, ...spec });
 const plan = (cluster: Cluster = {}, to = '2', spec = {}): Plan =>
-  planVersionSwitch({ ...seen(cluster), versionSwitch: switchTo(to, spec) });
+  planVersionSwitch({ ...baseInput(cluster), versionSwitch: switchTo(to, spec) });
 const refusals = ({ refusals: all }: Plan): (string | undefined)[][] => all.map((r) => [r.code, r.node]);
 
-describe('R-SWITCH-1: the plan of a version switch by command', () => {
-  it('is one step between the same beginning and end as every run', () => {
+describe('R-SWITCH-1: planning a version switch by command', () => {
+  it('has a single step between prepare and finish', () => {
     const made = plan({}, '2', { burnIn: '10m' });
     expect(made).toMatchObject({ kind: 'possible', levels: { from: '1', to: '2' }, refusals: [] });
     expect(made.steps.map((s) => [s.id, s.reversibility, s.approval])).toEqual([
@@ -97,19 +103,19 @@ describe('R-SWITCH-1: the plan of a version switch by command', () => {
     expect(text).toMatch(/Approvals: .*before switch/);
   });
 
-  it('R-SWITCH-3: says that it is the point of no return where the system has no way down', () => {
+  it('R-SWITCH-3: is the point of no return if the system cannot downgrade', () => {
     const made = plan({ lowers: false });
     expect([made.kind, made.pointOfNoReturn]).toEqual(['possible', 'switch']);
     expect(describePlan(made, undefined, { verbose: true })).toMatch(/cannot be rolled back to 1/);
   });
 
-  it('R-SAGA-3: an approval of the one plan is none of another', () => {
+  it('R-SAGA-3: gives different plans different hashes', () => {
     const hashes = [plan(), plan({ lowers: false }), plan({}, '2', { approval: false })].map((p) => p.hash);
     expect(new Set(hashes).size).toBe(3);
     expect(plan().hash).toBe(plan().hash);
   });
 
-  it('R-PLAN-3: is done when every node is on the feature level by its own word', () => {
+  it('R-PLAN-3: is done only if every node reports the target level', () => {
     expect(plan({ level: '2' }).kind).toBe('done');
     const one = plan({ level: '2', changes: { 'pg-3': { featureLevel: known('1') } } });
     expect(refusals(one)).toEqual([['LEVELS_DIFFER', undefined]]);
@@ -118,9 +124,9 @@ describe('R-SWITCH-1: the plan of a version switch by command', () => {
 
 describe('R-PLAN-2: a version switch is refused', () => {
   it.each([
-    ['a node does not understand it', { changes: { 'pg-2': { understands: known(['1']) } } }],
-    ['a node does not say what it understands', { changes: { 'pg-2': { understands: dark } } }],
-    ['a node says nothing of it at all', { changes: { 'pg-2': { understands: undefined } } }],
+    ['a node does not support the level', { changes: { 'pg-2': { understands: known(['1']) } } }],
+    ["a node's supported levels are unreadable", { changes: { 'pg-2': { understands: dark } } }],
+    ['a node does not report supported levels', { changes: { 'pg-2': { understands: undefined } } }],
   ] as const)('%s', (_, cluster) => {
     const made = plan(cluster);
     expect(refusals(made)).toEqual([['LEVEL_NOT_UNDERSTOOD', 'pg-2']]);
@@ -129,18 +135,18 @@ describe('R-PLAN-2: a version switch is refused', () => {
   });
 
   it.each([
-    ['a way down that is not there', { level: '2', lowers: false }, '1', 'LEVEL_DOWNGRADE'],
+    ['an unsupported downgrade', { level: '2', lowers: false }, '1', 'LEVEL_DOWNGRADE'],
     ['a feature level that is not known', { active: dark }, '2', 'FEATURE_LEVEL_UNKNOWN'],
-    ['one that cannot be compared', { level: 'IV3' }, '2', 'FEATURE_LEVEL_UNKNOWN'],
+    ['an unparsable feature level', { level: 'IV3' }, '2', 'FEATURE_LEVEL_UNKNOWN'],
     ['a node that is down', { changes: { 'pg-3': { reachable: known(false) } } }, '2', 'NODE_UNREACHABLE'],
     ['a replica that is behind', { changes: { 'pg-3': { inSync: known(false) } } }, '2', 'NOT_IN_SYNC'],
   ] as const)('%s', (_, cluster, to, code) => {
     expect(refusals(plan(cluster, to)).map(([c]) => c)).toEqual([code]);
   });
 
-  it('of a system that raises its feature level by itself, or has none: with what to use instead', () => {
-    const of = (change: Partial<Seen>): Plan =>
-      planVersionSwitch({ ...seen(), ...change, versionSwitch: switchTo('2') });
+  it('the system raises its feature level automatically or has none', () => {
+    const of = (change: Partial<BaseInput>): Plan =>
+      planVersionSwitch({ ...baseInput(), ...change, versionSwitch: switchTo('2') });
     const others = { switchover: 'transfer', probe: true, backup: true } as const;
     const byLast = of({
       rules: levelRules,
@@ -152,11 +158,11 @@ describe('R-PLAN-2: a version switch is refused', () => {
   });
 });
 
-describe('R-PLAN-2: a rolling upgrade must leave every node on the feature level of the cluster', () => {
-  const upgrade = (to: string, cluster: Cluster, change: Partial<Seen> = {}): Plan =>
-    planRollingUpgrade({ ...seen(cluster), ...change, upgrade: sampleUpgrade({ to }) });
+describe('R-PLAN-2: a rolling upgrade requires support for the active feature level', () => {
+  const upgrade = (to: string, cluster: Cluster, change: Partial<BaseInput> = {}): Plan =>
+    planRollingUpgrade({ ...baseInput(cluster), ...change, upgrade: sampleUpgrade({ to }) });
 
-  it('the target does not understand it', () => {
+  it('rejects a target version that does not support the level', () => {
     const made = upgrade('1.2.0', {});
     expect(refusals(made)).toEqual([['LEVEL_NOT_UNDERSTOOD', undefined]]);
     expect(made.refusals[0]?.message).toMatch(/level 1.*target version 1\.2\.0.*: 2\)/);
@@ -166,26 +172,26 @@ describe('R-PLAN-2: a rolling upgrade must leave every node on the feature level
     });
   });
 
-  it('nor does what a rollback would install', () => {
+  it('rejects a rollback version that does not support the level', () => {
     const made = upgrade('1.2.0', { level: '2', understands: ['1'] });
     expect(made.refusals.map((r) => r.message)).toEqual([/level 2.*rollback version 1\.1\.0.*: 1\)/]);
   });
 
-  it('nobody has said what the target understands; a release of a series that runs is known', () => {
+  it('rejects a target with undeclared support unless its series is already running', () => {
     const silent = { rules: { ...rules, understands: undefined } };
     expect(refusals(upgrade('1.2.0', { level: '2' }, silent))).toEqual([['LEVEL_NOT_UNDERSTOOD', undefined]]);
     expect(upgrade('1.1.1', {}, silent).kind).toBe('possible');
   });
 
-  it('each node is asked for it once more', () => {
+  it('checks the level again before each node', () => {
     const step = upgrade('1.2.0', { level: '2' }).steps.find((s) => s.id === 'replace/pg-2');
     expect(step?.gates).toContain('version-understands-level');
   });
 });
 
-describe('R-SWITCH-5: a release with both behaviours, the switch, a release without the former one', () => {
+describe('R-SWITCH-5: an expand, switch and contract pipeline', () => {
   const of = (cluster: Cluster): SeenStage[] => {
-    const found = seen(cluster);
+    const found = baseInput(cluster);
     return [
       { upgrade: sampleUpgrade({ name: 'expand', to: '1.1.0' }), seen: found },
       { versionSwitch: switchTo('2'), seen: found },
@@ -193,7 +199,7 @@ describe('R-SWITCH-5: a release with both behaviours, the switch, a release with
     ];
   };
 
-  it('is planned as a whole from the first look', () => {
+  it('is planned in full from one observation', () => {
     const made = planPipeline(of({ version: '1.0.0' }), sha256);
     expect(made.stages.flatMap((s) => s.plan.refusals)).toEqual([]);
     expect(made).toMatchObject({ kind: 'possible', pointOfNoReturn: undefined });
@@ -202,7 +208,7 @@ describe('R-SWITCH-5: a release with both behaviours, the switch, a release with
     expect(final.pointOfNoReturn).toEqual({ stage: 'level-2', step: 'switch' });
   });
 
-  it('without the switch, or in another order, it is refused', () => {
+  it('is refused if the switch is missing or comes first', () => {
     const [expand, change, contract] = of({ version: '1.0.0' });
     if (!expand || !change || !contract) throw new Error('three stages');
     const codes = (stages: SeenStage[]): string[][] =>

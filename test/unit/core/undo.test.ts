@@ -26,20 +26,20 @@ const switchover = {
   result: 'done',
 } as const;
 
-describe('R-SAGA-6: what can still be undone', () => {
-  it('nothing, while nothing has changed', () => {
+describe('R-SAGA-6: the rollback preview', () => {
+  it('is empty before any change', () => {
     const state = { nodes: [node('pg-1'), node('pg-2', { status: 'draining' })], switchovers: [], plan };
     expect(undoOutlook(state)).toEqual({ steps: [] });
   });
 
-  it('replicas: a restart each', () => {
+  it('lists each changed replica', () => {
     const nodes = [node('pg-1'), node('pg-2', done), node('pg-3', { status: 'upgrading' })];
     expect(undoOutlook({ nodes, switchovers: [], plan })).toEqual({
       steps: [/pg-2 .*17\.5/, /pg-3 .*17\.5/],
     });
   });
 
-  it('after the switchover: one more, with what the last one took', () => {
+  it('includes a failback with the duration of the last switchover', () => {
     const nodes = [
       node('pg-1', { ...done, roleAfter: 'replica' }),
       node('pg-2', { ...done, roleAfter: 'primary' }),
@@ -73,7 +73,7 @@ describe('R-SAGA-6: what can still be undone', () => {
       expect(undoOutlook({ nodes, switchovers: [], plan: leveled }).steps).toEqual([/pg-2 .*3\.5\.9/]);
     });
 
-    it('is not spoken of where the versions bring one feature level', () => {
+    it('is omitted if both versions have the same level', () => {
       const same = { ...plan, levels: { from: '3.6', to: '3.6' } };
       const nodes = [node('pg-2', { ...there, from: '3.6.0' })];
       expect(undoOutlook({ nodes, switchovers: [], plan: same }).steps).toEqual([/pg-2 .*3\.6\.0/]);
@@ -90,7 +90,7 @@ describe('R-SAGA-6: what can still be undone', () => {
     expect(describeUndo(rolling({ nodes }))).toMatch(/point of no return: none$/);
   });
 
-  it('says nothing of a run that is over or rolls back already', () => {
+  it('is absent if the run has finished or is already rolling back', () => {
     const nodes = [node('pg-2', done)];
     expect(describeUndo(rolling({ nodes, direction: 'back' }))).toBeUndefined();
     expect(describeUndo(over(rolling({ nodes }), 'completed'))).toBeUndefined();

@@ -11,7 +11,7 @@ import { sampleRules } from './sample.js';
 
 const source = 'https://example.org/rules';
 
-/** Two components name a series, and one series may be taken at a time. */
+/** Rules in which a series is major.minor and upgrades cannot skip a series. */
 const stepwise: VersionRules = {
   seriesDepth: 2,
   step: 'adjacent-series',
@@ -40,7 +40,7 @@ const stepwise: VersionRules = {
   ],
 };
 
-describe('R-PLAN-2: versions are compared by number', () => {
+describe('R-PLAN-2: versions are compared numerically', () => {
   it.each([
     ['17.5', '17.10', -1],
     ['17.10', '17.5', 1],
@@ -59,13 +59,13 @@ describe('R-PLAN-2: versions are compared by number', () => {
     ['17.', '17'],
     ['17.x', '17.1'],
     ['17', '-1'],
-  ])('nothing holds between %j and %j', (a, b) => {
+  ])('%j and %j are not comparable', (a, b) => {
     const order = compareVersions(a, b);
     expect([order < 0, order === 0, order > 0]).toEqual([false, false, false]);
   });
 });
 
-describe('R-PLAN-2: the way from one version to another is data', () => {
+describe('R-PLAN-2: version rules determine the upgrade path', () => {
   it.each([
     { from: '17.5', to: '17.5', kind: 'same' },
     { from: '17.5', to: '17.5.0', kind: 'same' },
@@ -81,7 +81,7 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
     expect(versionPath(from, to, sampleRules)).toMatchObject(code ? { kind, code } : { kind });
   });
 
-  it('a series is told from a release', () => {
+  it('rejects a series in place of a full version', () => {
     expect(versionPath('17.5', '17', sampleRules)).toMatchObject({ kind: 'refused', remedy: /as 17\.5/ });
   });
 
@@ -89,7 +89,7 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
     ['17.10', '17.5', 'direct'],
     ['18.4', '17.10', 'refused'],
     ['17.5', '17.10', 'direct'],
-  ])('where a downgrade is wanted: %s → %s is %s', (from, to, kind) => {
+  ])('with a requested downgrade: %s → %s is %s', (from, to, kind) => {
     expect(versionPath(from, to, sampleRules, { wantsDowngrade: true })).toMatchObject({ kind });
   });
 
@@ -119,7 +119,7 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
     expect(versionPath(from, to, stepwise)).toMatchObject(expected);
   });
 
-  it('a waypoint that is itself bad is not proposed', () => {
+  it('does not propose a known-bad intermediate version', () => {
     const rules: VersionRules = {
       ...stepwise,
       rows: [
@@ -138,7 +138,7 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
     expect(versionPath(from, to, sampleRules, { allowDowngrade: true })).toMatchObject({ kind });
   });
 
-  it('allowing a downgrade allows nothing upwards', () => {
+  it('allowDowngrade does not permit an upgrade to a known-bad version', () => {
     expect(versionPath('17.0', '17.1', sampleRules, { allowDowngrade: true })).toMatchObject({
       code: 'VERSION_KNOWN_BAD',
     });
@@ -159,14 +159,14 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
       expected: { kind: 'refused', code: 'VERSION_KNOWN_BAD', source },
     },
     { from: '3.7.0', to: '3.5.26', rules: downgrade, expected: { kind: 'refused', code: 'TOO_FAR' } },
-    // Within a series there is no feature level to lower, and nothing that a command would change.
+    // Within a series, there is no feature level to lower.
     {
       from: '3.6.7',
       to: '3.6.6',
       rules: downgrade,
       expected: { kind: 'refused', code: 'VERSION_DOWNGRADE' },
     },
-    // The version that runs must know the way itself.
+    // The running version must itself support downgrades.
     {
       from: '3.5.26',
       to: '3.4.9',
@@ -185,11 +185,11 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
       rules: { ...stepwise, levels: { lowered: 'by-command', lowerFrom: '3.6.2', source } } as const,
       expected: { kind: 'refused', code: 'VERSION_DOWNGRADE' },
     },
-  ])('R-SWITCH-3: down by a downgrade of the feature level: $from → $to', ({ from, to, rules, expected }) => {
+  ])('R-SWITCH-3: feature level downgrade: $from → $to', ({ from, to, rules, expected }) => {
     expect(versionPath(from, to, rules)).toMatchObject(expected);
   });
 
-  it('R-SWITCH-3: rolling back may return to a bad version even where the feature level is downgraded', () => {
+  it('R-SWITCH-3: a rollback across feature levels may return to a known-bad version', () => {
     expect(versionPath('3.6.1', '3.5.2', downgrade, { allowDowngrade: true })).toEqual({ kind: 'direct' });
   });
 
@@ -201,13 +201,13 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
     ['3.7.0', '3.6', false, true],
     [undefined, '3.6', false, true],
     ['main', '3.6', false, true],
-  ])('R-SWITCH-3: %s of feature level %s: of it %s, later %s', (version, level, of, later) => {
+  ])('R-SWITCH-3: version %s and feature level %s: same series %s, newer %s', (version, level, of, later) => {
     if (version !== undefined) expect(isOfSeries(version, level)).toBe(of);
-    // What is not known may be later.
+    // An unknown version counts as newer.
     expect(runsLater(version, level)).toBe(later);
   });
 
-  it('every refusal says why, what to do and who says so', () => {
+  it('gives a reason, remedy and source for every rejected path', () => {
     for (const [from, to] of [
       ['17.5', '18.0'],
       ['17.0', '17.1'],
@@ -220,7 +220,7 @@ describe('R-PLAN-2: the way from one version to another is data', () => {
     }
   });
 
-  it('finds the row of a bad version, bounds included', () => {
+  it('matches known-bad ranges inclusively', () => {
     expect(['3.6.2', '3.6.3', '3.6.4', '3.6.5', '3.6.6'].map((v) => knownBad(v, stepwise)?.reason)).toEqual([
       undefined,
       'leaks',

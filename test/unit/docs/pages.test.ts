@@ -34,7 +34,7 @@ const sources = sourceDirectories
   .map(read)
   .join('\n');
 
-/** As GitHub makes them of headings. */
+/** Returns the anchors that GitHub generates for the headings in `text`. */
 const anchorsOf = (text: string): string[] =>
   [...text.replace(/```[^]*?```/g, '').matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
     heading
@@ -43,7 +43,7 @@ const anchorsOf = (text: string): string[] =>
       .replace(/\s/g, '-'),
   );
 
-const isThere = (page: string, link: string): boolean => {
+const linkExists = (page: string, link: string): boolean => {
   const [path = '', anchor] = link.split('#');
   const file = path === '' ? page : relative(root, resolve(root, dirname(page), path));
   if (statSync(join(root, file), { throwIfNoEntry: false }) === undefined) return false;
@@ -57,14 +57,14 @@ const isThere = (page: string, link: string): boolean => {
 describe('the docs', () => {
   it.each(texts)('%s has no dead link', (page) => {
     const links = [...read(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, link = '']) => link);
-    expect(links.filter((link) => !isThere(page, link))).toEqual([]);
+    expect(links.filter((link) => !linkExists(page, link))).toEqual([]);
   });
 
   it.each([...releases, 'HEAD'])('every link in the messages of %s resolves', (commit) => {
     const pattern = 'docs/[a-z/-]+\\.md(#[a-z0-9-]+)?';
     const args = ['grep', '-hoE', pattern, commit, '--', ':!*.md', ':!test', ':!lab'];
     const links = execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim().split('\n');
-    expect(links.filter((link) => !isThere('README.md', link))).toEqual([]);
+    expect(links.filter((link) => !linkExists('README.md', link))).toEqual([]);
   });
 
   it('the table of contents lists every page', () => {
@@ -84,7 +84,7 @@ describe('the docs', () => {
     },
   );
 
-  it('each rule has a test, and each number in a test is a rule', () => {
+  it('each rule has a test, and each rule number in a test exists', () => {
     const numbers = (text: string) => new Set(text.match(/\bR-[A-Z]+-\d+/g));
     const named = numbers(below('test', /\.ts$/).map(read).join('\n'));
     const headings = (read('test/RULES.md').match(/^### .*$/gm) ?? []).join('\n');
@@ -92,28 +92,28 @@ describe('the docs', () => {
   });
 });
 
-describe('every code of a refusal or an error', () => {
-  /** Words in capitals that are no codes. */
+describe('the error code catalog', () => {
+  /** Uppercase identifiers that are not error codes. */
   const others =
     /^(?:TEMPORAL_(?!UNREACHABLE)|(?:ROLLGATE|ETCD|SSL|LC|LD|UND_ERR|PATRONI_RESTAPI|PG_CONNINFO)_)|^(?:ALLOW_DUPLICATE|CONTINUED_AS_NEW|EAI_AGAIN|IDENTIFY_SYSTEM|SQL_ASCII|BUILTIN_LOCALE|ICU_LOCALE|PGCONNECT_TIMEOUT|HOST_ADDRESS|NOT_FOUND|TIMED_OUT|WORKER_SHUTDOWN|PATRONI_CONFIGURATION)$/;
-  /** Made of parts, or no refusal but a note. */
+  /** Codes that are built at run time or appear only in plan notes. */
   const composed = ['ALARM_CORRUPT', 'ALARM_NOSPACE', 'UNKNOWN_ACCEPT'];
 
-  it('is explained, and nothing else', () => {
+  it('lists exactly the codes that the source uses', () => {
     const quoted = [...sources.matchAll(/'([A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+)'/g)].map(([, code = '']) => code);
     const found = [...new Set([...quoted, ...composed, 'INTERNAL', 'STUCK', 'USAGE'])];
     expect(found.filter((code) => !others.test(code)).sort()).toEqual(Object.keys(codes).sort());
   });
 
-  it('is explained with the name by which it may be accepted', () => {
+  it('includes every --accept name', () => {
     const offered = [...sources.matchAll(/acceptAs: '([a-z-]+)'/g)].map(([, name = '']) => name);
     const explained = Object.values(codes).flatMap(({ accept }) => accept ?? []);
     expect(offered.length).toBeGreaterThan(20);
     expect(offered.filter((name) => !explained.includes(name))).toEqual([]);
   });
 
-  it('leads to a place that is there', () => {
+  it('has no dead links', () => {
     const places = Object.values(codes).flatMap(({ see }) => see ?? []);
-    expect(places.filter((place) => !isThere('README.md', place))).toEqual([]);
+    expect(places.filter((place) => !linkExists('README.md', place))).toEqual([]);
   });
 });

@@ -19,7 +19,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-test('R-SAFE-3: a copy has the digest of the original, whatever its times and owners', async () => {
+test('R-SAFE-3: a copy has the same digest regardless of timestamps and owners', async () => {
   const before = await digestDirectory(artifact);
   expect(before).toMatch(/^[0-9a-f]{64}$/);
   const copy = join(directory, 'copy');
@@ -34,8 +34,8 @@ const changes: Record<string, () => Promise<unknown>> = {
   'the content of a file': () => writeFile(join(artifact, 'bin', 'notes'), 'texT'),
   'the executable bit': () => chmod(join(artifact, 'bin', 'notes'), 0o755),
   'the name of a file': () => rename(join(artifact, 'bin', 'notes'), join(artifact, 'bin', 'motes')),
-  'an empty directory more': () => mkdir(join(artifact, 'empty')),
-  'an empty file more': () => writeFile(join(artifact, 'bin', 'more'), ''),
+  'an added empty directory': () => mkdir(join(artifact, 'empty')),
+  'an added empty file': () => writeFile(join(artifact, 'bin', 'more'), ''),
   'a file less': () => rm(join(artifact, 'bin', 'notes')),
   'the target of a link': async () => {
     await rm(join(artifact, 'bin', 'alias'));
@@ -46,25 +46,25 @@ const changes: Record<string, () => Promise<unknown>> = {
     await writeFile(join(artifact, 'bin', 'alias'), 'server');
   },
 };
-test.each(Object.keys(changes))('R-SAFE-3: the digest tells %s', async (name) => {
+test.each(Object.keys(changes))('R-SAFE-3: the digest reflects %s', async (name) => {
   const before = await digestDirectory(artifact);
   await changes[name]?.();
   expect(await digestDirectory(artifact)).not.toBe(before);
 });
 
-test('R-SAFE-3: a file that a link leads out to counts as well, because it is executed too', async () => {
+test('R-SAFE-3: the digest covers external files reached through a symlink', async () => {
   await symlink('../../outside', join(artifact, 'bin', 'library'));
   const before = await digestDirectory(artifact);
   await writeFile(join(directory, 'outside'), 'another library');
   expect(await digestDirectory(artifact)).not.toBe(before);
 });
 
-test('a link that leads nowhere counts by its target', async () => {
+test('a dangling symlink is hashed by its target path', async () => {
   await symlink('nowhere', join(artifact, 'bin', 'broken'));
   expect(await digestDirectory(artifact)).toMatch(/^[0-9a-f]{64}$/);
 });
 
-test('what cannot be digested is refused, not left out', async () => {
+test('unsupported entries cause an error instead of being skipped', async () => {
   await symlink('../..', join(artifact, 'bin', 'up'));
   await expect(digestDirectory(artifact)).rejects.toThrow('outside the installation directory');
   await rm(join(artifact, 'bin', 'up'));
@@ -73,7 +73,7 @@ test('what cannot be digested is refused, not left out', async () => {
   await expect(digestDirectory(join(directory, 'absent'))).rejects.toThrow('ENOENT');
 });
 
-test('R-SAFE-3: a kept digest is computed again after any change, also one that hides its time and size', async () => {
+test('R-SAFE-3: any change invalidates a cached digest, even with the same mtime and size', async () => {
   const digest = createKeptDigest();
   let read = 0;
   const kept = (): Promise<string> => digest(artifact, () => read++);

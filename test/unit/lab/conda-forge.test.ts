@@ -26,13 +26,13 @@ const install = () => {
   );
 };
 
-test('a micromamba that is not the release is not run, nor kept', async () => {
+test('discards a micromamba download with the wrong checksum', async () => {
   vi.stubGlobal('fetch', () => Promise.resolve(new Response('#!/bin/sh\nexit 0\n')));
   await expect(install()).rejects.toThrow(/has the SHA-256 [0-9a-f]{64}, not [0-9a-f]{64}$/);
   expect(await readdir(directory)).toEqual([]);
 });
 
-test('where no micromamba can be had, the error says how to install one', async () => {
+test('explains how to install micromamba if the download fails', async () => {
   vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')));
   await expect(install()).rejects.toThrow(
     /is not on the PATH, and https.* \(fetch failed\)\. Install it: http/,

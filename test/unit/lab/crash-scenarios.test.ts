@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { changingActivities, changingMigrationActivities } from '../../../core/index.js';
 import { crashScenarios } from '../../../lab/scenario/crash/index.js';
 
-it('R-SAGA-1: every changing activity is in a scenario of lost replies and of kills', () => {
-  // Both suites run every scenario: those of test/runs lose replies, those of test/full kill workers.
+it('R-SAGA-1: a crash scenario covers every mutating activity', () => {
+  // Each scenario runs twice: test/runs drops replies, and test/full kills workers.
   const disturbed = new Set(Object.values(crashScenarios).flatMap((s) => s.activities));
   const all = [...changingActivities, ...changingMigrationActivities];
   expect(all.filter((activity) => !disturbed.has(activity))).toEqual([]);

@@ -7,7 +7,7 @@ const pairs = (on: string, seed: number, count: number): string[][] =>
   pairsOf(grounds[on]?.changes ?? [], seed, count).map((pair) => namesOf(pair.changes));
 
 it.each(Object.entries(grounds))(
-  '%s: the same seed makes the same pairs, and each change has its turn',
+  '%s: pairs are deterministic for a seed and cover every change',
   (on, ground) => {
     const all = namesOf(ground.changes);
     expect(new Set(all).size).toBe(all.length);
@@ -21,7 +21,7 @@ it.each(Object.entries(grounds))(
   },
 );
 
-it('two changes of the same thing do not meet', () => {
+it('never pairs conflicting changes', () => {
   const change = (name: string, ...of: string[]): Change => ({ name, of, expects: 'possible' });
   const all = [change('a', 'x'), change('b', 'x', 'y'), change('c', 'y'), change('d')];
   const made = pairsOf(all, 1, 50).map((pair) => namesOf(pair.changes).sort().join(''));

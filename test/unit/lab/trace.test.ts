@@ -19,14 +19,14 @@ const rows = rowsOf(
   { from: 1000, to: 1070 },
 );
 
-it('gives the same request one row, cut to what is shown', () => {
+it('groups identical requests in one row, clipped to the time range', () => {
   expect(rows.map(({ label, parts }) => [label, ...parts.map(({ from, to }) => `${from}-${to}`)])).toEqual([
     ['pg-1 a < b', '0-10', '60-70'],
     ['pg-1 other', '20-29'],
   ]);
 });
 
-it('draws to scale, and a statement stays text', () => {
+it('draws to scale and escapes statements', () => {
   expect(asText(rows, 70)).toMatch(/^pg-1 other +│ {20}█{10} {40}│ 9 ms$/m);
   expect(asPicture('title', rows, 70)).toContain('>pg-1 a &#60; b</text>');
 });

@@ -15,11 +15,11 @@ function moduleWith(name: string, text: string): string {
 
 const codec = '{ encode: async (p) => p, decode: async (p) => p }';
 
-describe('R-SAFE-1: the module with the codec', () => {
+describe('R-SAFE-1: loading a payload codec module', () => {
   it.each([
     ['a PayloadCodec', `export default ${codec}`, 1],
     ['a DataConverter', `export default { payloadCodecs: [${codec}, ${codec}] }`, 2],
-  ])('exports %s', async (name, text, count) => {
+  ])('accepts %s', async (name, text, count) => {
     expect(await loadCodec(moduleWith(name, text))).toHaveLength(count);
   });
 

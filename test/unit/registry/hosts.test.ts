@@ -9,7 +9,7 @@ const cluster = (routing: Record<string, unknown>) =>
   ClusterSpec.parse({ name: 'c', system: 's', nodes: [node({ directory: '/n' })], routing });
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
 
-test('R-SPEC-2: an unknown kind of host or routing is refused with the kinds that exist', () => {
+test('R-SPEC-2: rejects an unknown host or routing kind and lists the valid ones', () => {
   expect(() => createHosts()(node({ kind: 'cloud' }))).toThrow(
     expect.objectContaining({
       code: 'SPEC_INVALID',
@@ -28,20 +28,20 @@ test('R-SPEC-2: an unknown kind of host or routing is refused with the kinds tha
 test.each([
   ['a relative directory', { directory: 'node' }, /"directory".*absolute path/],
   ['the root directory', { directory: '/srv/pg', dataDir: '//' }, /"dataDir".*absolute path/],
-  ['a way up', { directory: '/srv/../etc' }, /"directory".*absolute path/],
+  ['a ".." path segment', { directory: '/srv/../etc' }, /"directory".*absolute path/],
   ['a NUL', { directory: '/srv/pg\0' }, /"directory".*absolute path/],
   ['no directory', {}, 'directory'],
   ['an unknown key', { directory: '/n', colour: 'red' }, 'colour'],
   ['a user name that reads as an option', { directory: '/n', runAs: '-u' }, /"runAs".*user name/],
-])('R-SPEC-2: host settings with %s are refused by name', (_what, host, said) => {
+])('R-SPEC-2: rejects host settings with %s and names the key', (_what, host, said) => {
   expect(() => createHosts()(node(host))).toThrow(said);
 });
 
-test('R-SPEC-2: an unknown key of routing is refused by name', () => {
+test('R-SPEC-2: rejects an unknown routing key and names it', () => {
   expect(() => createRouters()(cluster({ kind: 'none', drain: true }))).toThrow('drain');
 });
 
-test('without routing nobody takes a node out of client traffic, and the state says so', async () => {
+test('reports a node as not-managed if no routing is configured', async () => {
   const spec = cluster({ kind: 'none' });
   const [first] = spec.nodes;
   if (!first) throw new Error('no node');

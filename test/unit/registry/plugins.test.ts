@@ -19,7 +19,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }));
 
 let count = 0;
-/** A module with this text; returns its path. */
+/** Writes `text` to a new module and returns its path. */
 function moduleOf(text: string): string {
   const file = join(directory, `plugin-${count++}.mjs`);
   writeFileSync(file, `import { z } from 'zod';\n${text}`);
@@ -53,9 +53,9 @@ const problemsOf = async (text: string, files: readonly string[]) => {
 };
 
 describe('a plugin', () => {
-  it('brings a system, a host and a router, and what files say of them is checked by its own schemas', async () => {
+  it('provides a system, host and router, and validates their settings with its schemas', async () => {
     const file = moduleOf(toy);
-    // Named twice, and once by its URL: one module.
+    // Duplicate paths and a file URL load the module only once.
     const files = [file, file, pathToFileURL(file).href];
     const spec = (await read(cluster('red'), files)).clusters.get('toys');
     expect(spec).toMatchObject({ system: 'toy', settings: { colour: 'red' }, routing: { kind: 'bell' } });
@@ -92,7 +92,7 @@ describe('a plugin', () => {
     expect(printed).toMatchObject({ code: 0, stdout: `${schema}\n` });
   });
 
-  it('that is not given is asked for, by the client and by the worker', async () => {
+  it('is suggested by the client and worker if a kind is unknown', async () => {
     const remedy = expect.stringMatching(/--plugin/) as string;
     expect(await problemsOf(cluster('red'), [])).toEqual([
       expect.objectContaining({ line: 6, path: 'spec.system', remedy }),
@@ -113,50 +113,46 @@ describe('a plugin', () => {
 
   it.each([
     ['throws when it is loaded', 'throw new Error("no licence")', ': no licence'],
-    ['imports what is not there', 'import "no-such-package"', "Cannot find package 'no-such-package'"],
+    ['imports a missing package', 'import "no-such-package"', "Cannot find package 'no-such-package'"],
     ['exports nothing', 'export const plugin = {}', 'no default export'],
     ['exports no plugin', 'export default () => ({})', 'not a valid plugin: the default export: '],
-    ['does not say its protocol', 'export default { systems: {} }', 'not a valid plugin: protocol: '],
+    ['declares no protocol', 'export default { systems: {} }', 'not a valid plugin: protocol: '],
     [
-      'is of a later protocol',
+      'uses a newer protocol',
       'export default { protocol: 2 }',
       'protocol 2, but this rollgate release requires protocol 1',
     ],
+    ['has an unknown key', 'export default { protocol: 1, routes: {} }', 'Unrecognized key: "routes"'],
     [
-      'has a part that there is not',
-      'export default { protocol: 1, routes: {} }',
-      'Unrecognized key: "routes"',
-    ],
-    [
-      'has settings of another kind',
+      'has an invalid settings schema',
       toy.replace(/z.strictObject\(\{ colour.*?\}\)/, '{}'),
       'systems.toy.settings: must be a Zod 4 schema',
     ],
-    ['makes nothing', toy.replace("() => ({ name: 'toy' })", '{}'), 'systems.toy.create: must be a function'],
+    [
+      'has no create function',
+      toy.replace("() => ({ name: 'toy' })", '{}'),
+      'systems.toy.create: must be a function',
+    ],
     [
       'has a router without its kind',
       toy.replace("z.literal('bell')", 'z.string()'),
       "routers.bell.settings: must be an object schema with kind: z.literal('bell')",
     ],
+    ['has an invalid name', toy.replace('toy:', '"My Toy":'), 'systems.My Toy: must be a valid system name'],
+    ['redefines a built-in system', toy.replace('toy:', 'etcd:'), 'defines systems.etcd'],
     [
-      'has a name that is none',
-      toy.replace('toy:', '"My Toy":'),
-      'systems.My Toy: must be a valid system name',
-    ],
-    ['takes the name of a system', toy.replace('toy:', 'etcd:'), 'defines systems.etcd'],
-    [
-      'takes the name of a host',
+      'redefines a built-in host',
       toy.replace('shed:', 'local:').replace("'shed'", "'local'"),
       'defines hosts.local',
     ],
-  ])('that %s is refused with what was seen and what to do', async (_, text, said) => {
+  ])('that %s is rejected with a reason and a remedy', async (_, text, said) => {
     const error: unknown = await loadPlugins([moduleOf(text)]).catch((e: unknown) => e);
     expect(error).toMatchObject({ code: 'PLUGIN_REFUSED', exitCode: 2, retryable: false });
     expect((error as RollgateError).message).toContain(said);
     expect((error as RollgateError).remedy).toMatch(/^[A-Z].+\.$/);
   });
 
-  it('takes no name of another one; then no worker starts, and no file is read', async () => {
+  it('that conflicts with another plugin fails before a worker starts or a file is read', async () => {
     const files = [moduleOf(toy), moduleOf(toy)];
     const environment = process.env['ROLLGATE_PLUGINS'];
     process.env['ROLLGATE_PLUGINS'] = files.join(',');
@@ -173,7 +169,7 @@ describe('a plugin', () => {
   });
 });
 
-it('an error of another copy of rollgate, as a plugin may have it, is one of ours', () => {
+it("instanceof recognizes a RollgateError from a plugin's own copy of rollgate", () => {
   class Copy extends Error {
     override readonly name = 'RollgateError';
     readonly code = 'NOT_PRIMARY';

@@ -26,10 +26,10 @@ describe('R-SPEC-3: references are resolved', () => {
   });
 
   test.each([
-    ['one final newline is left out', 'canary-2\n', 'canary-2'],
-    ['as is one of Windows', 'canary-2\r\n', 'canary-2'],
-    ['but only one', 'canary-2\n\n', 'canary-2\n'],
-    ['and no other blank', ' canary-2 ', ' canary-2 '],
+    ['strips a trailing newline', 'canary-2\n', 'canary-2'],
+    ['strips a trailing CRLF', 'canary-2\r\n', 'canary-2'],
+    ['strips only one newline', 'canary-2\n\n', 'canary-2\n'],
+    ['keeps other whitespace', ' canary-2 ', ' canary-2 '],
   ])('from a file: %s', async (_, content, value) => {
     const path = join(directory, 'pw');
     await writeFile(path, content);
@@ -47,11 +47,11 @@ describe('R-SPEC-3: references are resolved', () => {
   });
 });
 
-describe('R-SPEC-3: what cannot be resolved names the reference and the remedy, never a value', () => {
+describe('R-SPEC-3: resolution errors include the reference and a remedy, but no value', () => {
   test.each([
     ['a variable that is not set', 'env:ABSENT', 'not set'],
-    ['one that is empty', 'env:EMPTY', 'empty'],
-    ['a name that every object has', 'env:toString', 'not set'],
+    ['an empty variable', 'env:EMPTY', 'empty'],
+    ['an inherited property name', 'env:toString', 'not set'],
   ])('%s', async (_, ref, seen) => {
     const env = { EMPTY: '', OTHER: 'canary-3' };
     const error = await failureOf(createSecretResolver(env).resolve(ref));
@@ -79,7 +79,7 @@ describe('R-SPEC-3: what cannot be resolved names the reference and the remedy, 
     }
   });
 
-  test('a secret given in place of a reference is not repeated', async () => {
+  test('a literal secret is not echoed', async () => {
     const error = await failureOf(createSecretResolver({}).resolve('canary-4'));
     expect(error.code).toBe('SECRET_UNRESOLVED');
     expect(JSON.stringify([error.message, error.remedy, error.stack])).not.toContain('canary-4');
@@ -89,7 +89,7 @@ describe('R-SPEC-3: what cannot be resolved names the reference and the remedy, 
 describe('R-SPEC-3: redact', () => {
   const value = 'p@ss"w\\ö rd/+$1';
 
-  test('takes out the value as it is, in URLs and in JSON', async () => {
+  test('redacts plain, URL-encoded and JSON-encoded values', async () => {
     const secrets = createSecretResolver({ PW: value });
     await secrets.resolve('env:PW');
     const texts = [
@@ -109,14 +109,14 @@ describe('R-SPEC-3: redact', () => {
     }
   });
 
-  test('leaves text alone while nothing is resolved, and for values below four characters', async () => {
+  test('ignores unresolved secrets and values shorter than four characters', async () => {
     const secrets = createSecretResolver({ SHORT: 'abc' });
     expect(secrets.redact('abc and more')).toBe('abc and more');
     await secrets.resolve('env:SHORT');
     expect(secrets.redact('abc and more')).toBe('abc and more');
   });
 
-  test('one secret that is part of another leaves no rest of the longer one', async () => {
+  test('fully redacts a secret that contains another', async () => {
     const secrets = createSecretResolver({ A: 'canary', B: 'canary-and-more' });
     await secrets.resolve('env:A');
     await secrets.resolve('env:B');

@@ -20,7 +20,7 @@ const cluster = ClusterSpec.parse({
   nodes: [{ id: 'n1', address: 'db-1:5432', host: { kind: 'installed' } }],
 });
 
-test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late, and holds nobody', async () => {
+test('R-ROUTE-2: a stalled worker does not pause clients after the watchdog has fired', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-late-'));
   const said = (): Promise<string> => readFile(join(directory, 'said'), 'utf8').catch(() => '');
   const program = join(directory, 'lb');
@@ -35,7 +35,7 @@ test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late
   });
   const run = createScripts()({ kind: 'local' }).asLogin();
   const thawed: RunScript = async (script, args, ...more) => {
-    // The machine has let everybody go meanwhile, and nobody is left to do it again.
+    // The watchdog has already resumed the clients, so nothing would end a new pause.
     if (args.includes('hold')) await until('it is done', async () => (await said()) === 'release\n');
     return run(script, args, ...more);
   };
@@ -50,7 +50,7 @@ test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late
   }
 });
 
-test('R-ROUTE-2: clients are held by the program of the user, and let go by another one', async () => {
+test('R-ROUTE-2: pauses and resumes clients with the configured commands', async () => {
   const desk = createDesk();
   try {
     desk.stand('lb');
@@ -65,7 +65,7 @@ test('R-ROUTE-2: clients are held by the program of the user, and let go by anot
   }
 });
 
-test('R-PLAN-5: a plan looks for the programs of the user, and has one of them say whether the others would work', async () => {
+test('R-PLAN-5: verifies that the commands are executable and runs the check command', async () => {
   const desk = createDesk();
   try {
     desk.stand('lb', 'case $1 in state) echo routed ;; check) echo "no rights for $2" >&2; exit 1 ;; esac');

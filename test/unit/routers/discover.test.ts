@@ -26,7 +26,7 @@ afterEach(async () => {
   desk.remove();
 });
 
-/** A process that is called like a router, and was started with this file. */
+/** Starts an idle process with a router's executable name and the given arguments. */
 async function runs(program: string, ...args: string[]): Promise<void> {
   const file = resolve(desk.directory, program);
   if (!existsSync(file)) symlinkSync('/bin/sh', file);
@@ -37,28 +37,28 @@ async function runs(program: string, ...args: string[]): Promise<void> {
   });
   await once(child.stdout, 'data');
 }
-const beside = (databases: string) => desk.write('pgbouncer.ini', `[databases]\n${databases}\n`);
+const writeConfig = (databases: string) => desk.write('pgbouncer.ini', `[databases]\n${databases}\n`);
 const found = async () => (await routersBeside(desk.machine, 'db-1', ctx)).map(({ router }) => router);
 
-test('R-HOST-2: a PgBouncer beside a node is found, with the entries that lead there', async () => {
-  const file = beside(
+test('R-HOST-2: discovers a colocated PgBouncer and its database entries', async () => {
+  const file = writeConfig(
     'orders = host=/run/postgresql dbname=orders\n; old = host=x\n* = port=5433\n[pgbouncer]\nlisten_port = 6433\nunix_socket_dir = /tmp',
   );
   await runs('pgbouncer', file);
   const settings = { kind: 'pgbouncer', machine: desk.machine, port: 6433, sockets: ['/tmp'] };
   expect(await found()).toEqual([{ ...settings, writes: ['orders', '*'], beside: 'db-1' }]);
-  beside('orders = host=10.0.0.1 port=5432\n[pgbouncer]\nlisten_port = 6432');
+  writeConfig('orders = host=10.0.0.1 port=5432\n[pgbouncer]\nlisten_port = 6432');
   expect(await found()).toEqual([{ kind: 'pgbouncer', machine: desk.machine, writes: ['orders'] }]);
 });
 
-test('R-HOST-2: of a PgBouncer whose file may not be read it is said that its entries are a guess', async () => {
+test('R-HOST-2: marks PgBouncer entries as guessed if the configuration is unreadable', async () => {
   await runs('pgbouncer', join(desk.directory, 'nowhere.ini'));
   expect(await routersBeside(desk.machine, 'db-1', ctx)).toMatchObject([
     { router: { writes: ['*'] }, isRead: false },
   ]);
 });
 
-test('R-PLAN-5: a PgBouncer that would leave its clients at the former primary is refused unless routing names it', async () => {
+test('R-PLAN-5: rejects an undeclared PgBouncer that would keep pointing to the old primary', async () => {
   const cluster: ClusterSpec = {
     name: 'orders',
     system: 'postgres',
@@ -70,18 +70,18 @@ test('R-PLAN-5: a PgBouncer that would leave its clients at the former primary i
   const codes = async () =>
     ((await createRouters()(cluster).obstacles?.(cluster, ctx)) ?? []).map((o) => o.code);
   expect(await codes()).toEqual([]);
-  await runs('pgbouncer', beside('orders = host=10.0.0.1'));
+  await runs('pgbouncer', writeConfig('orders = host=10.0.0.1'));
   expect(await codes()).toEqual(['ROUTER_UNNAMED']);
-  beside('orders = dbname=orders');
+  writeConfig('orders = dbname=orders');
   expect(await codes()).toEqual(['ROUTER_UNNAMED']);
-  beside('orders = host=10.0.0.99');
+  writeConfig('orders = host=10.0.0.99');
   expect(await codes()).toEqual([]);
-  // What cannot be learned does not pass.
+  // The check fails if the host cannot be inspected.
   Object.assign(desk.machine, { command: ['/nowhere'] });
   await expect(codes()).rejects.toMatchObject({ code: /^ROUTER_(UNREACHABLE|REFUSED)$/ });
 });
 
-test('R-HOST-2: a HAProxy of two processes is found once, with the backends that only the primary passes', async () => {
+test('R-HOST-2: discovers a two-process HAProxy once, with its primary-only backends', async () => {
   const file = desk.write(
     'haproxy.cfg',
     `global
@@ -107,7 +107,10 @@ test('control: the pooler of another test is not seen', async () => {
 });
 
 test('R-HOST-2: the files that PgBouncer includes are read', async () => {
-  await runs('pgbouncer', beside(`%include ${desk.write('databases.txt', 'meta = host=/run/postgresql')}`));
+  await runs(
+    'pgbouncer',
+    writeConfig(`%include ${desk.write('databases.txt', 'meta = host=/run/postgresql')}`),
+  );
   expect(await found()).toMatchObject([{ writes: ['meta'], beside: 'db-1' }]);
 });
 

@@ -65,17 +65,17 @@ const router = (scripts = createScripts()) =>
     scripts,
   );
 
-test('R-ROUTE-1: its socket is told who is drained', async () => {
+test('R-ROUTE-1: drains a server through the admin socket', async () => {
   await router().drain(cluster, nodeSpec(cluster, 'n1'), ctx);
   expect(asked.at(-1)).toBe('set server read/n1 state drain');
 });
 
-test('R-ROUTE-2: it is told of a new primary only while the machine would undo it', async () => {
+test('R-ROUTE-2: overrides health checks for a new primary only while the watchdog is armed', async () => {
   await router().release?.(cluster, nodeSpec(cluster, 'n2'), ctx);
   expect(asked.at(-1)).toMatch(
     /^disable health write\/n2;.*set server write\/n2 health up;set server write\/n1 health down/,
   );
-  // A worker that was frozen: what undoes it has been done already.
+  // Simulate a stalled worker whose watchdog has already fired.
   const scripts = createScripts();
   const late: typeof scripts = (at) => ({
     ...scripts(at),
@@ -92,7 +92,7 @@ test('R-ROUTE-2: it is told of a new primary only while the machine would undo i
   );
 });
 
-test('R-ROUTE-1, R-ROUTE-2: servers that track others have the health of those, which nobody drains with them', async () => {
+test('R-ROUTE-1, R-ROUTE-2: sets health on tracked servers, but does not drain them', async () => {
   stat = 'write,n1,checks/n1,2\nwrite,n2,checks/n2,2\n';
   state += `5 checks 1 n1 127.0.0.1 2 0 1 1 2 6 3 4 6
 5 checks 2 n2 127.0.0.1 0 0 1 1 2 6 3 4 6
@@ -105,7 +105,7 @@ test('R-ROUTE-1, R-ROUTE-2: servers that track others have the health of those, 
   expect(asked.at(-1)).toBe('set server read/n1 state drain');
 });
 
-test('R-ROUTE-1: a server that DNS has taken the drained node from is ready for whoever gets it', async () => {
+test('R-ROUTE-1: re-enables a drained server slot that DNS has unassigned', async () => {
   state = state.replaceAll(/n1 127.0.0.1 2 0/g, 'pg1 - 0 40').replaceAll('n2 127.0.0.1', 'pg2 127.0.0.1');
   expect(await router().state(cluster, nodeSpec(cluster, 'n1'), ctx)).toBe('drained');
   const restored = router().restore(cluster, nodeSpec(cluster, 'n1'), ctx);
@@ -114,7 +114,7 @@ test('R-ROUTE-1: a server that DNS has taken the drained node from is ready for 
   await restored;
 });
 
-test('R-PLAN-5: a plan tries whether its servers may be changed, and changes none', async () => {
+test('R-PLAN-5: checks admin permissions without changing any server', async () => {
   const found = await router().obstacles?.(cluster, ctx);
   expect(asked).toContain(
     'set server read/n1 state unchanged;set server write/n1 state unchanged;set server write/n2 state unchanged;set server write/n1 health unchanged;set server write/n2 health unchanged',
@@ -126,7 +126,7 @@ test('R-PLAN-5: a plan tries whether its servers may be changed, and changes non
   ]);
 });
 
-test('whoever may not open its socket is told how he may', async () => {
+test('suggests a remedy if access to the socket is denied', async () => {
   desk.stand('perl', 'echo "/run/haproxy/admin.sock: Permission denied" >&2; exit 13');
   await expect(router().drain(cluster, nodeSpec(cluster, 'n1'), ctx)).rejects.toMatchObject({
     code: 'ROUTER_REFUSED',
@@ -134,7 +134,7 @@ test('whoever may not open its socket is told how he may', async () => {
   });
 });
 
-test('without perl it is asked by socat, and without both it is said', async () => {
+test('falls back from perl to socat, and fails if both are missing', async () => {
   desk.lacks('perl', 'socat');
   await expect(router().drain(cluster, nodeSpec(cluster, 'n1'), ctx)).rejects.toThrow('perl or socat');
   desk.write('state', state);
@@ -143,7 +143,7 @@ test('without perl it is asked by socat, and without both it is said', async () 
   expect(desk.calls('socat')).toHaveLength(2);
 });
 
-test('R-ROUTE-2: a release that is prepared sends nobody anywhere, and its rest is one request', async () => {
+test('R-ROUTE-2: preparing a release changes nothing, and completing it takes one request', async () => {
   const rest = await router().prepareRelease?.(cluster, nodeSpec(cluster, 'n2'), ctx);
   expect(asked.filter((commands) => !commands.startsWith('show'))).toEqual([]);
   asked = [];

@@ -5,7 +5,9 @@ import { type NodeServer, ofNodes } from '../../../routers/haproxy/of-nodes.js';
 import { serversIn } from '../../../routers/haproxy/servers.js';
 import { HaproxySettings } from '../../../routers/haproxy/settings.js';
 
-/** Of HAProxy 2.6: n1 is ready, n2 drained, n3 in maintenance; nothing checks `plain`. */
+/**
+ * Output of HAProxy 2.6: n1 is ready, n2 is drained, n3 is in maintenance, and `plain` has no health check.
+ */
 const answer = `1
 # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr srv_agent_port
 3 read 1 n1 127.0.0.1 2 0 1 1 2 6 3 4 6 0 0 0 - 5432 - 0 0 - - 0
@@ -21,14 +23,14 @@ const clusterOf = (...addresses: readonly string[]): ClusterSpec =>
     nodes: addresses.map((address, i) => ({ id: `n${i + 1}`, address, host: { kind: 'local' } })),
   });
 
-test('R-ROUTE-1: what HAProxy says of its servers is what counts', () => {
+test("R-ROUTE-1: parses HAProxy's server states", () => {
   expect(serversIn(answer)).toMatchObject([
     { backend: 'read', name: 'n1', admin: 'ready', up: true, checked: true },
     { backend: 'read', name: 'n2', admin: 'drained', up: true, checked: true },
     { backend: 'read', name: 'n3', admin: 'drained', up: false, checked: true },
     { backend: 'plain', name: 'n1', admin: 'ready', up: true, checked: false, health: 'plain/n1' },
   ]);
-  // One that starts slowly gets connections, too.
+  // A server in slow start also receives connections.
   expect(serversIn(answer.replace('n1 127.0.0.1 2 ', 'n1 127.0.0.1 1 '))).toMatchObject([
     { up: true },
     {},
@@ -53,7 +55,7 @@ test.each([
   expect(server?.admin).toBe(admin);
 });
 
-test('R-ROUTE-1: a server that tracks another one is checked as that is', () => {
+test("R-ROUTE-1: a tracking server inherits the tracked server's health check", () => {
   const tracks = `${answer}
 # pxname,svname,tracked,type
 read,n1,,2
@@ -62,7 +64,7 @@ plain,n1,read/n1,2
   expect(serversIn(tracks)).toMatchObject([{}, {}, {}, { name: 'n1', checked: true, health: 'read/n1' }]);
 });
 
-test('R-ROUTE-1: where no server has the name of a node, its address tells which one it is', async () => {
+test('R-ROUTE-1: matches servers to nodes by address if no name matches', async () => {
   const line = (backend: string, name: string, address: string): string =>
     `3 ${backend} 1 ${name} ${address} 2 0 1 1 2 6 3 4 6 0 0 0 db 5432 - 0 0 - - 0`;
   const servers = serversIn(
@@ -71,7 +73,7 @@ test('R-ROUTE-1: where no server has the name of a node, its address tells which
       line('all', 'pg1', '10.0.0.2'),
       line('all', 'pg2', '10.0.0.1'),
       line('all', 'pg3', '-'),
-      // DNS lets it follow the primary: whoever drains it keeps the next one out.
+      // This server tracks the primary through DNS, so draining it would also block the next primary.
       line('primary', 'pg1', '10.0.0.1'),
     ].join('\n'),
   );
@@ -89,7 +91,7 @@ test('R-ROUTE-1: where no server has the name of a node, its address tells which
   expect(strict?.node).toBeUndefined();
 });
 
-test('R-ROUTE-1: names that HAProxy does not have, and rights that its socket lacks, are refused', () => {
+test('R-ROUTE-1: reports unknown names and missing socket permissions', () => {
   const cluster = clusterOf('localhost:1', 'localhost:2', 'x:3');
   const found = (settings: object, servers: readonly NodeServer[], denied: readonly string[] = []) =>
     obstaclesIn('HAProxy', HaproxySettings.parse({ kind: 'haproxy', ...settings }), cluster, servers, denied);
@@ -110,7 +112,7 @@ test('R-ROUTE-1: names that HAProxy does not have, and rights that its socket la
   ]);
 });
 
-test('R-ROUTE-1: a check that a replica passes as well does not tell who the primary is', () => {
+test('R-ROUTE-1: rejects a write backend whose health check also passes on a replica', () => {
   const cluster = clusterOf('localhost:1', 'localhost:2');
   const since = (seconds: number) =>
     serversIn(answer.replaceAll(/(n[12] 127.0.0.1 2) [08] 1 1 2/g, `$1 0 1 1 ${seconds}`))
@@ -123,11 +125,11 @@ test('R-ROUTE-1: a check that a replica passes as well does not tell who the pri
       message: /passes .*\(read\/n1, read\/n2\)/,
     },
   ]);
-  // A failover may have been just now.
+  // Both servers can be up briefly after a failover.
   expect(obstaclesIn('HAProxy', settings, cluster, since(2), [])).toEqual([]);
 });
 
-test('R-ROUTE-1: each process of HAProxy is changed by its own socket', () => {
+test('R-ROUTE-1: requires one socket per HAProxy process', () => {
   const socket = (path: string) => ({ kind: 'haproxy', socket: path });
   const found = (processes: number, ...routing: readonly object[]) =>
     unnamedProcesses(

@@ -14,7 +14,7 @@ const ctx: EffectContext = {
   runId: 'r',
 };
 
-function row(states: readonly RoutingState[], holds: readonly boolean[], refuses?: number) {
+function chain(states: readonly RoutingState[], holds: readonly boolean[], refuses?: number) {
   const calls: string[] = [];
   const note = (text: string) => () => {
     calls.push(text);
@@ -34,15 +34,15 @@ function row(states: readonly RoutingState[], holds: readonly boolean[], refuses
   return { calls, node, router: inARow(routers) };
 }
 
-test('R-ROUTE-1: a node leaves the router next to it first', async () => {
-  const { calls, node, router } = row(['routed', 'routed'], []);
+test('R-ROUTE-1: drains the router closest to the node first', async () => {
+  const { calls, node, router } = chain(['routed', 'routed'], []);
   await router.drain(cluster, node, ctx);
   expect(calls).toEqual(['drain 1', 'drain 0']);
   expect(router.hold).toBeUndefined();
 });
 
-test('R-ROUTE-1: whoever takes no node out makes its clients leave when another one sends them elsewhere', async () => {
-  const { calls, node, router } = row(['routed', 'not-managed', 'routed'], []);
+test('R-ROUTE-1: drains routers that do not manage the node last', async () => {
+  const { calls, node, router } = chain(['routed', 'not-managed', 'routed'], []);
   await router.drain(cluster, node, ctx);
   expect(calls).toEqual(['drain 2', 'drain 0', 'drain 1']);
 });
@@ -53,19 +53,19 @@ test.each<[RoutingState, ...RoutingState[]]>([
   ['not-managed', 'not-managed', 'not-managed'],
   ['unknown', 'routed', 'drained'],
   ['unknown', 'routed', 'unknown'],
-])('R-ROUTE-1: a node is %s where its routers say %s and %s', async (said, ...states) => {
-  const { node, router } = row(states, []);
+])('R-ROUTE-1: a node is %s if its routers report %s and %s', async (said, ...states) => {
+  const { node, router } = chain(states, []);
   expect(await router.state(cluster, node, ctx)).toBe(said);
 });
 
-test('R-ROUTE-2: clients go on when everything behind them is right', async () => {
-  const { calls, node, router } = row(['routed', 'routed', 'routed'], [true]);
+test('R-ROUTE-2: resumes clients only after the downstream routers are updated', async () => {
+  const { calls, node, router } = chain(['routed', 'routed', 'routed'], [true]);
   await router.release?.(cluster, node, ctx);
   expect(calls).toEqual(['release 2', 'release 1', 'release 0']);
 });
 
-test('R-ROUTE-2: where one cannot hold its clients nobody is held', async () => {
-  const { calls, node, router } = row(['routed', 'routed'], [true, true], 1);
+test('R-ROUTE-2: releases all routers if one cannot pause its clients', async () => {
+  const { calls, node, router } = chain(['routed', 'routed'], [true, true], 1);
   await expect(router.hold?.(cluster, node, ctx)).rejects.toThrow('no');
   expect(calls).toEqual(['hold 0', 'release 0', 'release 1']);
 });

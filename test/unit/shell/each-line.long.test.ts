@@ -19,10 +19,10 @@ import { runVitest } from '../../support/vitest.js';
 import { marked } from '../../support/machines/marked.js';
 import { scriptDirectories, sourceDirectories } from '../../../lab/source-directories.js';
 
-test('every line of the programs that run on other machines has run on the desk', async () => {
+test('the unit tests execute every line of the host scripts', async () => {
   const copy = mkdtempSync(join(tmpdir(), 'rollgate-lines-'));
   try {
-    // Some run as another user.
+    // Some scripts run as another user.
     chmodSync(copy, 0o755);
     const log = join(copy, 'lines-that-ran');
     writeFileSync(log, '');
@@ -40,10 +40,10 @@ test('every line of the programs that run on other machines has run on the desk'
       cpSync(inCheckout(entry), join(copy, entry), { recursive: true, filter: isWanted });
     }
     symlinkSync(inCheckout('node_modules'), join(copy, 'node_modules'));
-    const programs = scriptDirectories.flatMap((room) =>
-      readdirSync(join(copy, room), { recursive: true, encoding: 'utf8' })
+    const programs = scriptDirectories.flatMap((directory) =>
+      readdirSync(join(copy, directory), { recursive: true, encoding: 'utf8' })
         .filter((path) => path.endsWith('.sh'))
-        .map((path) => `${room}/${path}`),
+        .map((path) => `${directory}/${path}`),
     );
     const lines = programs.flatMap((name) => {
       const program = marked(readFileSync(join(copy, name), 'utf8'), name, log);
@@ -52,16 +52,16 @@ test('every line of the programs that run on other machines has run on the desk'
     });
     const { code, output } = await runVitest(copy, ['--project=unit', ...hostScriptTests]);
     expect(code, output).toBe(0);
-    const idle = (): string[] => {
+    const uncovered = (): string[] => {
       const ran = new Set(readFileSync(log, 'utf8').split('\n'));
       return lines.filter((line) => !ran.has(line));
     };
-    // Errands end a moment after the tests that have set them.
-    for (let i = 0; i < 100 && idle().length > 0; i++) await sleep(100);
+    // Watchdogs exit shortly after the tests that armed them.
+    for (let i = 0; i < 100 && uncovered().length > 0; i++) await sleep(100);
     expect(lines.length).toBeGreaterThan(300);
-    expect(idle()).toEqual([]);
+    expect(uncovered()).toEqual([]);
   } finally {
-    // They may still write into the log.
+    // Retry, because watchdogs may still be writing to the log.
     await until('the copy is removed', () => rm(copy, { recursive: true, force: true }).then(() => true));
   }
 });

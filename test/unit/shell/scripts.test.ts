@@ -22,41 +22,47 @@ test.each([
     root: ['sudo -n true'],
     owner: ['sudo -n -u db -- true'],
   },
-])('R-HOST-4: $login becomes another user as he may', async ({ login, uid, as, root, owner }) => {
-  desk.login(login, uid);
-  const scripts = createScripts()(desk.machine);
-  const asked = async (script: string, run = scripts.asLogin('db')): Promise<string[]> => {
-    const before = desk.calls().length;
-    expect(await run(script, [], ctx)).toMatchObject({ code: 0 });
-    return desk
-      .calls()
-      .slice(before)
-      .filter((call) => /^(?:sudo|runuser) /.test(call));
-  };
-  expect(await asked('true', scripts.as('db'))).toEqual(as);
-  expect(await asked('as_root true')).toEqual(root);
-  expect(await asked('as_owner true')).toEqual(owner);
-});
+])(
+  'R-HOST-4: login $login switches users with the appropriate command',
+  async ({ login, uid, as, root, owner }) => {
+    desk.login(login, uid);
+    const scripts = createScripts()(desk.machine);
+    const asked = async (script: string, run = scripts.asLogin('db')): Promise<string[]> => {
+      const before = desk.calls().length;
+      expect(await run(script, [], ctx)).toMatchObject({ code: 0 });
+      return desk
+        .calls()
+        .slice(before)
+        .filter((call) => /^(?:sudo|runuser) /.test(call));
+    };
+    expect(await asked('true', scripts.as('db'))).toEqual(as);
+    expect(await asked('as_root true')).toEqual(root);
+    expect(await asked('as_owner true')).toEqual(owner);
+  },
+);
 
 test.each([
   { where: '0::/user.slice/user-0.slice/session-2.scope', killed: true, lasts: true },
   { where: '0::/system.slice/cron.service', killed: true, lasts: true },
   { where: '0::/user.slice/user-7.slice/session-2.scope', killed: false, lasts: true },
   { where: '0::/user.slice/user-7.slice/session-2.scope', killed: true, lasts: false },
-])('R-SAGA-1: an errand of $where that would end with its login is refused: $killed', async (login) => {
-  desk.stand(
-    'cat',
-    `if [ "$1" = /proc/self/cgroup ]; then echo '${login.where}'; else exec /bin/cat "$@"; fi`,
-  );
-  desk.stand('busctl', `echo 'b ${String(login.killed)}'`);
-  const run = createScripts()(desk.machine).asLogin();
-  const errand = { name: 'e', afterMs: 60_000, script: 'true', args: [] };
-  const taken = setErrand(run, errand, ctx);
-  if (login.lasts) expect(await taken).toBe(true);
-  else await expect(taken).rejects.toThrow('KillUserProcesses=no');
-});
+])(
+  'R-SAGA-1: arms a watchdog in $where only if it survives logout (KillUserProcesses: $killed)',
+  async (login) => {
+    desk.stand(
+      'cat',
+      `if [ "$1" = /proc/self/cgroup ]; then echo '${login.where}'; else exec /bin/cat "$@"; fi`,
+    );
+    desk.stand('busctl', `echo 'b ${String(login.killed)}'`);
+    const run = createScripts()(desk.machine).asLogin();
+    const watchdog = { name: 'e', afterMs: 60_000, script: 'true', args: [] };
+    const taken = setErrand(run, watchdog, ctx);
+    if (login.lasts) expect(await taken).toBe(true);
+    else await expect(taken).rejects.toThrow('KillUserProcesses=no');
+  },
+);
 
-test('R-HOST-4: a machine is not asked by more connections than sshd lets in, and whoever leaves waits for none', async () => {
+test('R-HOST-4: limits concurrent connections to a host and lets queued calls be canceled', async () => {
   const scripts = createScripts()(desk.machine);
   const together = `touch "$desk/running-$$"; ls "$desk" | grep -c running; sleep 0.2; rm "$desk/running-$$"`;
   const all = Array.from({ length: 12 }, (_, i) =>
@@ -72,7 +78,7 @@ test('R-HOST-4: a machine is not asked by more connections than sshd lets in, an
   expect(Math.max(...counts)).toBeLessThanOrEqual(5);
 });
 
-test('R-HOST-4: connections that cannot be opened keep nobody else waiting', async () => {
+test('R-HOST-4: a connection that fails to open does not leak a pool slot', async () => {
   const run = createScripts()({ kind: 'command', command: ['no\0program'] }).asLogin();
   for (let i = 0; i < 7; i++) await expect(run('true', [], ctx)).rejects.toThrow(/null bytes/);
 });
@@ -81,7 +87,7 @@ test.each([
   ['Host key verification failed.', /: ssh rollgate@db-1 true$/],
   ['rollgate@db-1: Permission denied (publickey).', /: ssh-copy-id rollgate@db-1$/],
   ['ssh: connect to host db-1 port 22: No route to host', /No route to host \(.*code 255\)$/],
-])('R-HOST-4: where ssh says "%s", the error has the line to type', async (said, message) => {
+])('R-HOST-4: reports the ssh error "%s" with any applicable fix', async (said, message) => {
   desk.stand('ssh', `echo '${said}' >&2; exit 255`);
   vi.stubEnv('desk', desk.directory);
   vi.stubEnv('PATH', `${join(desk.directory, 'bin')}:${process.env['PATH'] ?? ''}`);

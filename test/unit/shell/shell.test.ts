@@ -6,22 +6,22 @@ import { openShell } from '../../../shell/shell.js';
 const odd = ['', ' ', "it's", '"', '$HOME', '`id`', '\\', 'a\nb', '*', '; exit 3', '-n', 'ü€😀', "'\\''"];
 const options = { timeoutMs: 10_000, signal: new AbortController().signal };
 
-test('R-HOST-1: words reach a program as they are, through ssh and its login shell', () => {
+test('R-HOST-1: passes arguments unchanged through ssh and the login shell', () => {
   const { program, args } = reach({ kind: 'ssh', destination: 'db-1' }, ['printf', '%s\\0', ...odd]);
   expect(program).toBe('ssh');
   expect(args.at(-2)).toBe('db-1');
-  // What sshd does with the line.
+  // Run the command line as sshd would.
   const said = execFileSync('/bin/sh', ['-c', args.at(-1) ?? '']).toString();
   expect(said.split('\0').slice(0, -1)).toEqual(odd);
 });
 
-test('a command gets what is to be run there after its own arguments', () => {
+test('appends the remote command to a custom transport command', () => {
   const at = { kind: 'command' as const, command: ['docker', 'exec', '-i', 'db-1'] };
   const { program, args } = reach(at, ['/bin/sh', '-c', 'true']);
   expect([program, ...args]).toEqual(['docker', 'exec', '-i', 'db-1', '/bin/sh', '-c', 'true']);
 });
 
-test('an open shell runs one script after the other, whatever they write and however they end', async () => {
+test('a persistent shell runs scripts in sequence regardless of output and exit code', async () => {
   const shell = openShell(reach({ kind: 'local' }, ['/bin/sh']));
   try {
     const told = await shell.run('printf "%s\\0" "$@"', odd, options);
@@ -29,7 +29,7 @@ test('an open shell runs one script after the other, whatever they write and how
     const bytes = await shell.run('head -c 300000 /dev/zero; echo oops >&2; exit 7', [], options);
     expect(bytes).toMatchObject({ code: 7, stderr: 'oops' });
     expect(bytes.stdout).toHaveLength(300_000);
-    // What one script changes is not there for the next, and none reads what is meant for the shell.
+    // A script cannot affect the next script's state or consume the shell's stdin.
     await shell.run('left=behind; cat; cd /', [], options);
     const next = await shell.run('echo "$left $#"', [], options);
     expect(next.stdout.toString()).toBe(' 0\n');
@@ -38,7 +38,7 @@ test('an open shell runs one script after the other, whatever they write and how
   }
 });
 
-test('what a login shell says before it runs anything is no part of an answer', async () => {
+test('excludes login banners from the output', async () => {
   const greeting = 'echo Welcome; echo "Authorized use only." >&2; exec /bin/sh';
   const shell = openShell(reach({ kind: 'local' }, ['/bin/sh', '-c', greeting]));
   try {
@@ -47,7 +47,7 @@ test('what a login shell says before it runs anything is no part of an answer', 
   } finally {
     shell.end();
   }
-  // What was written to one stream may come later than what was written to the other after it.
+  // Output on stdout and stderr can arrive out of order.
   const late = 'echo Welcome; /bin/sh | { read -r first; echo "$first"; sleep 0.3; cat; }';
   const slow = openShell(reach({ kind: 'local' }, ['/bin/sh', '-c', late]));
   try {
@@ -57,7 +57,7 @@ test('what a login shell says before it runs anything is no part of an answer', 
   }
 });
 
-test('a connection that ends, or does not answer in time, is an error with its last words', async () => {
+test('reports a closed connection with its stderr, and a timeout', async () => {
   const dying = openShell(
     reach({ kind: 'local' }, ['/bin/sh', '-c', 'echo "host key changed" >&2; exit 255']),
   );
@@ -69,7 +69,7 @@ test('a connection that ends, or does not answer in time, is an error with its l
   expect(slow.ended).toBe(true);
 });
 
-test('whoever leaves before the answer does not end the connection', async () => {
+test('canceling a script keeps the connection open', async () => {
   const shell = openShell(reach({ kind: 'local' }, ['/bin/sh']));
   try {
     const leaves = new AbortController();
@@ -83,6 +83,6 @@ test('whoever leaves before the answer does not end the connection', async () =>
   }
 });
 
-test('quoted text is one word', () => {
+test('quotes text as a single shell word', () => {
   expect(quoted("it's")).toBe(`'it'\\''s'`);
 });

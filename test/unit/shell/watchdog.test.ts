@@ -12,7 +12,7 @@ let directory: string;
 let name: string;
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'rollgate-errand-'));
+  directory = await mkdtemp(join(tmpdir(), 'rollgate-watchdog-'));
   name = `test-${process.pid}-${Math.random().toString(36).slice(2)}`;
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
@@ -22,25 +22,25 @@ const isGone = async (): Promise<boolean> => {
   const own = join(homedir(), `.rollgate-${userInfo().uid}`);
   return !(await readdir(own).catch(() => [])).some((file) => file.startsWith(name));
 };
-const errand = (afterMs: number, script = 'echo "$2" >>"$1"', word = 'once') => ({
+const watchdog = (afterMs: number, script = 'echo "$2" >>"$1"', word = 'once') => ({
   name,
   afterMs,
   script,
   args: [join(directory, 'done'), word],
 });
 
-test('is done once, by the machine itself, when its time has come', async () => {
-  expect(await setErrand(run, errand(50, 'echo "$2" >>"$1"', `it's "two" words`), ctx)).toBe(true);
+test('runs once on the host when its deadline expires', async () => {
+  expect(await setErrand(run, watchdog(50, 'echo "$2" >>"$1"', `it's "two" words`), ctx)).toBe(true);
   await until('it is done', async () => (await done()) !== '');
   expect(await done()).toBe(`it's "two" words\n`);
   await until('nothing of it is left', isGone);
 });
 
-test('is put off by whoever sets it again, and not done once it is called off', async () => {
-  await setErrand(run, errand(300), ctx);
-  await setErrand(run, errand(600_000), ctx);
-  // The same clock and the same way: what was put off would have been done before this one.
-  const other = { ...errand(700, 'echo other >>"$1"'), name: `${name}-other` };
+test('is postponed by rearming and does not run after cancellation', async () => {
+  await setErrand(run, watchdog(300), ctx);
+  await setErrand(run, watchdog(600_000), ctx);
+  // If the first watchdog had not been postponed, it would fire before this one.
+  const other = { ...watchdog(700, 'echo other >>"$1"'), name: `${name}-other` };
   await setErrand(run, other, ctx);
   await until('the other one is done', async () => (await done()) !== '');
   expect(await done()).toBe('other\n');
@@ -49,8 +49,8 @@ test('is put off by whoever sets it again, and not done once it is called off', 
   await until('nothing of it is left', isGone);
 });
 
-test('says so while it is being done', async () => {
-  const slow = errand(0, 'echo "$2" >>"$1"; while [ ! -e "$1.end" ]; do sleep 0.05; done');
+test('cannot be canceled or rearmed while it is running', async () => {
+  const slow = watchdog(0, 'echo "$2" >>"$1"; while [ ! -e "$1.end" ]; do sleep 0.05; done');
   await setErrand(run, slow, ctx);
   await until('it has begun', async () => (await done()) !== '');
   expect(await callOffErrand(run, name, ctx)).toBe(false);
@@ -60,7 +60,7 @@ test('says so while it is being done', async () => {
   expect(await done()).toBe('once\n');
 });
 
-test('is set while others end, whose last one takes the folder away', async () => {
+test('can be armed while exiting watchdogs remove the shared directory', async () => {
   const ends = run(
     'while [ ! -e "$1/end" ]; do rmdir "$2" 2>/dev/null; sleep 0.005; done',
     [directory, join(homedir(), `.rollgate-${userInfo().uid}`)],
@@ -68,7 +68,7 @@ test('is set while others end, whose last one takes the folder away', async () =
   );
   try {
     for (let round = 0; round < 40; round++) {
-      expect(await setErrand(run, errand(600_000), ctx)).toBe(true);
+      expect(await setErrand(run, watchdog(600_000), ctx)).toBe(true);
       expect(await callOffErrand(run, name, ctx)).toBe(true);
     }
   } finally {

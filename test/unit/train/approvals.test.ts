@@ -8,8 +8,8 @@ const asking = (clusters = ['a', 'b']) => {
   return train;
 };
 
-describe('the approval of a wave', () => {
-  it('R-TRAIN-3, R-TRAIN-4: is asked for once all clusters are planned, with versions and risks; time never gives it', () => {
+describe('wave approval', () => {
+  it('R-TRAIN-3, R-TRAIN-4: is requested after planning, lists versions and risks, and is never automatic', () => {
     const train = trainOf(written, numbered(25));
     train.plans = (name) => (name === 'db-0' ? { plan: 'done' } : { risks: ['asynchronous-replication'] });
     expect(train.decide()).toHaveLength(10);
@@ -28,7 +28,7 @@ describe('the approval of a wave', () => {
     ]);
   });
 
-  it('R-TRAIN-3: needs the hash and the wave that wait', () => {
+  it('R-TRAIN-3: requires the pending plan hash and wave', () => {
     const train = asking();
     expect(train.ask('approve')).toMatch(/no hash/);
     expect(train.ask('approve', { planHash: 'another' })).toMatch(/plan hash .* another/);
@@ -40,7 +40,7 @@ describe('the approval of a wave', () => {
     expect(train.decide()).toMatchObject([{ kind: 'start', cluster: 'a', isApproved: true }]);
   });
 
-  it('R-TRAIN-3: holds for weeks where a new plan has the same versions and risks, whoever is the primary by then', () => {
+  it('R-TRAIN-3: stays valid for weeks if the versions and risks are unchanged', () => {
     const train = asking();
     train.approve();
     expect(train.settle(20 * day)).toEqual(['plan a', 'start a']);
@@ -50,7 +50,7 @@ describe('the approval of a wave', () => {
   it.each([
     ['version', { from: ['17.7'] }],
     ['risks', { risks: ['a point of no return'] }],
-  ])('R-TRAIN-3: lapses for a cluster whose %s have changed, and the others go on', (_what, changed) => {
+  ])('R-TRAIN-3: lapses only for a cluster whose %s changed', (_what, changed) => {
     const train = asking();
     const { hash } = train.state.progress.approval ?? {};
     train.approve();
@@ -63,7 +63,7 @@ describe('the approval of a wave', () => {
     expect(train.settle()).toEqual(['start a']);
   });
 
-  it('R-TRAIN-4, failure 14: where it lapses for many, people are asked once', () => {
+  it('R-TRAIN-4, failure 14: is requested once if it lapses for many clusters', () => {
     const train = asking(numbered(60));
     train.approve();
     train.plans = (name) => (Number(name.slice(3)) % 2 === 0 ? { from: ['17.7'] } : {});
@@ -72,7 +72,7 @@ describe('the approval of a wave', () => {
     expect(train.toldOf('approval-wanted')).toHaveLength(2);
   });
 
-  it('R-TRAIN-3, failure 10: a plan that no worker took for days is not fresh', () => {
+  it('R-TRAIN-3, failure 10: requires a new plan if the last one was queued for days', () => {
     const train = asking();
     train.approve();
     train.now += day;
@@ -80,7 +80,7 @@ describe('the approval of a wave', () => {
     expect(train.settle(3 * day)).toEqual(['plan a', 'start a']);
   });
 
-  it('R-TRAIN-3, failure 15: lapses when the document of a cluster, or what is accepted, changes; not with labels and windows', () => {
+  it('R-TRAIN-3, failure 15: lapses if settings or acknowledged risks change, but not labels or freezes', () => {
     const after = (changes: object, a: object): unknown => {
       const train = asking();
       train.approve();
@@ -95,7 +95,7 @@ describe('the approval of a wave', () => {
     ).toBeUndefined();
   });
 
-  it('R-TRAIN-3: does not reach a cluster that joins later', () => {
+  it('R-TRAIN-3: does not cover a cluster that joins later', () => {
     const train = asking(['a']);
     train.approve();
     train.update({}, ['new', 'a']);
@@ -103,7 +103,7 @@ describe('the approval of a wave', () => {
     expect(train.finish('a')).toEqual([]);
   });
 
-  it('R-TRAIN-1, failure 15: a plan of a document that was replaced meanwhile counts for nothing', () => {
+  it('R-TRAIN-1, failure 15: discards a plan whose cluster spec has been replaced', () => {
     const train = trainOf(written, ['a']);
     train.decide();
     train.update({}, [cluster('a', { settings: { database: 'other' } })]);
@@ -113,7 +113,7 @@ describe('the approval of a wave', () => {
     expect(train.statusOf('a')).toBe('pending');
   });
 
-  it("R-TRAIN-1, failure 2: a cluster is planned anew after somebody else's run, and found on the target", () => {
+  it('R-TRAIN-1, failure 2: replans after an external run and detects an upgraded cluster', () => {
     const train = asking(['a']);
     train.approve();
     train.runs.set('a', { kind: 'busy' });
@@ -124,7 +124,7 @@ describe('the approval of a wave', () => {
     expect([train.statusOf('a'), train.status()]).toEqual(['already', 'completed']);
   });
 
-  it('R-TRAIN-3: a cluster that is refused halts the train before anything has changed', () => {
+  it('R-TRAIN-3: a refused plan halts the train before any change', () => {
     const train = trainOf(written, ['a', 'b']);
     train.plans = (name) => (name === 'b' ? { plan: 'refused', why: 'NO_QUORUM' } : {});
     train.settle();
@@ -156,17 +156,17 @@ describe('an update', () => {
     [{}, ['b', 'c', 'd'], /already started \(a\)/],
     [{ waves: [two, one, three] }, all, /reorder .*: one, two/],
     [{ waves: [{ ...one, clusters: ['a', 'd'] }, two] }, all, /add d .* finished/],
-  ])('R-TRAIN-1: leaves what has happened as it was: %j', (changes, clusters, refusal) => {
+  ])('R-TRAIN-1: cannot contradict what has already started: %j', (changes, clusters, refusal) => {
     expect(inSecondWave().update(changes, clusters)).toMatch(refusal);
   });
 
-  it('R-TRAIN-1: is refused without its documents, or a part of them', () => {
+  it('R-TRAIN-1: is rejected if its documents are missing or incomplete', () => {
     const { spec, fleet } = documentsOf({}, all);
     expect(inSecondWave().ask('update')).toContain('must include');
     expect(inSecondWave().ask('update', { documents: { spec, fleet } as never })).toContain('must include');
   });
 
-  it('R-TRAIN-1: changes what has not begun', () => {
+  it('R-TRAIN-1: applies to clusters that have not started', () => {
     const train = inSecondWave();
     expect(
       train.update({ waves: [one, { ...two, clusters: ['b', 'new'], atOnce: 2 }, three] }, [
@@ -179,7 +179,7 @@ describe('an update', () => {
     expect(train.settle()).toEqual(['start new']);
   });
 
-  it('R-TRAIN-1: names the clusters that leave the train, and those that join it', () => {
+  it('R-TRAIN-1: records the removed and added clusters', () => {
     const train = inSecondWave();
     train.update({}, ['a', 'b', 'c', 'new']);
     expect(train.state.requests.at(-1)?.what).toContain('3 waves; removed: d; added: new;');
@@ -187,7 +187,7 @@ describe('an update', () => {
     expect(train.state.requests.at(-1)?.what).toMatch(/3 waves; (?!removed|added)/);
   });
 
-  it('R-TRAIN-1: is refused, as all else but pause and resume, once the train is aborted', () => {
+  it('R-TRAIN-1: is rejected after an abort, which allows only pause and resume', () => {
     const train = inSecondWave();
     train.ask('abort');
     expect([

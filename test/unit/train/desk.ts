@@ -24,8 +24,13 @@ import {
 } from '../../../core/train/state.js';
 import { packTrain } from '../../../temporal/train-payload.js';
 
+/*
+ * Simulates a release train (a fleet upgrade in waves) without Temporal. The real decision logic runs against
+ * a clock, cluster runs and metrics that the test controls.
+ */
+
 export const [minute, hour, day] = [60_000, 3_600_000, 86_400_000];
-/** A Tuesday, 11:00 in Berlin. */
+/** The simulation starts on a Tuesday at 11:00 Berlin time. */
 const tuesday = Date.parse('2027-01-12T10:00:00Z');
 export const officeHours = [
   { days: ['tue', 'wed', 'thu'], from: '10:00', to: '16:00', timezone: 'Europe/Berlin' },
@@ -44,20 +49,20 @@ export const cluster = (name: string, more: object = {}): ClusterSpec =>
 
 export const numbered = (count: number): string[] => Array.from({ length: count }, (_, i) => `db-${i}`);
 
-export const specOf = (written: object): ReleaseTrainSpec =>
+export const specOf = (spec: object): ReleaseTrainSpec =>
   ReleaseTrainSpec.parse({
     name: 'minor',
     to: '17.10',
     waves: [{ clusters: 'others' }],
     notify: [{ slack: 'env:SLACK' }],
-    ...written,
+    ...spec,
   });
 
-type Given = readonly (string | ClusterSpec)[];
-export const documentsOf = (written: object, given: Given) =>
+type Clusters = readonly (string | ClusterSpec)[];
+export const documentsOf = (spec: object, given: Clusters) =>
   throughJson(
     packTrain(
-      specOf(written),
+      specOf(spec),
       given.map((c) => (typeof c === 'string' ? cluster(c) : c)),
     ),
   );
@@ -65,13 +70,13 @@ export const documentsOf = (written: object, given: Given) =>
 export type Ended = Partial<Extract<SeenRun, { kind: 'ended' }>>;
 type Planned = Partial<Extract<ActionOutcome, { kind: 'planned' }>>;
 
-/** A train whose world is written by hand: what is not set there goes well. */
-export function trainOf(written: object, given: Given) {
-  const iso = (): string => new Date(desk.now).toISOString();
-  const usual = (action: TrainAction): ActionOutcome => {
-    if (action.kind === 'notify') desk.told.push(action.message);
+/** Creates a simulated train. Every action succeeds unless the test overrides its outcome. */
+export function trainOf(spec: object, given: Clusters) {
+  const iso = (): string => new Date(train.now).toISOString();
+  const defaultOutcome = (action: TrainAction): ActionOutcome => {
+    if (action.kind === 'notify') train.told.push(action.message);
     if (action.kind !== 'plan' && action.kind !== 'start') return { kind: 'done' };
-    if (desk.runs.get(action.cluster)?.kind === 'busy') return { kind: 'busy' };
+    if (train.runs.get(action.cluster)?.kind === 'busy') return { kind: 'busy' };
     if (action.kind === 'plan')
       return {
         kind: 'planned',
@@ -79,55 +84,55 @@ export function trainOf(written: object, given: Given) {
         why: '',
         from: ['17.5'],
         risks: [],
-        ...desk.plans(action.cluster),
+        ...train.plans(action.cluster),
       };
     const run = { runId: crypto.randomUUID(), startedAt: iso() };
-    desk.runs.set(action.cluster, { kind: 'open', ...run });
+    train.runs.set(action.cluster, { kind: 'open', ...run });
     return { kind: 'started', ...run };
   };
   const openRun = (name: string) => {
-    const run = desk.runs.get(name);
+    const run = train.runs.get(name);
     if (run?.kind !== 'open') throw new RangeError(`${name} has no run in progress`);
     return run;
   };
-  const desk = {
+  const train = {
     now: tuesday,
-    state: newTrain(documentsOf(written, given), crypto.randomUUID(), new Date(tuesday).toISOString()),
+    state: newTrain(documentsOf(spec, given), crypto.randomUUID(), new Date(tuesday).toISOString()),
     runs: new Map<string, SeenRun>(),
     metrics: {} as Record<string, MetricVerdict>,
     plans: (() => ({})) as (cluster: string) => Planned,
-    /** Instead of what is usual. */
+    /** Overrides an action's outcome. Returning `undefined` selects the default. */
     answer: (() => undefined) as (action: TrainAction) => ActionOutcome | undefined,
-    /** What was delivered. */
+    /** The delivered notifications. */
     told: [] as TrainMessage[],
-    /** Before each decision, and after it. */
+    /** Runs before and after each decision. */
     onTurn: (): void => undefined,
 
-    /** One look and its decision, whose actions stay underway. */
+    /** Observes once and applies the decision, leaving its actions pending. Returns `undefined` if idle. */
     decide(began?: number): readonly TrainAction[] | undefined {
-      const runs = asksOf(desk.state).map(
-        ({ cluster: name }) => [name, desk.runs.get(name) ?? { kind: 'none' }] as const,
+      const runs = asksOf(train.state).map(
+        ({ cluster: name }) => [name, train.runs.get(name) ?? { kind: 'none' }] as const,
       );
-      desk.onTurn();
+      train.onTurn();
       const decision = decide(
-        desk.state,
-        { runs: Object.fromEntries(runs), metrics: desk.metrics, began },
-        desk.now,
+        train.state,
+        { runs: Object.fromEntries(runs), metrics: train.metrics, began },
+        train.now,
         digest,
       );
       const taken = decision && throughJson(decision);
-      if (taken) takeDecision(desk.state, taken);
-      desk.onTurn();
+      if (taken) takeDecision(train.state, taken);
+      train.onTurn();
       return taken?.actions;
     },
-    /** Until there is no news. @returns what was done with clusters */
+    /** Advances the clock and runs the train until it is idle. Returns the actions taken on clusters. */
     settle(afterMs = 0): string[] {
-      desk.now += afterMs;
+      train.now += afterMs;
       const taken: string[] = [];
       for (let turns = 0; turns < 500; turns++) {
-        for (const action of desk.state.underway)
-          takeOutcome(desk.state, action, desk.answer(action) ?? usual(action));
-        const actions = desk.decide();
+        for (const action of train.state.underway)
+          takeOutcome(train.state, action, train.answer(action) ?? defaultOutcome(action));
+        const actions = train.decide();
         if (!actions) return taken;
         taken.push(...actions.flatMap((a) => (a.kind === 'notify' ? [] : [`${a.kind} ${a.cluster}`])));
       }
@@ -135,7 +140,7 @@ export function trainOf(written: object, given: Given) {
     },
     end(name: string, how: Ended = {}): void {
       const { runId, startedAt } = openRun(name);
-      desk.runs.set(name, {
+      train.runs.set(name, {
         kind: 'ended',
         runId,
         startedAt,
@@ -145,30 +150,38 @@ export function trainOf(written: object, given: Given) {
         ...how,
       });
     },
-    /** The run ends, and the train does what follows. */
+    /** Ends a cluster's run and returns the actions that follow. */
     finish(name: string, how: Ended = {}): string[] {
-      desk.end(name, how);
-      return desk.settle();
+      train.end(name, how);
+      return train.settle();
     },
     waits(name: string, phase?: 'blocked' | 'paused' | 'waiting-for-window'): void {
-      desk.runs.set(name, { ...openRun(name), waits: phase && { phase, why: `the run is ${phase}` } });
+      train.runs.set(name, { ...openRun(name), waits: phase && { phase, why: `the run is ${phase}` } });
     },
-    /** @returns why it is refused */
+    /** Sends an operator request. Returns the reason for rejection, or `undefined` if it is accepted. */
     ask(action: TrainControl, input: TrainControlInput = {}): string | undefined {
       const whole = { by: 'ann', reason: 'as agreed', ...input };
-      const objection = objectionToTrain(desk.state, action, whole);
+      const objection = objectionToTrain(train.state, action, whole);
       if (objection === undefined)
-        recordRequest(desk.state, action, whole, iso(), true, takeControl(desk.state, action, whole, iso()));
+        recordRequest(
+          train.state,
+          action,
+          whole,
+          iso(),
+          true,
+          takeControl(train.state, action, whole, iso()),
+        );
       return objection;
     },
-    approve: (): string | undefined => desk.ask('approve', { planHash: desk.state.progress.approval?.hash }),
+    approve: (): string | undefined =>
+      train.ask('approve', { planHash: train.state.progress.approval?.hash }),
     update: (changes: object, clusters = given): string | undefined =>
-      desk.ask('update', { documents: documentsOf({ ...written, ...changes }, clusters) }),
-    statusOf: (name: string) => statusOf(desk.state, name, progressIn(desk.state, name)),
-    status: () => desk.state.progress.status,
-    waitsFor: (): string[] => desk.state.progress.waits.map((w) => `${w.kind}: ${w.text}`),
-    toldOf: (kind: TrainMessage['kind']): TrainMessage[] => desk.told.filter((m) => m.kind === kind),
+      train.ask('update', { documents: documentsOf({ ...spec, ...changes }, clusters) }),
+    statusOf: (name: string) => statusOf(train.state, name, progressIn(train.state, name)),
+    status: () => train.state.progress.status,
+    waitsFor: (): string[] => train.state.progress.waits.map((w) => `${w.kind}: ${w.text}`),
+    toldOf: (kind: TrainMessage['kind']): TrainMessage[] => train.told.filter((m) => m.kind === kind),
   };
-  return desk;
+  return train;
 }
 export type Desk = ReturnType<typeof trainOf>;

@@ -24,7 +24,7 @@ const others = { clusters: 'others' };
 const metric = { name: 'burn', prometheus: 'http://prometheus.example', query: 'up', above: 1 };
 
 describe('a fleet', () => {
-  it('R-TRAIN-1: the first wave that fits takes a cluster, a list in its own order, and each has its document', () => {
+  it('R-TRAIN-1: assigns each cluster to the first matching wave and preserves list order', () => {
     const waves = [{ clusters: { env: 'staging' } }, { clusters: ['c', 'a'] }, others];
     const { fleet, packs } = documentsOf({ waves }, given);
     expect(fleetProblems(specOf({ waves }), given)).toEqual([]);
@@ -84,22 +84,25 @@ describe('a fleet', () => {
     ],
     [{ halt: { metrics: [metric, metric] } }, given, 'halt.metrics.1.name', /duplicate .* burn$/],
     [{ halt: { writeGap: '5s' }, upgrade: { probe: { enabled: false } } }, given, 'halt.writeGap', /probe/],
-  ])('R-TRAIN-1: nothing is left out silently: %j', (written, clusters, path, message) => {
-    const found = fleetProblems(specOf(written), clusters);
-    expect(found.map((p) => ({ ...p, path: p.path.join('.') }))).toMatchObject([
-      {
-        path,
-        message: expect.stringMatching(message) as string,
-        remedy: expect.stringMatching(/\w/) as string,
-      },
-    ]);
-  });
+  ])(
+    'R-TRAIN-1: reports a mismatch between the spec and the clusters: %j',
+    (written, clusters, path, message) => {
+      const found = fleetProblems(specOf(written), clusters);
+      expect(found.map((p) => ({ ...p, path: p.path.join('.') }))).toMatchObject([
+        {
+          path,
+          message: expect.stringMatching(message) as string,
+          remedy: expect.stringMatching(/\w/) as string,
+        },
+      ]);
+    },
+  );
 });
 
 describe('a thousand clusters', () => {
   const hex = (text: string, length: number): string =>
     createHash('sha256').update(text).digest('hex').slice(0, length);
-  /** Names, addresses and secrets differ as they do in life, and do not pack away. */
+  /** Returns a cluster with varied names, addresses and secrets, so that it compresses realistically. */
   const realistic = (i: number): ClusterSpec => {
     const name = `${['payments', 'search', 'identity', 'billing'][i % 4] ?? ''}-${hex(`${i}`, 6)}-prod-eu`;
     const node = (n: number) => {
@@ -133,8 +136,11 @@ describe('a thousand clusters', () => {
   const foreign = `GATE_TIMEOUT: ${'レプリカ "b" が追いついていません。'.repeat(40)}`;
   const figures = { acknowledged: 1_234_567, lost: 0, gapMs: 1234 };
 
-  /** In one wave with an approval, a hundred at once; none of ten receivers takes a message, and people resume every halt. */
-  function mostBytes(endOf: (i: number) => Ended, answer: Desk['answer'] = () => undefined) {
+  /**
+   * Returns the peak state size for one approved wave with 100 concurrent runs. All ten notification
+   * receivers are down, and an operator resumes after every halt.
+   */
+  function peakBytes(endOf: (i: number) => Ended, answer: Desk['answer'] = () => undefined) {
     const train = trainOf(
       {
         waves: [{ name: 'production', clusters: 'others', atOnce: 100, apart: ['product'], approval: true }],
@@ -169,7 +175,7 @@ describe('a thousand clusters', () => {
     return bytes;
   }
 
-  it.each<[string, ...Parameters<typeof mostBytes>]>([
+  it.each<[string, ...Parameters<typeof peakBytes>]>([
     ['a few fail', (i) => (i % 30 === 0 ? { outcome: 'rolled-back', why } : {})],
     ['all fail', (i) => ({ outcome: 'rolled-back', why, ...(i % 2 === 0 && { lost: 12, why: foreign }) })],
     [
@@ -177,7 +183,7 @@ describe('a thousand clusters', () => {
       () => ({}),
       ({ kind }) => (kind === 'start' ? { kind: 'unknown', why } : undefined),
     ],
-  ])('R-TRAIN-1, failure 12: are less than 512 KiB of state where %s', (_what, ...how) => {
-    expect(mostBytes(...how)).toBeLessThan(512 * 1024);
+  ])('R-TRAIN-1, failure 12: need less than 512 KiB of state if %s', (_what, ...how) => {
+    expect(peakBytes(...how)).toBeLessThan(512 * 1024);
   });
 });

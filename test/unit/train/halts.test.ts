@@ -5,8 +5,8 @@ import { day, hour, minute, numbered, trainOf } from './desk.js';
 const three = { waves: [{ clusters: 'others', atOnce: 3 }] };
 const failed = { outcome: 'failed', why: 'a node is gone' } as const;
 
-describe('what runs do', () => {
-  it('R-TRAIN-3: of very many failures the first keep their reasons, and the others say where theirs is', () => {
+describe('run outcomes', () => {
+  it('R-TRAIN-3: stores reasons for the first failures and points to rollgate status for the rest', () => {
     const train = trainOf(
       { waves: [{ clusters: 'others', atOnce: 40 }], halt: { failed: 100 } },
       numbered(40),
@@ -28,7 +28,7 @@ describe('what runs do', () => {
     expect(train.state.wanted.retried).toEqual({});
   });
 
-  it('R-TRAIN-4: receivers that are down share the room for messages, and the last event of a train is its end', () => {
+  it('R-TRAIN-4: unavailable receivers share a bounded outbox, and completion is the last event', () => {
     const notify = ['a', 'b', 'up'].map((name) => ({ webhook: `https://ops.example/${name}` }));
     const waves = numbered(15).map((name) => ({ clusters: [name] }));
     const train = trainOf({ waves, notify }, numbered(15));
@@ -43,7 +43,7 @@ describe('what runs do', () => {
     expect(events.at(-1)?.text).toBe('Train completed (15 clusters: 15 upgraded)');
   });
 
-  it('R-TRAIN-3, failure 7: a lost write pauses the three in progress, starts nothing, and is one message', () => {
+  it('R-TRAIN-3, failure 7: a lost write pauses active runs, starts none and notifies once', () => {
     const train = trainOf(
       { waves: [{ clusters: 'others', atOnce: 4 }], halt: { failed: 50 }, onHalt: 'finish' },
       numbered(6),
@@ -61,7 +61,7 @@ describe('what runs do', () => {
     expect(train.told).toHaveLength(1);
   });
 
-  it('R-TRAIN-3: a run that has completed and lost a write is not done, and a retry does not wipe the account', () => {
+  it('R-TRAIN-3: a completed run that lost writes counts as failed, and a retry keeps the count', () => {
     const train = trainOf({}, ['a']);
     train.settle();
     train.finish('a', { lost: 2 });
@@ -80,14 +80,14 @@ describe('what runs do', () => {
     ['10%', 2],
     ['11%', 3],
     ['1%', 1],
-  ])('R-TRAIN-3: with failed: %s, of twenty clusters the failure number %i halts', (limit, count) => {
+  ])('R-TRAIN-3: with failed: %s, twenty clusters halt at failure %i', (limit, count) => {
     const train = trainOf({ halt: { failed: limit } }, numbered(20));
     train.settle();
     const statuses = numbered(count).map((name) => (train.finish(name, failed), train.status()));
     expect(statuses).toEqual([...Array<string>(count - 1).fill('running'), 'halted']);
   });
 
-  it('R-TRAIN-3: what a person has seen does not halt again, the next failure does, and one that is skipped does not count', () => {
+  it('R-TRAIN-3: halts again only for a new failure, and ignores skipped clusters', () => {
     const train = trainOf({ halt: { failed: 2 } }, numbered(6));
     train.settle();
     train.finish('db-0', failed);
@@ -100,7 +100,7 @@ describe('what runs do', () => {
     expect(train.toldOf('halted')).toHaveLength(2);
   });
 
-  it('R-TRAIN-3: failures below the limit hold the next wave up', () => {
+  it('R-TRAIN-3: failures below the limit still block the next wave', () => {
     const train = trainOf({ waves: [{ clusters: ['a'] }, { clusters: ['b'] }], halt: { failed: 5 } }, [
       'a',
       'b',
@@ -119,7 +119,7 @@ describe('what runs do', () => {
     ]);
   });
 
-  it('R-TRAIN-3: a write gap above the limit halts; with onHalt: finish the runs in progress go on', () => {
+  it('R-TRAIN-3: a long write gap halts the train, and onHalt: finish lets active runs continue', () => {
     const train = trainOf({ ...three, halt: { writeGap: '5s' }, onHalt: 'finish' }, numbered(5));
     train.settle();
     expect(train.finish('db-0', { gapMs: 5000 })).toEqual(['start db-3']);
@@ -127,7 +127,7 @@ describe('what runs do', () => {
     expect(train.waitsFor()).toEqual([expect.stringMatching(/^halt: .*db-1 .*5001 ms.* 5s/)]);
   });
 
-  it('R-TRAIN-3, failure 8: a run that was terminated, or deleted before anybody looked, has failed', () => {
+  it('R-TRAIN-3, failure 8: a terminated or deleted run counts as failed', () => {
     const train = trainOf(three, numbered(4));
     train.settle();
     train.end('db-0', { outcome: 'cut-off', plan: undefined });
@@ -140,7 +140,7 @@ describe('what runs do', () => {
     ]);
   });
 
-  it('R-TRAIN-3, failure 8: a run that is blocked for two days halts once, and again when it is blocked anew', () => {
+  it('R-TRAIN-3, failure 8: halts once each time a run becomes blocked', () => {
     const train = trainOf({}, ['a', 'b']);
     train.settle();
     train.waits('a', 'blocked');
@@ -156,7 +156,7 @@ describe('what runs do', () => {
     expect(train.told.map((m) => m.kind)).toEqual(['halted', 'halted']);
   });
 
-  it('R-TRAIN-3: a pause that is not known to have arrived is sent again, and one that a person has lifted is not', () => {
+  it('R-TRAIN-3: resends an unconfirmed pause, but not one that an operator lifted', () => {
     const train = trainOf({}, ['a']);
     train.settle();
     train.ask('pause');
@@ -169,7 +169,7 @@ describe('what runs do', () => {
     expect(train.settle(hour)).toEqual([]);
   });
 
-  it('R-TRAIN-3, R-TRAIN-4: while Temporal does not say how a run stands nothing starts, and nobody is called to a run that was let go on', () => {
+  it("R-TRAIN-3, R-TRAIN-4: starts nothing and raises no alert while a resumed run's status is unknown", () => {
     const train = trainOf(three, numbered(4));
     train.settle();
     train.ask('pause');
@@ -198,7 +198,7 @@ describe('metrics', () => {
     return { train, says };
   };
 
-  it('R-TRAIN-3, R-TRAIN-4, failure 9: one that is not known starts nothing and halts nothing; after an hour people are told, once', () => {
+  it('R-TRAIN-3, R-TRAIN-4, failure 9: an unavailable metric delays starts and alerts once after an hour', () => {
     const { train, says } = watched();
     expect([says('unknown'), says('unknown', hour - 1)].flat()).toEqual([]);
     expect(train.told).toEqual([]);
@@ -207,14 +207,14 @@ describe('metrics', () => {
     expect(says('fine')).toEqual(['start a']);
   });
 
-  it('R-TRAIN-3, failure 9: one that is bad for a while only delays', () => {
+  it('R-TRAIN-3, failure 9: a brief breach only delays starts', () => {
     const { says } = watched();
     expect([says('bad'), says('bad', 5 * minute - 1)].flat()).toEqual([]);
     expect(says('fine', 1)).toEqual(['start a']);
     expect(says('bad', minute)).toEqual([]);
   });
 
-  it('R-TRAIN-3, failure 9: one that stays bad halts, also with silence in between, and getting well ends no halt', () => {
+  it('R-TRAIN-3, failure 9: a sustained breach halts despite data gaps, and recovery does not resume', () => {
     const { train, says } = watched();
     says('fine');
     expect([says('bad'), says('unknown', 4 * minute), says('bad', minute)].flat()).toEqual(['hold a']);
@@ -222,7 +222,7 @@ describe('metrics', () => {
     expect(train.status()).toBe('halted');
   });
 
-  it('R-TRAIN-3, failure 9: a resume starts nothing while it is still bad', () => {
+  it('R-TRAIN-3, failure 9: resume starts nothing during a breach', () => {
     const { train, says } = watched();
     says('bad');
     says('bad', 5 * minute);
@@ -232,8 +232,8 @@ describe('metrics', () => {
   });
 });
 
-describe('messages', () => {
-  it('R-TRAIN-4, failure 14: a receiver that is down for a day holds up neither the train nor another, and gets all in order, with the same ids', () => {
+describe('notifications', () => {
+  it('R-TRAIN-4, failure 14: a receiver outage blocks nothing, and retries keep their order and IDs', () => {
     const notify = [{ webhook: 'https://ops.example/hook' }, { slack: 'env:SLACK' }];
     const train = trainOf(
       { notify, waves: [{ clusters: ['a'] }, { clusters: ['b'] }, { clusters: ['c'] }] },
@@ -256,7 +256,7 @@ describe('messages', () => {
     expect(train.told.map((m) => m.id)).toEqual(ids);
   });
 
-  it('R-TRAIN-4, failure 14: a train whose last message nobody takes closes all the same', () => {
+  it('R-TRAIN-4, failure 14: a train closes even if its last notification is undeliverable', () => {
     const train = trainOf({}, ['a']);
     train.answer = (action) => (action.kind === 'notify' ? { kind: 'unknown', why: '503' } : undefined);
     train.settle();
@@ -266,7 +266,7 @@ describe('messages', () => {
     expect(train.state.progress.isOver).toBe(true);
   });
 
-  it('R-TRAIN-4, failure 14: 300 clusters that go well are two messages; that fail, one an hour', () => {
+  it('R-TRAIN-4, failure 14: 300 clusters send two notifications on success, or one per hour on failure', () => {
     const count = (how: object): number => {
       const train = trainOf(
         { waves: [{ clusters: 'others', atOnce: 10 }], halt: { failed: 1000 } },

@@ -41,12 +41,12 @@ afterEach(() => {
   server.close();
 });
 
-describe('R-TRAIN-4: a message', () => {
+describe('R-TRAIN-4: a notification', () => {
   it.each([
     ['a plain key', 'a plain key', Buffer.from('a plain key')],
     ['a key in base64', 'whsec_AAEC/w==', Buffer.from([0, 1, 2, 255])],
   ])(
-    'reaches a webhook as JSON, signed with %s over its id, the time and the body',
+    'is posted to a webhook as JSON, with its ID, timestamp and body signed by %s',
     async (_, secret, key) => {
       vi.stubEnv('HOOK_SECRET', secret);
       await notify({ webhook: `${base}/hook`, secret: 'env:HOOK_SECRET' }, message, signal);
@@ -59,7 +59,7 @@ describe('R-TRAIN-4: a message', () => {
     },
   );
 
-  it("reaches Slack as text that calls nobody, whatever a cluster's error says", async () => {
+  it('is escaped for Slack so that it cannot trigger mentions', async () => {
     vi.stubEnv('SLACK', `${base}/services/token\n`);
     await notify({ slack: 'env:SLACK' }, message, signal);
     expect(JSON.parse(got[0]?.body ?? '')).toEqual({
@@ -68,14 +68,14 @@ describe('R-TRAIN-4: a message', () => {
     });
   });
 
-  it.each([302, 404, 500])('is not delivered where the answer has the status %i', async (status) => {
+  it.each([302, 404, 500])('fails on HTTP status %i', async (status) => {
     await expect(notify({ webhook: `${base}/status/${status}` }, message, signal)).rejects.toThrow(
       `webhook ${base} returned HTTP status ${status}`,
     );
     expect(got).toHaveLength(1);
   });
 
-  it.each(['no-url/t0ken', 'closed'])('R-SPEC-3: that fails does not tell the URL (%s)', async (how) => {
+  it.each(['no-url/t0ken', 'closed'])('R-SPEC-3: does not reveal the URL in an error (%s)', async (how) => {
     vi.stubEnv('SLACK', how === 'closed' ? `${base}/t0ken` : how);
     await new Promise((closed) => server.close(closed));
     const error = await notify({ slack: 'env:SLACK' }, message, signal).catch((thrown: unknown) => thrown);

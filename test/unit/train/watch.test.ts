@@ -11,7 +11,7 @@ const { watchTrain } = createTrainActivities(modelDependencies(new Model()), {
   runs: { look: () => Promise.resolve({ kind: 'none' }) },
 } as unknown as TrainPorts);
 
-it('R-TRAIN-1: a watch without news heartbeats less than twice in each timeout, and never too late', async () => {
+it('R-TRAIN-1: an idle watch heartbeats in time, but less than twice per timeout', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'Date'] });
   onTestFinished(() => void vi.useRealTimers());
   const train = trainOf({}, ['a']);
@@ -30,7 +30,7 @@ it('R-TRAIN-1: a watch without news heartbeats less than twice in each timeout, 
   expect(beats).toEqual([0, 3000, 6000, 9000]);
 });
 
-it('R-TRAIN-1: lists learn how many clusters a train has after an update', async () => {
+it("R-TRAIN-1: refreshes the memo's cluster count after an update", async () => {
   const train = trainOf({}, ['db-0']);
   train.settle();
   train.update({}, numbered(3));

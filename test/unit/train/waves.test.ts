@@ -5,7 +5,7 @@ const twoWaves = { waves: [{ clusters: ['canary'], soak: '24h' }, { clusters: 'o
 const ofProduct = (name: string, product: string) => cluster(name, { labels: { product } });
 
 describe('waves', () => {
-  it('R-TRAIN-1: the next begins when the soak after the last run is over, and the train ends after the last', () => {
+  it('R-TRAIN-1: starts each wave after the previous soak, and completes after the last', () => {
     const train = trainOf(twoWaves, ['a', 'canary', 'b']);
     expect(train.settle()).toEqual(['start canary']);
     expect(train.settle(2 * day)).toEqual([]);
@@ -19,7 +19,7 @@ describe('waves', () => {
     expect(train.told.map((m) => m.kind)).toEqual(['wave-done', 'wave-done', 'ended']);
   });
 
-  it('R-TRAIN-1: a look without news is no decision, and a decision changes nothing that it is made from', () => {
+  it('R-TRAIN-1: decides nothing if nothing changed, and never mutates its input', () => {
     const train = trainOf({ ...twoWaves, windows: officeHours }, ['canary', 'a']);
     train.settle();
     train.now += minute;
@@ -31,7 +31,7 @@ describe('waves', () => {
     expect({ ...progress, clusters: {}, wanted }).toEqual(before);
   });
 
-  it('R-TRAIN-1: no more than atOnce, and a run that is blocked keeps its place', () => {
+  it('R-TRAIN-1: enforces the concurrency limit, counting blocked runs', () => {
     const train = trainOf({ waves: [{ clusters: 'others', atOnce: 2 }], halt: { failed: 3 } }, numbered(4));
     expect(train.settle()).toEqual(['start db-0', 'start db-1']);
     train.waits('db-0', 'blocked');
@@ -39,7 +39,7 @@ describe('waves', () => {
     expect(train.finish('db-1')).toEqual(['start db-2']);
   });
 
-  it('R-TRAIN-1: apart keeps two of one product from running at once, and lets others pass', () => {
+  it('R-TRAIN-1: apart serializes clusters with the same label without delaying others', () => {
     const clusters = [ofProduct('a', 'shop'), ofProduct('b', 'shop'), ofProduct('c', 'mail')];
     const train = trainOf({ waves: [{ clusters: 'others', atOnce: 3, apart: ['product'] }] }, clusters);
     expect(train.settle()).toEqual(['start a', 'start c']);
@@ -48,14 +48,14 @@ describe('waves', () => {
     expect(train.finish('a')).toEqual(['start b']);
   });
 
-  it("R-TRAIN-1: apart holds beside somebody else's run, which takes no place", () => {
+  it('R-TRAIN-1: an external run counts for apart, but not for the concurrency limit', () => {
     const clusters = [ofProduct('a', 'shop'), ofProduct('b', 'shop'), ofProduct('c', 'mail')];
     const train = trainOf({ waves: [{ clusters: 'others', apart: ['product'] }] }, clusters);
     train.runs.set('a', { kind: 'busy' });
     expect(train.settle()).toEqual(['start c']);
   });
 
-  it('R-TRAIN-1: a cluster that is tried again heeds what a later wave keeps apart, and its wave soaks anew', () => {
+  it("R-TRAIN-1: a retry respects a later wave's apart rule and restarts its own wave's soak", () => {
     const waves = [
       { clusters: ['a'], atOnce: 5, soak: '1h' },
       { clusters: 'others', apart: ['product'] },
@@ -96,7 +96,7 @@ describe('waves', () => {
     expect(train.status()).toBe('completed');
   });
 
-  it('R-TRAIN-1: after abort nothing starts, and the train ends with the runs in progress', () => {
+  it('R-TRAIN-1: after an abort, starts nothing and ends when the active runs finish', () => {
     const train = trainOf({}, ['a', 'b']);
     train.settle();
     train.ask('abort');
@@ -110,8 +110,8 @@ describe('waves', () => {
   });
 });
 
-describe('the runs of others', () => {
-  it('R-TRAIN-1, failure 2: one that came between look and start is waited for; its end is not ours', () => {
+describe('external runs', () => {
+  it('R-TRAIN-1, failure 2: waits for a run that won the race to start, then starts its own', () => {
     const train = trainOf({}, ['a', 'b']);
     train.decide();
     train.runs.set('a', { kind: 'busy' });
@@ -124,7 +124,7 @@ describe('the runs of others', () => {
     expect([train.statusOf('a'), train.status()]).toEqual(['already', 'completed']);
   });
 
-  it('R-TRAIN-4: one that has lasted for a day is told to people, once: it may be paused and forgotten', () => {
+  it('R-TRAIN-4: notifies once if an external run lasts a day', () => {
     const train = trainOf({ notify: [{ slack: 'env:SLACK' }] }, ['a']);
     train.runs.set('a', { kind: 'busy' });
     train.settle();
@@ -136,7 +136,7 @@ describe('the runs of others', () => {
     expect(train.told).toMatchObject([{ kind: 'needs-person', commands: ['rollgate status a'] }]);
   });
 
-  it('R-TRAIN-1, failure 15: a cluster that another train has taken further is refused, and can be skipped', () => {
+  it('R-TRAIN-1, failure 15: a cluster already past the target is refused and can be skipped', () => {
     const train = trainOf({}, ['a', 'b']);
     train.runs.set('a', { kind: 'busy' });
     train.settle();
@@ -152,7 +152,7 @@ describe('the runs of others', () => {
   });
 });
 
-describe('a start of which nothing is known', () => {
+describe('a start with an unknown outcome', () => {
   const failing = () => {
     const train = trainOf({}, ['a', 'b']);
     train.answer = (action) =>
@@ -161,7 +161,7 @@ describe('a start of which nothing is known', () => {
     return train;
   };
 
-  it('R-TRAIN-3: keeps its place until a look that began after it could have come', () => {
+  it('R-TRAIN-3: keeps its concurrency slot until a poll that began after its deadline', () => {
     const train = failing();
     const began = (train.now += minute);
     train.now += 2 * minute;
@@ -171,15 +171,15 @@ describe('a start of which nothing is known', () => {
     expect(train.statusOf('a')).toBe('running');
   });
 
-  it('R-TRAIN-3, R-TRAIN-4: is tried three times, and then people are told why', () => {
+  it('R-TRAIN-3, R-TRAIN-4: is attempted three times before operators are notified', () => {
     const train = failing();
     expect([1, 2, 3].flatMap(() => train.settle(2 * minute))).toEqual(['start a', 'start a']);
     expect(train.toldOf('halted')[0]?.text).toMatch(/refused for a: could not start .*: no such namespace/);
   });
 });
 
-describe('windows', () => {
-  it('R-TRAIN-2, failure 4: a start waits for them and for those of its cluster, over a change of the clock', () => {
+describe('maintenance windows', () => {
+  it('R-TRAIN-2, failure 4: a start waits for the train and cluster windows across a DST change', () => {
     const own = cluster('a', {
       windows: [{ days: ['wed'], from: '22:00', to: '05:00', timezone: 'America/New_York' }],
     });
@@ -199,7 +199,7 @@ describe('windows', () => {
     expect(train.state.progress.waits).toMatchObject([{ until: '2027-04-01T08:00:00.000Z' }]);
   });
 
-  it('R-TRAIN-2, failure 4: a start is void when a freeze begins in the window', () => {
+  it('R-TRAIN-2, failure 4: a start expires when a freeze begins', () => {
     const train = trainOf(
       { windows: officeHours, freezes: [{ from: '2027-01-12 11:00:20', to: '2027-01-12' }] },
       ['a'],
@@ -207,7 +207,7 @@ describe('windows', () => {
     expect(train.decide()).toMatchObject([{ kind: 'start', notAfter: '2027-01-12T10:00:20.000Z' }]);
   });
 
-  it('R-TRAIN-2, failure 4: where the windows of train and cluster never meet, it says that a person is needed', () => {
+  it('R-TRAIN-2, failure 4: notifies operators if the train and cluster windows never overlap', () => {
     const never = cluster('a', { windows: [{ days: ['sun'], from: '10:00', to: '12:00', timezone: 'UTC' }] });
     const train = trainOf({ windows: officeHours }, [never]);
     expect(train.settle()).toEqual([]);
@@ -219,7 +219,7 @@ describe('windows', () => {
     expect(train.settle()).toEqual(['start a']);
   });
 
-  it('R-TRAIN-2: no run begins that is likely to outlast the window, but a long one does in its first half', () => {
+  it("R-TRAIN-2: starts a run that may outlast the window only in the window's first half", () => {
     const after = (tookMs: number) => {
       const train = trainOf({ windows: officeHours }, ['a', 'b']);
       train.settle();
@@ -233,7 +233,7 @@ describe('windows', () => {
     expect(after(23 * hour).begun).toEqual(['start b']);
   });
 
-  it('R-TRAIN-2: new ones reach a run in progress before it is let go on, and are sent again until they have', () => {
+  it('R-TRAIN-2: delivers new windows to a paused run, with retries, before resuming it', () => {
     const train = trainOf({}, ['a']);
     train.settle();
     train.ask('pause');
@@ -245,7 +245,7 @@ describe('windows', () => {
     expect(train.settle()).toEqual(['reschedule a', 'reschedule a', 'release a']);
   });
 
-  it('R-TRAIN-1, failure 10: after three days without a worker, over a soak and a window, one starts at a time', () => {
+  it('R-TRAIN-1, failure 10: respects windows and concurrency after a three-day worker outage', () => {
     const train = trainOf({ ...twoWaves, windows: officeHours }, ['canary', ...numbered(5)]);
     train.settle();
     train.finish('canary');
@@ -254,7 +254,7 @@ describe('windows', () => {
     expect(train.finish('db-0')).toEqual(['start db-1']);
   });
 
-  it('R-TRAIN-1, failure 10: a start that has lain in the queue that long is decided anew', () => {
+  it('R-TRAIN-1, failure 10: reevaluates a start that expired in the task queue', () => {
     const train = trainOf({ windows: officeHours }, ['a', 'b']);
     train.decide();
     train.answer = () => ({ kind: 'late' });
@@ -267,8 +267,8 @@ describe('windows', () => {
 describe('the deadline', () => {
   const written = { windows: officeHours, upgrade: { soak: '39m' } };
 
-  it('R-TRAIN-4: the forecast counts windows, and goes by what runs have taken once there is one', () => {
-    // Two hours each: two today, three on each day after it.
+  it('R-TRAIN-4: the forecast accounts for windows and uses measured durations when available', () => {
+    // Each run is estimated at two hours, so two fit today and three in each later window.
     const train = trainOf({ ...written, windows: [{ ...officeHours[0], to: '16:30' }] }, numbered(9));
     train.settle();
     expect(train.state.progress.forecast?.text).toContain('Tue 2027-01-19 12:00 Europe/Berlin');
@@ -277,7 +277,7 @@ describe('the deadline', () => {
     expect(train.state.progress.forecast?.endsAt).toBe('2027-01-12T11:30:00.000Z');
   });
 
-  it('R-TRAIN-4: people are told once who will miss it, and it forces nothing', () => {
+  it('R-TRAIN-4: warns once about clusters that will miss it, but forces no start', () => {
     const train = trainOf({ ...written, deadline: '2027-01-12' }, ['a', 'b', 'c']);
     train.settle();
     expect(train.toldOf('late')).toMatchObject([{ text: /1 cluster .* 2027-01-12 deadline \(c\)$/ }]);

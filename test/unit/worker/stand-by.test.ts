@@ -19,14 +19,14 @@ const pending = (id: number, name: string, heardMs: number, more: Pending = {}):
 });
 const watch = pending(3, 'watchWriters', 99_000);
 
-describe('R-SAGA-1: whom a worker stands by', () => {
+describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
   const line = [
     watch,
     pending(9, 'settlePrimary', 10_600),
     pending(10, 'standBy', 11_100, { lastWorkerIdentity: 'third' }),
   ];
 
-  it('the first listens to the attempt alone, the second to the first as well, and has a higher token', () => {
+  it('a second backup also monitors the first and has a higher fencing token', () => {
     expect(aheadOf(10, line, 'me')).toEqual({
       heardAt: 10_600,
       token: 10_051,
@@ -35,12 +35,12 @@ describe('R-SAGA-1: whom a worker stands by', () => {
     expect(aheadOf(11, line, 'me')).toMatchObject({ heardAt: 11_100, token: 10_052 });
   });
 
-  it('one that stands by in the process of the attempt does not count', () => {
+  it('ignores a backup in the same process as the attempt', () => {
     const beside = [pending(9, 'settlePrimary', 10_600), pending(10, 'standBy', 11_100)];
     expect(aheadOf(11, beside, 'me')).toMatchObject({ heardAt: 10_600 });
   });
 
-  it('nobody in a run that was terminated, though Temporal goes on listing its activities', async () => {
+  it('stops monitoring a terminated run whose activities Temporal still lists', async () => {
     const look = (workflowExecutionInfo: object) => {
       const connection = {
         withDeadline: (_at: number, ask: () => unknown) => ask(),
@@ -54,23 +54,18 @@ describe('R-SAGA-1: whom a worker stands by', () => {
     expect(await look({ closeTime: at(11_000) })).toBe('over');
   });
 
-  it('one that has said nothing yet was heard when it began', () => {
+  it('uses the start time until the first heartbeat', () => {
     const mute = pending(9, 'settlePrimary', 0, { lastHeartbeatTime: null });
     expect(aheadOf(10, [mute], 'me')).toMatchObject({ heardAt: 10_050 });
   });
 
   it.each<[string, number, Pending, string]>([
-    [
-      'an attempt that waits for a worker',
-      9,
-      { state: is.PENDING_ACTIVITY_STATE_SCHEDULED, attempt: 2 },
-      'queued',
-    ],
+    ['a queued attempt', 9, { state: is.PENDING_ACTIVITY_STATE_SCHEDULED, attempt: 2 }, 'queued'],
     ['a later attempt', 9, { attempt: 2 }, 'over'],
-    ['an attempt that is to be cancelled', 9, { state: is.PENDING_ACTIVITY_STATE_CANCEL_REQUESTED }, 'over'],
+    ['an attempt that is being canceled', 9, { state: is.PENDING_ACTIVITY_STATE_CANCEL_REQUESTED }, 'over'],
     ['an attempt of its own process', 9, { lastWorkerIdentity: 'me' }, 'over'],
     ['a later call', 12, {}, 'over'],
-  ])('not %s', (_, id, differs, seen) => {
+  ])('does not take over %s', (_, id, differs, seen) => {
     expect(aheadOf(10, [watch, pending(id, 'settlePrimary', 0, differs)], 'me')).toBe(seen);
   });
 });

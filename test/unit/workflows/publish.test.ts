@@ -14,7 +14,7 @@ import { over, running } from '../../support/status.js';
 
 const row = (...cells: string[]): string => `| ${cells.join('\u2003 | ')}\u2003 |\n`;
 
-it('R-SAGA-6: what the Temporal UI shows: phase, step, nodes, what is held, what waits, what can be undone', () => {
+it('R-SAGA-6: the Temporal UI shows the phase, step, nodes, gates, approval and rollback', () => {
   const text = page(waiting());
   expect(text).toContain('**Phase: waiting-for-approval, step switchover/default**');
   expect(text).toContain(row('pg-2', 'draining', 'replica', '17.5', '17.10', '4096', '■□□□□'));
@@ -23,13 +23,13 @@ it('R-SAGA-6: what the Temporal UI shows: phase, step, nodes, what is held, what
   expect(text).toContain('Rollback:');
 });
 
-it('R-SAGA-6: a run that is over says how it ended, and offers nothing', () => {
+it("R-SAGA-6: shows a finished run's outcome and offers no rollback", () => {
   const text = page(over(rolling(), 'completed'));
   expect(text).toContain('**Outcome: completed');
   expect(text).not.toContain('Rollback:');
 });
 
-it('R-SAGA-6: of a migration the first lines say phase, side and how far it is', () => {
+it("R-SAGA-6: shows a major upgrade's phase, active cluster and progress", () => {
   const lines = page(copyingRun(), at(7.5)).split('\n');
   expect(lines.slice(0, 2)).toEqual(['### orders: postgres major upgrade to orders-18', '']);
   expect(lines[2]).toContain('**Phase: migrating');
@@ -40,7 +40,7 @@ it('R-SAGA-6: of a migration the first lines say phase, side and how far it is',
   );
 });
 
-it('R-SAGA-6: the nodes of both sides, what was compared and each move of the writes', () => {
+it("R-SAGA-6: shows both clusters' nodes, validations and cutovers", () => {
   const text = page(migratedRun());
   expect(text).toContain(row('a-1', 'source', '17.10', ''));
   expect(text).toContain(row('b-1', 'target', '18.4', 'active cluster'));
@@ -51,7 +51,7 @@ it('R-SAGA-6: the nodes of both sides, what was compared and each move of the wr
   expect(page(over(copyingRun(), 'failed'))).not.toContain('chunks');
 });
 
-it('R-SAGA-6: an approval of a migration says what it means and what it costs to go back', () => {
+it('R-SAGA-6: explains a major upgrade approval and its rollback', () => {
   expect(page(waitingRun('cutover'))).toMatch(/step cutover .*\nApproving .*fences orders .*rollback/);
   const finalize = page(waitingRun('accept'));
   expect(finalize).toContain('no longer roll back');
@@ -59,7 +59,7 @@ it('R-SAGA-6: an approval of a migration says what it means and what it costs to
   expect(finalize).not.toMatch(/\baccept\b/);
 });
 
-it('R-SAGA-6: while rolling back every kind of run says where to', () => {
+it('R-SAGA-6: shows the rollback target for every kind of run', () => {
   const back = { direction: 'back' } as const;
   expect(page(rolling(back))).toContain('postgres rollback to the previous version\n');
   expect(page(forming(back))).toContain('etcd-1 to a standalone node\n');
@@ -69,7 +69,7 @@ it('R-SAGA-6: while rolling back every kind of run says where to', () => {
   );
 });
 
-it('R-SAGA-6, R-SWITCH-5: of a pipeline says which stage it is, and what a rollback takes back with it', () => {
+it("R-SAGA-6, R-SWITCH-5: shows a pipeline's stage and the scope of a rollback", () => {
   const text = page(waitingPipeline());
   expect(text).toContain(
     'Stage 2 of 2 in pipeline orders-18: orders-to-18 (major upgrade to orders-18); earlier stages: orders-17.10 completed',
@@ -81,12 +81,12 @@ it('R-SAGA-6, R-SWITCH-5: of a pipeline says which stage it is, and what a rollb
   expect(page(pipelineGoingBack())).toContain('being rolled back. The pipeline then ends.');
 });
 
-it('R-SWITCH-5: the end of a stage is not called that of its pipeline', () => {
+it('R-SWITCH-5: distinguishes stage and pipeline outcomes', () => {
   expect(page(betweenStages())).toContain('Stage outcome: completed');
   expect(page(completedPipeline())).toContain('**Outcome: completed');
 });
 
-it('R-SAGA-6: a run that has turned back by itself says for what', () => {
+it('R-SAGA-6: shows the cause of an automatic rollback', () => {
   const state = differingRun();
   expect(page({ ...state, status: running('rolling-back'), cause: state.status.failure })).toContain(
     'Rollback triggered by COPIES_DIFFER: ',

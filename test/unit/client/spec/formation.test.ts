@@ -65,15 +65,15 @@ function problemsOf(...texts: string[]): readonly SpecProblem[] {
 const lineOf = (file: string, text: string): number =>
   file.split('\n').findIndex((l) => l.includes(text)) + 1;
 
-/** Replace one thing in a good document; the replacement must have happened. */
-function spoil(document: string, from: string, to: string): string {
+/** Replaces text in a valid document and asserts that the document changed. */
+function mutate(document: string, from: string, to: string): string {
   const spoiled = document.replace(from, to);
   expect(spoiled).not.toBe(document);
   return spoiled;
 }
 
-describe('R-SPEC-1: a ClusterFormation is read', () => {
-  test('with the name of metadata and all defaults', () => {
+describe('R-SPEC-1: parsing a ClusterFormation', () => {
+  test('takes the name from metadata and applies defaults', () => {
     const specs = read(cluster, formation);
     expect([...specs.upgrades.keys()]).toEqual([]);
     expect(specs.formations.get('three')).toMatchObject({
@@ -89,52 +89,52 @@ describe('R-SPEC-1: a ClusterFormation is read', () => {
     });
   });
 
-  test('without its cluster in the files it is not read: the error names the cluster', () => {
+  test('fails if the cluster is missing from the files', () => {
     expect(problemsOf(formation)).toMatchObject([
       { path: 'spec.cluster', message: expect.stringContaining('available: none') as string },
     ]);
   });
 
-  test('the switch of a RollingUpgrade: an approval and no burn-in, unless told otherwise', () => {
+  test("a RollingUpgrade's switch defaults to an approval and no burn-in", () => {
     const upgrade = `apiVersion: rollgate/v1
 kind: RollingUpgrade
 metadata: { name: up }
 spec: { cluster: registry, to: "3.6.16" }
 `;
     expect(read(cluster, upgrade).upgrades.get('up')?.switch).toEqual({ approval: true, burnIn: 0 });
-    const own = spoil(upgrade, 'to:', 'switch: { approval: false, burnIn: 90s }, to:');
+    const own = mutate(upgrade, 'to:', 'switch: { approval: false, burnIn: 90s }, to:');
     expect(read(cluster, own).upgrades.get('up')?.switch).toEqual({ approval: false, burnIn: 90_000 });
-    expect(problemsOf(cluster, spoil(upgrade, 'to:', 'switch: { burnin: 90s }, to:'))).toMatchObject([
+    expect(problemsOf(cluster, mutate(upgrade, 'to:', 'switch: { burnin: 90s }, to:'))).toMatchObject([
       { path: 'spec.switch', remedy: expect.stringContaining('"burnIn"?') as string },
     ]);
   });
 });
 
-describe('R-SPEC-2: what is wrong with a ClusterFormation is reported with line, key and remedy', () => {
+describe('R-SPEC-2: ClusterFormation errors include the line, key and remedy', () => {
   const cases: [string, string, Partial<SpecProblem> & { at: string; says: RegExp; helps?: RegExp }][] = [
     [
       'an unknown key',
-      spoil(formation, '  expand:', '  expands:'),
+      mutate(formation, '  expand:', '  expands:'),
       { at: 'expands:', path: 'spec', says: /unknown key "expands"/, helps: /"expand"\?/ },
     ],
     [
       'no seed',
-      spoil(formation, '  seed: etcd-1\n', ''),
+      mutate(formation, '  seed: etcd-1\n', ''),
       { at: 'spec:', path: 'spec.seed', says: /"seed" is missing/ },
     ],
     [
       'a version without quotes',
-      spoil(formation, '"3.6.16"', '3.6'),
+      mutate(formation, '"3.6.16"', '3.6'),
       { at: 'version:', path: 'spec.version', says: /unquoted number 3\.6/ },
     ],
     [
-      'a learner that may be half an entry behind',
-      spoil(formation, '  leader:', '  learnerLag: 0.5\n  leader:'),
+      'a fractional learnerLag',
+      mutate(formation, '  leader:', '  learnerLag: 0.5\n  leader:'),
       { at: 'learnerLag', path: 'spec.learnerLag', says: /integer/ },
     ],
     [
-      'a seed that is no node',
-      spoil(formation, 'seed: etcd-1', 'seed: ectd-1'),
+      'an unknown seed',
+      mutate(formation, 'seed: etcd-1', 'seed: ectd-1'),
       {
         at: 'seed:',
         path: 'spec.seed',
@@ -143,8 +143,8 @@ describe('R-SPEC-2: what is wrong with a ClusterFormation is reported with line,
       },
     ],
     [
-      'a node to expand to that is none',
-      spoil(formation, '    - etcd-3', '    - database'),
+      'an unknown node in expand',
+      mutate(formation, '    - etcd-3', '    - database'),
       {
         at: '- database',
         path: 'spec.expand[1]',
@@ -153,18 +153,18 @@ describe('R-SPEC-2: what is wrong with a ClusterFormation is reported with line,
       },
     ],
     [
-      'a leader that is no node',
-      spoil(formation, 'leader: etcd-2', 'leader: etcd-4'),
+      'an unknown leader',
+      mutate(formation, 'leader: etcd-2', 'leader: etcd-4'),
       { at: 'leader:', path: 'spec.leader', says: /no node named "etcd-4"/ },
     ],
     [
-      'a member to remove that is no node',
-      spoil(formation, '    - etcd-1', '    - etcd-9'),
+      'an unknown node in remove',
+      mutate(formation, '    - etcd-1', '    - etcd-9'),
       { at: '- etcd-9', path: 'spec.remove[0]', says: /no node named "etcd-9"/ },
     ],
     [
       'a node twice in expand',
-      spoil(formation, '    - etcd-3', '    - etcd-2'),
+      mutate(formation, '    - etcd-3', '    - etcd-2'),
       {
         line: 11,
         at: '',
@@ -175,7 +175,7 @@ describe('R-SPEC-2: what is wrong with a ClusterFormation is reported with line,
     ],
     [
       'the seed in expand',
-      spoil(formation, '    - etcd-3', '    - etcd-1'),
+      mutate(formation, '    - etcd-3', '    - etcd-1'),
       {
         line: 11,
         at: '',
@@ -186,12 +186,12 @@ describe('R-SPEC-2: what is wrong with a ClusterFormation is reported with line,
     ],
     [
       'a leader that is to be removed',
-      spoil(formation, 'leader: etcd-2', 'leader: etcd-1'),
+      mutate(formation, 'leader: etcd-2', 'leader: etcd-1'),
       { at: 'leader:', path: 'spec.leader', says: /"etcd-1".*spec\.remove/ },
     ],
     [
-      'a version of which the cluster has no artifact',
-      spoil(formation, '"3.6.16"', '"3.6.15"'),
+      'a version without an artifact',
+      mutate(formation, '"3.6.16"', '"3.6.15"'),
       {
         at: 'version:',
         path: 'spec.version',
@@ -214,10 +214,10 @@ describe('R-SPEC-2: what is wrong with a ClusterFormation is reported with line,
     expect(problems[0]?.remedy).not.toBe('');
   });
 
-  test('the order of the files does not matter, and what an upgrade may be called a formation may be too', () => {
-    expect(problemsOf(spoil(formation, 'seed: etcd-1', 'seed: other'), cluster)).toHaveLength(1);
-    const upgrade = spoil(
-      spoil(formation, 'ClusterFormation', 'RollingUpgrade'),
+  test('ignores file order and requires unique names only within a kind', () => {
+    expect(problemsOf(mutate(formation, 'seed: etcd-1', 'seed: other'), cluster)).toHaveLength(1);
+    const upgrade = mutate(
+      mutate(formation, 'ClusterFormation', 'RollingUpgrade'),
       formation.slice(formation.indexOf('  seed')),
       '  to: "3.6.16"\n',
     );
@@ -239,7 +239,7 @@ spec:
   replacements: ${replacements}
 `;
 
-  test('name nodes of the cluster', () => {
+  test('must refer to nodes of the cluster', () => {
     expect(problemsOf(cluster, upgrade('{ etcd-1: etcd-2 }'))).toEqual([]);
     expect(problemsOf(cluster, upgrade('{ database: etcd-2, etcd-1: etcd-22 }'))).toMatchObject([
       {
@@ -255,42 +255,42 @@ spec:
 describe('R-SPEC-2: the peer addresses of a cluster', () => {
   test.each([
     [
-      'a node without one',
-      spoil(cluster, '      etcd-3: 127.0.0.1:32380\n', ''),
+      'a node without a peer address',
+      mutate(cluster, '      etcd-3: 127.0.0.1:32380\n', ''),
       'spec.settings.peers',
       /"etcd-3" is missing/,
     ],
     [
-      'one of no node',
-      spoil(cluster, '      etcd-3: 1', '      etcd-4: 127.0.0.1:42380\n      etcd-3: 1'),
+      'a peer address for an unknown node',
+      mutate(cluster, '      etcd-3: 1', '      etcd-4: 127.0.0.1:42380\n      etcd-3: 1'),
       'spec.settings.peers.etcd-4',
       /no node named "etcd-4"/,
     ],
     [
-      'one that another node has',
-      spoil(cluster, 'etcd-3: 127.0.0.1:32380', 'etcd-3: 127.0.0.1:22380'),
+      'a duplicate peer address',
+      mutate(cluster, 'etcd-3: 127.0.0.1:32380', 'etcd-3: 127.0.0.1:22380'),
       'spec.settings.peers.etcd-3',
       /used by node etcd-2/,
     ],
     [
-      'one that is the address for clients',
-      spoil(cluster, 'etcd-3: 127.0.0.1:32380', 'etcd-3: 127.0.0.1:32379'),
+      'a peer address that equals the client address',
+      mutate(cluster, 'etcd-3: 127.0.0.1:32380', 'etcd-3: 127.0.0.1:32379'),
       'spec.settings.peers.etcd-3',
       /used by node etcd-3/,
     ],
     [
-      'one that is no address',
-      spoil(cluster, 'etcd-3: 127.0.0.1:32380', 'etcd-3: http://here'),
+      'a malformed peer address',
+      mutate(cluster, 'etcd-3: 127.0.0.1:32380', 'etcd-3: http://here'),
       'spec.settings.peers.etcd-3',
       /an address such as/,
     ],
-  ])('%s', (_, text, path, says) => {
+  ])('rejects %s', (_, text, path, says) => {
     const problems = problemsOf(text);
     expect(problems).toMatchObject([{ path, message: expect.stringMatching(says) as string }]);
   });
 
-  test('no peers at all', () => {
-    const text = spoil(
+  test('rejects settings without peers', () => {
+    const text = mutate(
       cluster,
       cluster.slice(cluster.indexOf('  settings:'), cluster.indexOf('  nodes:')),
       '  settings: {}\n',
@@ -299,8 +299,8 @@ describe('R-SPEC-2: the peer addresses of a cluster', () => {
   });
 });
 
-describe('R-SPEC-2: the formation to run', () => {
-  test('the only one, one by name, or an error that lists what there is', () => {
+describe('R-SPEC-2: selecting a formation', () => {
+  test('selects the only or the named formation, or lists the choices', () => {
     const specs = read(cluster, formation);
     const only = checkFormation(specs);
     expect(only.cluster.name).toBe('registry');
@@ -315,7 +315,7 @@ describe('R-SPEC-2: the formation to run', () => {
     );
   });
 
-  test('who gives files of the other kind is told the command for them', () => {
+  test('suggests a remedy if the files contain the wrong kind', () => {
     const specs = read(cluster, formation);
     expect(() => checkTarget(specs)).toThrow(
       expect.objectContaining({

@@ -8,11 +8,14 @@ import { jsonSchema, type JsonSchema } from '../../../../client/spec/json-schema
 const example = (name: string, of = 'postgres'): unknown =>
   parse(readFileSync(new URL(`../../../../docs/examples/${of}/${name}`, import.meta.url), 'utf8'));
 
-/** Every property of a schema that has no description, by its path. */
-function silent(schema: JsonSchema, path: string): string[] {
+/** Returns the paths of all schema properties that have no description. */
+function undescribed(schema: JsonSchema, path: string): string[] {
   const children = Object.entries(schema.properties ?? {}).flatMap(([key, child]) =>
     typeof child === 'object'
-      ? [...(child.description === undefined ? [`${path}.${key}`] : []), ...silent(child, `${path}.${key}`)]
+      ? [
+          ...(child.description === undefined ? [`${path}.${key}`] : []),
+          ...undescribed(child, `${path}.${key}`),
+        ]
       : [],
   );
   const others = [
@@ -23,20 +26,20 @@ function silent(schema: JsonSchema, path: string): string[] {
   ];
   return [
     ...children,
-    ...others.flatMap((o) => (typeof o === 'object' && !Array.isArray(o) ? silent(o, path) : [])),
+    ...others.flatMap((o) => (typeof o === 'object' && !Array.isArray(o) ? undescribed(o, path) : [])),
   ];
 }
 
-describe('R-SPEC-2: a JSON Schema of every kind is written out for editors', () => {
+describe('R-SPEC-2: the JSON Schema for editors', () => {
   test.each(Object.keys(kinds) as Kind[])('%s: draft 2020-12, strict, and every key is described', (kind) => {
     const schema = jsonSchema(kind);
     expect(schema.$schema).toBe('https://json-schema.org/draft/2020-12/schema');
     expect(schema.additionalProperties).toBe(false);
     expect(schema.required).toEqual(['apiVersion', 'kind', 'metadata', 'spec']);
-    expect(silent(schema, kind)).toEqual([]);
+    expect(undescribed(schema, kind)).toEqual([]);
   });
 
-  test('the combined schema has one branch a kind', () => {
+  test('the combined schema has one branch per kind', () => {
     const constants = (jsonSchema().oneOf ?? []).map((o) => {
       const kind = typeof o === 'object' ? o.properties?.kind : undefined;
       return typeof kind === 'object' ? (kind.anyOf?.at(-1) ?? kind).const : undefined;
@@ -44,8 +47,8 @@ describe('R-SPEC-2: a JSON Schema of every kind is written out for editors', () 
     expect(constants).toEqual(Object.keys(kinds));
   });
 
-  test('it takes the examples, and refuses what the reader refuses', () => {
-    // Through plain JSON, as an editor gets it.
+  test('accepts the examples and rejects invalid documents', () => {
+    // Round-trip through JSON to get the schema as an editor sees it.
     const schema = z.fromJSONSchema(
       z.record(z.string(), z.unknown()).parse(JSON.parse(JSON.stringify(jsonSchema()))),
     );

@@ -17,8 +17,8 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 const example = (name: string, of = 'postgres'): string =>
   fileURLToPath(new URL(`../../../../docs/examples/${of}/${name}`, import.meta.url));
 
-describe('R-SPEC-2: files', () => {
-  test('the examples load, and name a target', async () => {
+describe('R-SPEC-2: loading spec files', () => {
+  test('loads the rolling upgrade example', async () => {
     const specs = await loadSpecs([example('cluster.yaml'), example('upgrade.yaml')]);
     const { cluster, upgrade } = checkTarget(specs);
     expect(cluster.nodes.map((n) => n.id)).toEqual(['pg-1', 'pg-2', 'pg-3']);
@@ -26,7 +26,7 @@ describe('R-SPEC-2: files', () => {
     expect(upgrade).toMatchObject({ to: '17.10', soak: 60_000, approvals: { before: ['switchover'] } });
   });
 
-  test('a file that is no cluster file, by its size, is refused at once', async () => {
+  test('rejects an oversized file', async () => {
     const file = join(directory, 'dump.yaml');
     writeFileSync(file, 'x'.repeat(3 * 1024 ** 2));
     await expect(loadSpecs([file])).rejects.toMatchObject({
@@ -34,7 +34,7 @@ describe('R-SPEC-2: files', () => {
     });
   });
 
-  test('the examples of a migration load, and name both of its clusters', async () => {
+  test('loads the major upgrade example with both clusters', async () => {
     const files = ['cluster.yaml', 'destination.yaml', 'migration.yaml'].map((f) => example(f));
     const { cluster, destination, migration } = checkMigration(await loadSpecs(files));
     expect([cluster.name, destination.name]).toEqual([migration.source, migration.destination]);
@@ -44,7 +44,7 @@ describe('R-SPEC-2: files', () => {
     });
   });
 
-  test('a migration whose destination is not in the files is reported where it names it', async () => {
+  test('reports a missing target cluster at spec.destination', async () => {
     const files = ['cluster.yaml', 'migration.yaml'].map((f) => example(f));
     const error: unknown = await loadSpecs(files).catch((e: unknown) => e);
     expect(error).toMatchObject({
@@ -54,7 +54,7 @@ describe('R-SPEC-2: files', () => {
     });
   });
 
-  test('the examples of etcd load, and name an upgrade and a formation that fit together', async () => {
+  test('loads the etcd examples, whose upgrade and formation are consistent', async () => {
     const files = ['cluster.yaml', 'upgrade.yaml', 'formation.yaml'].map((f) => example(f, 'etcd'));
     const specs = await loadSpecs(files);
     const { cluster, upgrade } = checkTarget(specs);
@@ -65,7 +65,7 @@ describe('R-SPEC-2: files', () => {
     expect(formation).toMatchObject({ learnerLag: 100, approvals: { before: ['init/etcd-1'] } });
   });
 
-  test('the example of a service behind an adapter loads, and its adapter is told of every node', async () => {
+  test('loads the adapter example, which has parameters for every node', async () => {
     const { clusters } = await loadSpecs([example('cluster.yaml', 'nats')]);
     const cluster = clusters.get('messages');
     expect(cluster?.nodes.map((n) => n.id)).toEqual(['n1', 'n2', 'n3']);
@@ -73,7 +73,7 @@ describe('R-SPEC-2: files', () => {
     expect(cluster?.settings).toMatchObject({ parameters: { monitor } });
   });
 
-  test('a file that is not there, and what is wrong in the others', async () => {
+  test('reports a missing file together with errors in other files', async () => {
     const bad = join(directory, 'bad.yaml');
     writeFileSync(bad, 'kind: Cluster\n');
     const empty = join(directory, 'empty');
@@ -95,19 +95,19 @@ describe('R-SPEC-2: files', () => {
     });
   });
 
-  test('only a file that is not there: SPEC_UNREADABLE', async () => {
+  test('reports SPEC_UNREADABLE if a missing file is the only problem', async () => {
     await expect(loadSpecs([join(directory, 'absent.yaml')])).rejects.toMatchObject({
       code: 'SPEC_UNREADABLE',
     });
   });
 
-  test('no file at all is a wrong call', async () => {
+  test('reports a usage error if no file is given', async () => {
     await expect(loadSpecs([])).rejects.toMatchObject({ code: 'USAGE', exitCode: 2 });
   });
 });
 
-describe('R-SPEC-2: the upgrade to run', () => {
-  test('the only one, one by name, or an error that lists what there is', async () => {
+describe('R-SPEC-2: selecting an upgrade', () => {
+  test('selects the only or the named upgrade, or lists the choices', async () => {
     const specs = await loadSpecs([example('cluster.yaml'), example('upgrade.yaml')]);
     const only = checkTarget(specs).upgrade;
     expect(checkTarget(specs, only.name).upgrade).toBe(only);

@@ -44,19 +44,19 @@ function problemsOf(...texts: string[]): readonly SpecProblem[] {
   return [];
 }
 
-/** The line, from 1, that holds `text`. */
+/** Returns the 1-based number of the first line that contains `text`. */
 const lineOf = (file: string, text: string): number =>
   file.split('\n').findIndex((l) => l.includes(text)) + 1;
 
-/** Replace one thing in a good document; the replacement must have happened. */
-function spoil(document: string, from: string, to: string): string {
+/** Replaces text in a valid document and asserts that the document changed. */
+function mutate(document: string, from: string, to: string): string {
   const spoiled = document.replace(from, to);
   expect(spoiled).not.toBe(document);
   return spoiled;
 }
 
-describe('R-SPEC-1: what the user writes is read', () => {
-  test('several documents in one file, with the name of metadata and all defaults', () => {
+describe('R-SPEC-1: parsing specs', () => {
+  test('parses a multi-document file and applies names and defaults', () => {
     const specs = parseSpecs([{ file: 'all.yaml', text: `${cluster}---\n${upgrade}---\n` }]);
     expect([...specs.clusters.keys()]).toEqual(['orders']);
     expect(specs.clusters.get('orders')).toMatchObject({
@@ -74,9 +74,9 @@ describe('R-SPEC-1: what the user writes is read', () => {
     });
   });
 
-  test('R-SPEC-4: durations and sizes are human, and the settings of adapters stay as they were written', () => {
-    const text = spoil(upgrade, '  to:', '  soak: 1.5m\n  maxLag: 2KiB\n  to:');
-    const timed = spoil(cluster, '    user: rollgate', '    user: rollgate\n    connectTimeout: 5s');
+  test('R-SPEC-4: converts durations and sizes, but leaves adapter settings unchanged', () => {
+    const text = mutate(upgrade, '  to:', '  soak: 1.5m\n  maxLag: 2KiB\n  to:');
+    const timed = mutate(cluster, '    user: rollgate', '    user: rollgate\n    connectTimeout: 5s');
     const specs = parseSpecs([
       { file: 'c', text: timed },
       { file: 'u', text },
@@ -85,7 +85,7 @@ describe('R-SPEC-1: what the user writes is read', () => {
     expect(specs.clusters.get('orders')?.settings).toEqual({ user: 'rollgate', connectTimeout: '5s' });
   });
 
-  test('JSON is read as well', () => {
+  test('accepts JSON', () => {
     const text = JSON.stringify({
       apiVersion: 'rollgate/v1',
       kind: 'RollingUpgrade',
@@ -96,8 +96,8 @@ describe('R-SPEC-1: what the user writes is read', () => {
   });
 });
 
-describe('R-SPEC-2: everything wrong is reported at once, with file, line, key and remedy', () => {
-  test('an updater of the user does not start new members', () => {
+describe('R-SPEC-2: spec errors include the file, line, key and remedy', () => {
+  test('rejects install: by-caller with strategy: by-membership', () => {
     const mixed = `${upgrade}  install: by-caller\n  strategy: by-membership\n`;
     expect(problemsOf(cluster, mixed)).toMatchObject([
       { path: 'spec.install', message: expect.stringContaining('by-membership') as string },
@@ -108,47 +108,47 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
   const cases: [string, string, Partial<SpecProblem> & { at?: string; says?: RegExp; helps?: RegExp }][] = [
     [
       'an unknown key',
-      spoil(cluster, '      address: 127.0.0.1:5432', '      adress: 127.0.0.1:5432'),
+      mutate(cluster, '      address: 127.0.0.1:5432', '      adress: 127.0.0.1:5432'),
       { at: 'adress:', path: 'spec.nodes[1]', says: /unknown key "adress"/, helps: /"address"\?/ },
     ],
     [
-      'a key of the settings of the system',
-      spoil(cluster, '    user: rollgate', '    user: rollgate\n    passwrd: env:X'),
+      'an unknown key in the system settings',
+      mutate(cluster, '    user: rollgate', '    user: rollgate\n    passwrd: env:X'),
       { at: 'passwrd', path: 'spec.settings', helps: /"password"\?/ },
     ],
     [
-      'a key of the host',
-      spoil(cluster, '        directory: /srv/pg-2', '        directory: /srv/pg-2\n        runas: me'),
+      'an unknown host key',
+      mutate(cluster, '        directory: /srv/pg-2', '        directory: /srv/pg-2\n        runas: me'),
       { at: 'runas', path: 'spec.nodes[1].host', helps: /"runAs"\?/ },
     ],
     [
       'a wrong type',
-      spoil(cluster, '        directory: /srv/pg-2', '        directory: 7'),
+      mutate(cluster, '        directory: /srv/pg-2', '        directory: 7'),
       { at: 'directory: 7', path: 'spec.nodes[1].host.directory', says: /number 7.*string/ },
     ],
     [
       'a path that is not absolute',
-      spoil(cluster, '/srv/pg-2', 'srv/pg-2'),
+      mutate(cluster, '/srv/pg-2', 'srv/pg-2'),
       { at: 'srv/pg-2', path: 'spec.nodes[1].host.directory', says: /an absolute path/ },
     ],
     [
-      'a port that there is not',
-      spoil(cluster, '      address: 127.0.0.1:5432', '      address: 127.0.0.1:99999'),
+      'a port out of range',
+      mutate(cluster, '      address: 127.0.0.1:5432', '      address: 127.0.0.1:99999'),
       { at: 'address: 127.0.0.1:99999', path: 'spec.nodes[1].address', says: /port up to 65535/ },
     ],
     [
       'a missing required key',
-      spoil(cluster, '      address: 127.0.0.1:5432\n', ''),
+      mutate(cluster, '      address: 127.0.0.1:5432\n', ''),
       { at: 'id: pg-2', path: 'spec.nodes[1].address', says: /"address" is missing/ },
     ],
     [
       'a missing key of the settings',
-      spoil(cluster, '    user: rollgate', '    database: x'),
+      mutate(cluster, '    user: rollgate', '    database: x'),
       { at: 'settings:', path: 'spec.settings.user', says: /"user" is missing/ },
     ],
     [
       'no nodes',
-      spoil(
+      mutate(
         cluster,
         cluster.slice(cluster.indexOf('  nodes:'), cluster.indexOf('  artifacts:')),
         '  nodes: []\n',
@@ -157,7 +157,7 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     ],
     [
       'an unknown system',
-      spoil(cluster, 'system: postgres', 'system: postgre'),
+      mutate(cluster, 'system: postgres', 'system: postgre'),
       {
         at: 'system:',
         path: 'spec.system',
@@ -167,7 +167,7 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     ],
     [
       'an unknown host kind',
-      spoil(
+      mutate(
         cluster,
         'kind: local\n        directory: /srv/pg-2',
         'kind: cloud\n        directory: /srv/pg-2',
@@ -181,53 +181,53 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     ],
     [
       'a duplicate node id',
-      spoil(cluster, 'id: pg-2', 'id: pg-1'),
+      mutate(cluster, 'id: pg-2', 'id: pg-1'),
       { line: 15, path: 'spec.nodes[1].id', says: /"pg-1" is already used/ },
     ],
     [
-      'a node id that a slot would have as well',
-      spoil(cluster, 'id: pg-2', 'id: PG_1'),
+      'node IDs that map to the same slot name',
+      mutate(cluster, 'id: pg-2', 'id: PG_1'),
       { line: 15, path: 'spec.nodes[1].id', says: /"PG_1" .* pg-1/ },
     ],
     [
       'a duplicate address',
-      spoil(cluster, ':5432', ':5431'),
+      mutate(cluster, ':5432', ':5431'),
       { line: 16, path: 'spec.nodes[1].address', says: /used by node pg-1/ },
     ],
     [
       'a directory that two nodes share',
-      spoil(cluster, '/srv/pg-2', '/srv/pg-1/'),
+      mutate(cluster, '/srv/pg-2', '/srv/pg-1/'),
       { at: '/srv/pg-1/', path: 'spec.nodes[1].host.directory', says: /used by node pg-1/ },
     ],
     [
       'a version of an artifact without quotes, which would silently become 17.1',
-      spoil(cluster, '"17.10":', '17.10:'),
+      mutate(cluster, '"17.10":', '17.10:'),
       { at: '17.10:', says: /key 17\.10 .* 17\.1/, helps: /"17\.10"/ },
     ],
     [
       'a duplicate key',
-      spoil(cluster, '    user: rollgate', '    user: rollgate\n    user: other'),
+      mutate(cluster, '    user: rollgate', '    user: rollgate\n    user: other'),
       { at: 'user: other', says: /duplicate key/ },
     ],
-    ['YAML that is none', spoil(cluster, '  nodes:', '\tnodes:'), { at: '\tnodes', says: /tab/ }],
+    ['invalid YAML', mutate(cluster, '  nodes:', '\tnodes:'), { at: '\tnodes', says: /tab/ }],
     ['an empty file', '# nothing yet\n', { line: 1, says: /no .*document/ }],
     ['a file of nothing but separators', '---\n# a\n---\n', { says: /no .*document/ }],
     ['a list', '- a\n', { line: 1, says: /found a list/ }],
-    ['no apiVersion', spoil(cluster, 'apiVersion: rollgate/v1\n', ''), { says: /"apiVersion" is missing/ }],
+    ['no apiVersion', mutate(cluster, 'apiVersion: rollgate/v1\n', ''), { says: /"apiVersion" is missing/ }],
     [
-      'another apiVersion',
-      spoil(cluster, 'rollgate/v1', 'rollgate/v2'),
+      'an unsupported apiVersion',
+      mutate(cluster, 'rollgate/v1', 'rollgate/v2'),
       { at: 'v2', path: 'apiVersion', says: /"rollgate\/v2".* "rollgate\/v1"/ },
     ],
     [
       'an unknown kind',
-      spoil(cluster, 'kind: Cluster', 'kind: Clusters'),
+      mutate(cluster, 'kind: Cluster', 'kind: Clusters'),
       { at: 'Clusters', path: 'kind', helps: /"Cluster"\?/ },
     ],
-    ['no kind', spoil(cluster, 'kind: Cluster\n', ''), { path: 'kind', says: /"kind" is missing/ }],
+    ['no kind', mutate(cluster, 'kind: Cluster\n', ''), { path: 'kind', says: /"kind" is missing/ }],
     [
       'no name',
-      spoil(cluster, '  name: orders\n', '  nam: orders\n'),
+      mutate(cluster, '  name: orders\n', '  nam: orders\n'),
       { path: 'metadata.name', says: /"name" is missing/ },
     ],
   ];
@@ -247,8 +247,8 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     expect(found[0]?.remedy).not.toBe('');
   });
 
-  test('a target version without quotes: the text of the file is told, not the number it became', () => {
-    const text = spoil(upgrade, '"17.10"', '17.10');
+  test('shows the original text of an unquoted version', () => {
+    const text = mutate(upgrade, '"17.10"', '17.10');
     expect(problemsOf(cluster, text)).toMatchObject([
       {
         file: 'file-2.yaml',
@@ -261,18 +261,18 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     ]);
   });
 
-  test('a key that belongs elsewhere is led there', () => {
-    const text = spoil(upgrade, '  to:', '  drain: 5s\n  to:');
+  test('suggests the correct path for a misplaced key', () => {
+    const text = mutate(upgrade, '  to:', '  drain: 5s\n  to:');
     expect(problemsOf(cluster, text)[0]).toMatchObject({
       remedy: expect.stringContaining('spec.timeouts.drain?') as string,
       line: 7,
     });
   });
 
-  test('all problems of all files at once, and nothing is returned', () => {
+  test('reports the problems of all files together', () => {
     const problems = problemsOf(
-      spoil(spoil(cluster, '127.0.0.1:5431', 'here'), 'kind: local', 'kind: moon'),
-      spoil(spoil(upgrade, '"17.10"', '"next"'), '  cluster:', '  soak: 10\n  cluster:'),
+      mutate(mutate(cluster, '127.0.0.1:5431', 'here'), 'kind: local', 'kind: moon'),
+      mutate(mutate(upgrade, '"17.10"', '"next"'), '  cluster:', '  soak: 10\n  cluster:'),
     );
     expect(problems.map((p) => [p.file, p.path])).toEqual([
       ['file-1.yaml', 'spec.nodes[0].address'],
@@ -282,7 +282,7 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     ]);
   });
 
-  test('the same document twice', () => {
+  test('rejects a duplicate document', () => {
     expect(problemsOf(cluster, cluster)).toMatchObject([
       {
         file: 'file-2.yaml',
@@ -293,8 +293,8 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     ]);
   });
 
-  test('an upgrade of a cluster that is not there', () => {
-    const text = spoil(upgrade, 'cluster: orders', 'cluster: order');
+  test('rejects an upgrade of an unknown cluster', () => {
+    const text = mutate(upgrade, 'cluster: orders', 'cluster: order');
     expect(problemsOf(cluster, text)).toMatchObject([
       {
         line: 6,
@@ -305,13 +305,13 @@ describe('R-SPEC-2: everything wrong is reported at once, with file, line, key a
     expect(problemsOf(upgrade)[0]?.message).toMatch(/available: none/);
   });
 
-  test('a cluster that is wrong is not called absent', () => {
-    const problems = problemsOf(spoil(cluster, '    user: rollgate', '    user: 1'), upgrade);
+  test('does not report an invalid cluster as missing', () => {
+    const problems = problemsOf(mutate(cluster, '    user: rollgate', '    user: 1'), upgrade);
     expect(problems.map((p) => p.path)).toEqual(['spec.settings.user']);
   });
 
-  test('the error of the whole names every place and exits with 2', () => {
-    const error = new SpecError(problemsOf(spoil(cluster, 'id: pg-2', 'id: pg-1')));
+  test('SpecError includes the location and has exit code 2', () => {
+    const error = new SpecError(problemsOf(mutate(cluster, 'id: pg-2', 'id: pg-1')));
     expect(error.exitCode).toBe(2);
     expect(error.message).toBe(
       'file-1.yaml:15:11 spec.nodes[1].id: id "pg-1" is already used by another node',

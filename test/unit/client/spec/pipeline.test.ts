@@ -31,7 +31,7 @@ function problemsOf(...texts: string[]): readonly SpecProblem[] {
 }
 
 describe('R-SPEC-1: the stages of a Pipeline', () => {
-  test('the examples name their stages, in order and with their clusters', () => {
+  test("resolves the examples' stages in order, with their clusters", () => {
     const found = checkPipeline(parseSpecs([...orders, pipeline].map(source)));
     expect(found.cluster.name).toBe('orders');
     expect(found.pipeline.onFailure).toBe('rollback');
@@ -46,7 +46,7 @@ describe('R-SPEC-1: the stages of a Pipeline', () => {
     expect(registry.stages).toMatchObject([{ upgrade: { to: '3.6.16' } }, { upgrade: { to: '3.7.3' } }]);
   });
 
-  test('what comes after a migration is of its destination', () => {
+  test('applies stages after a major upgrade to its target cluster', () => {
     const after = upgradeOf('orders-18', 'orders-18.5');
     const specs = parseSpecs(
       [...orders, after, stages('[orders-17.10, orders-to-18, orders-18.5]')].map(source),
@@ -54,7 +54,7 @@ describe('R-SPEC-1: the stages of a Pipeline', () => {
     expect(checkPipeline(specs).stages.map((s) => s.cluster.name)).toEqual(['orders', 'orders', 'orders-18']);
   });
 
-  test('an upgrade of the source after the migration is refused where it is named', () => {
+  test('rejects an upgrade of the source cluster after a major upgrade', () => {
     expect(problemsOf(...orders, stages('[orders-to-18, orders-17.10]'))).toMatchObject([
       {
         path: 'spec.stages[1]',
@@ -64,7 +64,7 @@ describe('R-SPEC-1: the stages of a Pipeline', () => {
     ]);
   });
 
-  test('a migration from a cluster where the pipeline is not', () => {
+  test('rejects a major upgrade whose source is no longer the active cluster', () => {
     expect(problemsOf(...orders, stages('[orders-to-18, orders-to-18]'))).toMatchObject([
       {
         path: 'spec.stages[1]',
@@ -73,7 +73,7 @@ describe('R-SPEC-1: the stages of a Pipeline', () => {
     ]);
   });
 
-  test('a name that nothing has, and one that two documents have', () => {
+  test('rejects unknown and ambiguous stage names', () => {
     expect(problemsOf(...orders, stages('[orders-17.1, orders-to-18]'))).toMatchObject([
       {
         message: expect.stringMatching(/"orders-17\.1".*orders-17\.10, orders-to-18/) as string,
@@ -86,7 +86,7 @@ describe('R-SPEC-1: the stages of a Pipeline', () => {
     ]);
   });
 
-  test('a stage by membership', () => {
+  test('rejects a by-membership stage', () => {
     const [cluster = '', destination = '', upgrade = '', migration = ''] = orders;
     const changed = upgrade.replace("to: '17.10'", "to: '17.10'\n  strategy: by-membership");
     expect(problemsOf(cluster, destination, changed, migration, pipeline)).toMatchObject([

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { parseSpecs, SpecError } from '../../../../client/spec/index.js';
 import { showValue } from '../../../../client/spec/problems.js';
 
-/** What must never appear in a message, wherever in the file it stands. */
+/** A secret that must never appear in a message, regardless of its location in the file. */
 const canary = 'hunter2Canary';
 
 const withSettings = (settings: string, address = '127.0.0.1:5431'): string => `apiVersion: rollgate/v1
@@ -29,16 +29,16 @@ const texts: Record<string, string> = {
     'settings:\n    user: rollgate\n',
     `settings: { user: rollgate, password:${canary} }\n`,
   ),
-  'a password that YAML takes for an alias': withSettings(`    password: *${canary}`),
-  'a password that YAML takes for a tag': withSettings(`    password: !${canary} x`),
+  'a password that YAML parses as an alias': withSettings(`    password: *${canary}`),
+  'a password that YAML parses as a tag': withSettings(`    password: !${canary} x`),
   'a password with a colon': withSettings(`    password: a: ${canary}`),
   'a password with a quote left open': withSettings(`    password: "${canary}`),
   'a password in an address': withSettings('', `postgres://rollgate:${canary}@db:5432/orders`),
-  'a password beside other problems': withSettings(`    password: ${canary}\n    database: [${canary}]`),
+  'a password alongside other problems': withSettings(`    password: ${canary}\n    database: [${canary}]`),
   'a key instead of the name of its file': withSettings(`    tls: { key: [${canary}] }`),
 };
 
-describe('R-SPEC-3: no secret is ever in an error message', () => {
+describe('R-SPEC-3: error messages never contain secrets', () => {
   test.each(Object.entries(texts))('%s', (_, text) => {
     expect(text).toContain(canary);
     let error: unknown;
@@ -54,13 +54,13 @@ describe('R-SPEC-3: no secret is ever in an error message', () => {
     expect(everything).not.toContain(String(canary.length) + ' characters');
   });
 
-  test('a password that is no reference: what to write instead', () => {
+  test('suggests a secret reference for a literal password', () => {
     expect(() => parseSpecs([{ file: 'c.yaml', text: texts['a plain password'] ?? '' }])).toThrow(
       /c\.yaml:8:15 spec\.settings\.password: .*literal value.*env:NAME/,
     );
   });
 
-  test('a number as password is not shown either', () => {
+  test('hides a numeric password', () => {
     const text = withSettings('    password: 81349772');
     expect(() => parseSpecs([{ file: 'c.yaml', text }])).toThrow(/a number .*hidden/);
     expect(() => parseSpecs([{ file: 'c.yaml', text }])).not.toThrow(/81349772/);
@@ -71,16 +71,16 @@ describe('R-SPEC-3: no secret is ever in an error message', () => {
     ['settings', 'apiKey'],
     ['tls', 'key', 0],
     ['settings', 'auth_token'],
-  ])('no value below a key that names a secret: %s %s', (...path) => {
+  ])('hides values under a sensitive key: %s %s', (...path) => {
     for (const value of [canary, 81349772, true]) expect(showValue(value, path)).not.toContain(String(value));
   });
 
   test.each([`https://host/${canary}`, `user:${canary}@host`, canary.repeat(5), `${canary}\n`])(
-    'no text that may hold a secret, wherever it stands: %j',
+    'hides text that may contain a secret under any key: %j',
     (value) => expect(showValue(value, ['spec', 'address'])).not.toContain(canary),
   );
 
-  test('what cannot be a secret is shown', () => {
+  test('shows values that cannot be secrets', () => {
     expect(showValue('db-1:5432', ['spec', 'address'])).toBe('"db-1:5432"');
     expect(showValue(17.1, ['spec', 'to'])).toBe('the number 17.1');
   });

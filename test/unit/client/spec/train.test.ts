@@ -29,14 +29,14 @@ const eightLines = trainExample('train.yaml');
 const windows = (from: string, to: string): string =>
   `windows: [{ from: '${from}', to: '${to}', timezone: UTC }]`;
 
-describe('R-SPEC-2: the document ReleaseTrain', () => {
-  test('five clusters take eight lines', () => {
+describe('R-SPEC-2: parsing a ReleaseTrain', () => {
+  test('the eight-line example covers five clusters', () => {
     expect(eightLines.trim().split('\n')).toHaveLength(8);
     const { fleet } = documentsOf(checkTrain(parse(eightLines, five.toReversed())));
     expect(fleet.clusters.map((c) => c.name)).toEqual(fiveClusters);
   });
 
-  test('a fleet is sorted by the labels in the metadata of its clusters', () => {
+  test('assigns clusters to waves by their labels', () => {
     const clusters = [
       clusterText('big', { team: 'payments', env: 'production', tier: '1', product: 'shop' }),
       clusterText('tiny', { team: 'payments', env: 'production', tier: '3' }),
@@ -52,13 +52,13 @@ describe('R-SPEC-2: the document ReleaseTrain', () => {
     expect(spec).toMatchObject({ deadline: '2027-01-31', notify: [{ slack: 'env:SLACK_WEBHOOK' }, {}] });
   });
 
-  test('labels in the spec of a cluster are sent to its metadata; its absence from the train is not told besides', () => {
+  test('points misplaced labels to metadata, without a follow-up error', () => {
     expect(
       problems(eightLines, [clusterText('staging', {}, 'labels: { env: a }'), ...five.slice(1)]),
     ).toEqual(['0.yaml:10 spec: unknown key "labels" → Did you mean metadata.labels?']);
   });
 
-  test('a label that YAML reads as a number', () => {
+  test('suggests quotes for a numeric label', () => {
     expect(problems(eightLines, [clusterText('staging', { tier: 3 }), ...five.slice(1)])).toEqual([
       expect.stringMatching(/metadata\.labels\.tier.* tier: "3"/),
     ]);
@@ -67,7 +67,7 @@ describe('R-SPEC-2: the document ReleaseTrain', () => {
     ]);
   });
 
-  test('what does not fit between train and clusters has a file, a line, a key and a remedy', () => {
+  test('reports mismatches between the train and its clusters with a location and remedy', () => {
     expect(problems(eightLines, [...five.slice(0, 4), clusterText('serach')])).toEqual([
       expect.stringMatching(/^train\.yaml:7 spec\.waves: .*serach.* → .*others/),
       expect.stringMatching(/^train\.yaml:8 spec\.waves\[1\]\.clusters: .*search.* → /),
@@ -75,14 +75,14 @@ describe('R-SPEC-2: the document ReleaseTrain', () => {
     expect(problems(eightLines, [])).toEqual([expect.stringMatching(/no Cluster document.*-f clusters\//)]);
   });
 
-  test('a number without its unit is not sent for quotes', () => {
+  test('suggests a unit, not quotes, for a bare number', () => {
     expect(problems(`${eightLines.replace('24h', '24')}  upgrade: { maxLag: 64 }\n`, five)).toEqual([
       expect.stringMatching(/soak: found the number 24, .* → .* a duration such as/),
       expect.stringMatching(/maxLag: found the number 64, .* → .* a size such as/),
     ]);
   });
 
-  test('an hour of one digit, and abbreviations of time zones: Node takes BST for Dhaka', () => {
+  test('rejects one-digit hours and time zone abbreviations (Node.js reads BST as Dhaka)', () => {
     const of = (from: string, zone: string) =>
       problems(`${eightLines}  ${windows(from, '12:00').replace('UTC', zone)}\n`, five);
     expect(of('9:00', 'UTC')).toEqual([expect.stringContaining('"09:00"')]);
@@ -91,7 +91,7 @@ describe('R-SPEC-2: the document ReleaseTrain', () => {
     for (const zone of ['UTC', 'GMT', 'Japan', 'Europe/London']) expect(of('09:00', zone)).toEqual([]);
   });
 
-  test('windows of train and cluster that never meet', () => {
+  test('rejects train and cluster maintenance windows that never overlap', () => {
     const train = `${eightLines}  ${windows('10:00', '12:00')}\n`;
     const withOwn = (from: string) => [clusterText('staging', {}, windows(from, '14:00')), ...five.slice(1)];
     expect(problems(train, withOwn('11:59'))).toEqual([]);
@@ -100,7 +100,7 @@ describe('R-SPEC-2: the document ReleaseTrain', () => {
     ]);
   });
 
-  test('specs that a program has made are checked too: twice the same, and more than Temporal takes', () => {
+  test("checks programmatic specs for duplicates and Temporal's payload limit", () => {
     const { train, clusters } = checkTrain(parse(eightLines, five));
     expect(() => documentsOf({ train, clusters: [...clusters, ...clusters] })).toThrow(
       /staging .*more than once/,
@@ -110,11 +110,11 @@ describe('R-SPEC-2: the document ReleaseTrain', () => {
   });
 });
 
-describe('R-SPEC-1: a folder in place of files', () => {
+describe('R-SPEC-1: loading a directory', () => {
   const root = mkdtempSync(join(tmpdir(), 'rollgate-folder-'));
   afterAll(() => rmSync(root, { recursive: true }));
 
-  test('its documents and those below it, sorted, each once; nothing hidden, and no other files', async () => {
+  test('loads specs recursively, in order and once each, ignoring hidden and other files', async () => {
     const files = {
       'c.yaml': clusterText('c'),
       'b/x.yml': clusterText('b'),

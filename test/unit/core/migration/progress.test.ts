@@ -6,7 +6,7 @@ import { running } from '../../../support/status.js';
 import { at } from '../../report/fixture.js';
 import { copyingRun, differingRun, migratedRun } from '../../report/migration-fixture.js';
 
-/** One range takes as long as the other, where nothing else is said. */
+/** Builds a progress record in which all ranges have equal weight by default. */
 const progress = (changes: Partial<Progress> = {}): Progress => {
   const made = {
     ranges: 10,
@@ -20,8 +20,8 @@ const progress = (changes: Partial<Progress> = {}): Progress => {
   return { work: made.ranges, worked: made.done, ...made };
 };
 
-describe('R-MIG-3: the time left of a copy or a comparison, from its measured rate', () => {
-  it('is as long as the ranges that are left take at the rate so far', () => {
+describe('R-MIG-3: the time estimate for a copy or validation', () => {
+  it('extrapolates from the measured rate', () => {
     expect(outlookOf(progress(), at(20))).toEqual({
       rowsPerSecond: 400,
       bytesPerSecond: 204.8,
@@ -31,18 +31,18 @@ describe('R-MIG-3: the time left of a copy or a comparison, from its measured ra
 
   it.each<[string, Progress, number]>([
     ['before the first range is done', progress({ done: 0, rows: 0, bytes: 0 }), 20],
-    ['when all are', progress({ done: 10 }), 20],
+    ['when all ranges are done', progress({ done: 10 }), 20],
     ['when it has ended', progress({ endedAt: at(20) }), 21],
     ['when no time has passed', progress(), 0],
-  ])('is not known %s', (_, found, seconds) => {
+  ])('is unavailable %s', (_, found, seconds) => {
     expect(outlookOf(found, at(seconds))).toBeUndefined();
   });
 
-  it('says nothing of bytes that nobody counts', () => {
+  it('omits the byte rate if bytes are not counted', () => {
     expect(outlookOf(progress({ bytes: 0 }), at(20))).toEqual({ rowsPerSecond: 400, leftMs: 30_000 });
   });
 
-  it('weighs a range by its size: a hundred tiny tables are not most of the work', () => {
+  it('weights ranges by size, so that many tiny tables do not dominate', () => {
     const tables = [
       { table: 'large', pages: 4 * 4096, bytes: 0 },
       ...Array.from({ length: 96 }, (_, i) => ({ table: `tiny-${i}`, pages: 1, bytes: 0 })),
@@ -56,7 +56,7 @@ describe('R-MIG-3: the time left of a copy or a comparison, from its measured ra
   });
 });
 
-describe('R-SAGA-6: what is in progress, in one line', () => {
+describe('R-SAGA-6: the progress line', () => {
   const comparing = (changes: Partial<Progress> = {}, status = running('migrating')) => {
     const run = differingRun();
     return {
@@ -71,14 +71,14 @@ describe('R-SAGA-6: what is in progress, in one line', () => {
     };
   };
 
-  it('a copy: ranges, rows, bytes, rates and the time left', () => {
+  it("shows a copy's chunks, rows, bytes, rates and remaining time", () => {
     expect(progressText(copyingRun(), at(7.5))).toBe(
       'Copy: 2 of 5 chunks, 480,000 rows, 31.0 MiB, total table size 125.0 MiB; ' +
         '109,091 rows/s, 7.0 MiB/s; about 4 s left',
     );
   });
 
-  it('before the first range is done no rate and no time', () => {
+  it('omits the rate and estimate until the first chunk is done', () => {
     const run = copyingRun();
     const copy = run.migration.copy && { ...run.migration.copy, done: 0, rows: 0, bytes: 0 };
     expect(progressText({ ...run, migration: { ...run.migration, copy } }, at(7.5))).toBe(
@@ -86,19 +86,19 @@ describe('R-SAGA-6: what is in progress, in one line', () => {
     );
   });
 
-  it('a run that is held tells how far it is, and no rate', () => {
+  it('shows progress without a rate for a blocked run', () => {
     const text = progressText({ ...copyingRun(), status: differingRun().status }, at(900));
     expect(text).toBe('Copy: 2 of 5 chunks, 480,000 rows, 31.0 MiB, total table size 125.0 MiB');
   });
 
-  it('a copy that was begun anew is measured from there', () => {
+  it('measures a restarted copy from its restart', () => {
     const run = copyingRun();
     const phases = [...run.migration.phases, { phase: 'bootstrapping' as const, at: at(106.5) }];
     const again = { ...run, migration: { ...run.migration, phases } };
     expect(progressText(again, at(108.5))).toContain('240,000 rows/s');
   });
 
-  it('when every row is there: what it does now', () => {
+  it('shows the current activity after all rows are copied', () => {
     const run = copyingRun();
     const copy = run.migration.copy && { ...run.migration.copy, done: 5 };
     expect(progressText({ ...run, migration: { ...run.migration, copy } }, at(14))).toMatch(
@@ -106,14 +106,14 @@ describe('R-SAGA-6: what is in progress, in one line', () => {
     );
   });
 
-  it('a comparison: at which cut', () => {
+  it('shows the name of a running validation', () => {
     expect(progressText(comparing(), at(20.4))).toMatch(
       /^Validation before-cutover-1: 5 of 10 chunks, 1,450,000 rows, total .*; 725,000 rows\/s; about 2 s left$/,
     );
     expect(progressText(comparing({ done: 10 }), at(21))).toContain('mismatched rows');
   });
 
-  it('nothing when nothing is, also where one was broken off in an earlier phase', () => {
+  it('is absent for finished work and for work interrupted in an earlier phase', () => {
     expect(progressText(migratedRun(), at(99))).toBeUndefined();
     expect(progressText(comparing({ endedAt: at(19) }), at(20))).toBeUndefined();
     expect(progressText(comparing({ startedAt: at(10) }), at(20))).toBeUndefined();

@@ -5,20 +5,20 @@ import { asking } from '../../../support/status.js';
 import { at } from '../../report/fixture.js';
 import { copyingRun, waitingRun } from '../../report/migration-fixture.js';
 
-describe('R-SAGA-6: what an approval means, and what it costs to go back', () => {
-  it('of the first cutover: who takes the writes, and a pause of at most so long either way', () => {
+describe('R-SAGA-6: approval and rollback descriptions', () => {
+  it('states the new active cluster and the maximum write pause for the first cutover', () => {
     expect(meaningOfApproval(waitingRun('cutover'))).toMatch(
       /fences orders .* writes on orders-18.* 1s.* loses no acknowledged writes[.].* 1h /,
     );
   });
 
-  it('of another one after a cut-back: how long it was the last time', () => {
+  it('states the previous write pause for a repeated cutover', () => {
     const text = meaningOfApproval(waitingRun('cutover/2'));
     expect(text).toMatch(/fences orders /);
     expect(text).toContain('39 ms');
   });
 
-  it('does not promise what asynchronous reverse replication cannot hold', () => {
+  it('qualifies the no-loss guarantee if reverse replication is asynchronous', () => {
     const run = waitingRun('cutover');
     const { migration } = run.spec;
     const observe = { ...migration.observe, synchronousReverse: false };
@@ -27,18 +27,18 @@ describe('R-SAGA-6: what an approval means, and what it costs to go back', () =>
     expect(text).not.toContain('loses no acknowledged writes.');
   });
 
-  it('of the acceptance: that there is no rollback', () => {
+  it('warns that finalizing rules out a rollback', () => {
     expect(meaningOfApproval(waitingRun('accept'))).toContain('no longer roll back');
   });
 
-  it('says nothing of other steps, of other runs, and when nobody is asked', () => {
+  it('describes nothing for other steps or if no approval is pending', () => {
     const run = waitingRun('cutover');
     const start = { step: 'prepare', title: 'Prepare', since: at(1), expiresAt: at(2) };
     expect(meaningOfApproval({ ...run, status: asking(start) })).toBeUndefined();
     expect(meaningOfApproval(copyingRun())).toBeUndefined();
   });
 
-  it('what a rollback would do now: nothing is lost before the cutover, a cut-back after it', () => {
+  it('describes a rollback as deleting the copy before cutover, and as a failback after it', () => {
     expect(describeUndo(waitingRun('cutover'))).toMatch(/^Rollback: deletes the copy/);
     expect(describeUndo(waitingRun('accept'))).toContain('back to the source');
     expect(describeUndo(waitingRun('accept'))).toContain('52 ms');

@@ -17,7 +17,10 @@ const artifact = (...names: string[]): ArtifactSpec => ({
   packages: Object.fromEntries(names.map((name) => [name, '17.10-1.pgdg12+1'])),
 });
 
-/** By the format that it is asked for; `version` is installed, with a package that needs exactly that version. */
+/**
+ * A fake `dpkg-query` that responds by query format. It reports the contents of the `version` file as
+ * installed, along with a package that depends on exactly that version.
+ */
 const dpkgQuery = `
 version=$(cat "$desk/version")
 case $3 in
@@ -44,7 +47,7 @@ beforeEach(() => {
 });
 afterEach(() => desk.remove());
 
-test('R-HOST-3: packages are installed, also where an earlier installation was cut off', async () => {
+test('R-HOST-3: installs packages even after an interrupted dpkg run', async () => {
   desk.stand('dpkg', 'touch "$desk/repaired"');
   desk.stand(
     'apt-get',
@@ -58,7 +61,7 @@ test('R-HOST-3: packages are installed, also where an earlier installation was c
   expect(desk.calls('apt-get')).toHaveLength(2);
 });
 
-test('R-HOST-3: what apt says when it does not install them is in the error', async () => {
+test("R-HOST-3: includes apt's output in an installation error", async () => {
   desk.stand('apt-get', 'echo "E: no space left" >&2; exit 100');
   await expect(
     host(node).software.install('17.10', artifact('postgresql-17'), launch, ctx),
@@ -69,7 +72,10 @@ test('R-HOST-3: what apt says when it does not install them is in the error', as
   expect(desk.calls('apt-get')).toHaveLength(1);
 });
 
-/** As apt does it: what is installed is known to it, and cannot be fetched where its repository has another version. */
+/**
+ * A fake `apt-get`. Like the real one, it knows the installed version but cannot download it once the
+ * repository drops it.
+ */
 const aptGet = `
 for last; do :; done
 if [ "$last" = dpkg-repack ]; then
@@ -96,8 +102,8 @@ const aptCache = `
 case $1 in madison) ;; *) echo 'SHA256: abc'; exit ;; esac
 for each in $(cat "$desk/$([ -n "$APT_CONFIG" ] && echo repository || echo lists)"); do echo "$2 | $each | http://x"; done`;
 
-/** One machine whose repository, and what apt knows of it, have these versions; 17.5 is installed. */
-function machineWith(repository: string, lists = repository): void {
+/** Sets the versions in the repository and in apt's cached package lists. Version 17.5 is installed. */
+function setupApt(repository: string, lists = repository): void {
   desk.login('rollgate', 1000);
   desk.write('repository', repository);
   desk.write('lists', lists);
@@ -114,8 +120,8 @@ const keptAt = '/var/cache/rollgate/postgresql-17=17.5-1.pgdg12+1';
 const stateOf = async (version: string, declared: ArtifactSpec | undefined) =>
   (await host(node).software.verify(version, declared, ctx)).state;
 
-test('R-HOST-3: packages that no repository has any more are kept before a node is touched', async () => {
-  machineWith('17.10-1.pgdg12+1');
+test('R-HOST-3: repacks installed packages that no repository provides before changing a node', async () => {
+  setupApt('17.10-1.pgdg12+1');
   desk.lacks('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({
     kind: 'missing',
@@ -136,8 +142,8 @@ test('R-HOST-3: packages that no repository has any more are kept before a node 
   expect(desk.calls('dpkg')).toEqual([`--force-confold -i -R ${keptAt}`]);
 });
 
-test('R-HOST-3: a repository that has dpkg-repack since is noticed, and the run installs it from there', async () => {
-  machineWith('17.10-1.pgdg12+1');
+test('R-HOST-3: installs dpkg-repack from a repository that recently added it', async () => {
+  setupApt('17.10-1.pgdg12+1');
   desk.lacks('dpkg-repack');
   desk.write('offers-repack', '');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
@@ -146,8 +152,8 @@ test('R-HOST-3: a repository that has dpkg-repack since is noticed, and the run 
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
 });
 
-test('R-HOST-3: the target is fetched and what runs is kept, also where apt has not heard of it yet; then nothing is left to fetch', async () => {
-  machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '17.5-1.pgdg12+1');
+test('R-HOST-3: caches the target and current versions once, even with stale package lists', async () => {
+  setupApt('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '17.5-1.pgdg12+1');
   for (const [version, declared] of [
     ['17.5', former],
     ['17.10', target],
@@ -164,8 +170,8 @@ test('R-HOST-3: the target is fetched and what runs is kept, also where apt has 
   expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
 });
 
-test('R-HOST-3: a way back that only old lists promise is none, unless packages can be made anew', async () => {
-  machineWith('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
+test('R-HOST-3: requires dpkg-repack if only stale lists have the rollback version', async () => {
+  setupApt('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
   desk.lacks('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({
     kind: 'missing',
@@ -175,8 +181,8 @@ test('R-HOST-3: a way back that only old lists promise is none, unless packages 
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
 });
 
-test('R-HOST-3: a way back that only old lists deny is one, and is kept as its repository has it', async () => {
-  machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '');
+test('R-HOST-3: downloads a rollback version that is missing only from stale lists', async () => {
+  setupApt('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '');
   desk.lacks('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
   await host(node).software.fetch?.('17.5', former, ctx);
@@ -184,8 +190,8 @@ test('R-HOST-3: a way back that only old lists deny is one, and is kept as its r
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
 });
 
-test('R-HOST-3: what cannot be fetched is said, and nothing is installed', async () => {
-  machineWith('17.10-1.pgdg12+1 17.5-1.pgdg12+1');
+test('R-HOST-3: reports packages that cannot be downloaded', async () => {
+  setupApt('17.10-1.pgdg12+1 17.5-1.pgdg12+1');
   desk.stand('apt-get', `case $* in *--download-only*) echo 'E: 503' >&2; exit 100 ;; esac\n${aptGet}`);
   await expect(host(node).software.fetch?.('17.10', target, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
@@ -198,7 +204,7 @@ test('R-HOST-3: what cannot be fetched is said, and nothing is installed', async
   });
 });
 
-test('R-HOST-2: packages that are held are held afterwards', async () => {
+test('R-HOST-2: preserves package holds', async () => {
   desk.login('rollgate', 1000);
   desk.stand('apt-mark', 'if [ "$1" = showhold ]; then cat "$desk/held"; else echo "$2" >>"$desk/held"; fi');
   desk.stand('apt-get', 'printf 17.10-1.pgdg12+1 >"$desk/version"; : >"$desk/held"');
@@ -227,8 +233,8 @@ test('R-HOST-2: packages that are held are held afterwards', async () => {
   expect(await found()).toEqual([]);
 });
 
-test('R-PLAN-2: a version that the cluster file lacks is what its machine offers, or nobody does', async () => {
-  machineWith('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
+test("R-PLAN-2: resolves an undeclared version from the host's repositories", async () => {
+  setupApt('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
   desk.stand('dpkg-query', dpkgQuery);
   desk.stand('dpkg-repack');
   const packages = Object.fromEntries(
@@ -254,25 +260,20 @@ test('R-PLAN-2: a version that the cluster file lacks is what its machine offers
 
 test.each([
   [
-    'all that is needed is there',
+    'accepts a complete set of packages',
     ['postgresql-17', 'plperl-17', 'other-17'],
     "'file:/repo/x.deb' x.deb",
     'ok',
   ],
+  ['reports an omitted dependent package', ['postgresql-17', 'plperl-17'], '', 'other-17 must be upgraded'],
   [
-    'one that needs its version is forgotten',
-    ['postgresql-17', 'plperl-17'],
-    '',
-    'other-17 must be upgraded',
-  ],
-  [
-    'the disk has no room for them',
+    'reports insufficient disk space',
     ['postgresql-17', 'plperl-17', 'other-17'],
     '"; echo "size 99999999999',
     '99999999999 kB',
   ],
   [
-    'apt cannot install them',
+    'reports packages that apt cannot install',
     ['postgresql-17', 'plperl-17', 'other-17'],
     '"; exit 100; "',
     'apt cannot install other-17=',
@@ -284,7 +285,7 @@ test.each([
 });
 
 test('R-HOST-4: the sudo rules of 0.1.0 permit installing dpkg-repack, unless needrestart would restart services', async () => {
-  machineWith('17.10-1.pgdg12+1');
+  setupApt('17.10-1.pgdg12+1');
   desk.lacks('dpkg-repack');
   desk.write('offers-repack', '');
   const legacy = 'apt-get install -y --no-install-recommends dpkg-repack';

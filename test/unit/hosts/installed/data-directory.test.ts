@@ -39,7 +39,7 @@ beforeEach(() => {
 });
 afterEach(() => desk.remove());
 
-test('R-FORM-5: the mode lies beside the data, and what is in preparation is not started', async () => {
+test('R-FORM-5: stores the mode file next to the data and does not start in preparing mode', async () => {
   expect(await host(node).data.readMode(ctx())).toBeUndefined();
   await host(node).data.writeMode(preparing, ctx());
   await host(node).data.writeMode({ ...preparing, at: '2026-02-02T00:00:00Z' }, ctx());
@@ -54,7 +54,7 @@ test('R-FORM-5: the mode lies beside the data, and what is in preparation is not
   await expect(host(node).lifecycle.start(launch, ctx())).rejects.toMatchObject({ code: 'FORMAT_UNKNOWN' });
 });
 
-test('R-FORM-5: a node without a directory is stopped, unless its service runs or its disk is away', async () => {
+test('R-FORM-5: a node without data is stopped, unless its service runs or its disk is missing', async () => {
   const kind = async (of = node) => (await host(of).lifecycle.status(launch, ctx())).kind;
   expect(await kind()).toBe('stopped');
   const tool = { artifact: '', executable: 'true', args: [], timeoutMs: 5000 };
@@ -68,7 +68,7 @@ test('R-FORM-5: a node without a directory is stopped, unless its service runs o
   expect(await kind()).toBe('unknown');
 });
 
-test('R-FORM-5: a directory is made, and renamed once', async () => {
+test('R-FORM-5: creates a data directory and moves it aside idempotently', async () => {
   await host(node).data.create(ctx());
   expect(statSync(at('data')).mode & 0o777).toBe(0o700);
   fill('data');
@@ -79,7 +79,7 @@ test('R-FORM-5: a directory is made, and renamed once', async () => {
   await expect(aside()).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
 });
 
-test('R-FORM-5: a link stays, and the data stays on its disk', async () => {
+test('R-FORM-5: preserves a symlink and keeps the data on the same disk', async () => {
   fill('disk/real');
   symlinkSync(at('disk/real'), at('data'));
   expect((await host(node).data.inspect(ctx()))?.bytes).toBeGreaterThanOrEqual(10_000);
@@ -88,7 +88,7 @@ test('R-FORM-5: a link stays, and the data stays on its disk', async () => {
   expect(await host(node).data.inspect(ctx())).toMatchObject({ empty: true });
 });
 
-test('R-FORM-5: a mount point keeps its record, and a move that was cut off goes on', async () => {
+test('R-FORM-5: keeps the records in a mount point and resumes an interrupted move', async () => {
   desk.stand('mountpoint', 'true');
   node = { ...node, host: { ...node.host, record: at('data/.rollgate') } };
   fill('data');
@@ -106,7 +106,7 @@ test('R-FORM-5: a mount point keeps its record, and a move that was cut off goes
   expect(await host(node).data.readMode(ctx())).toEqual(preparing);
 });
 
-test('R-FORM-5: a unit that is between two restarts is stopped, so that it does not start on what is left', async () => {
+test('R-FORM-5: stops a unit that is waiting to restart', async () => {
   desk.login(String(node.host['user']), 0);
   const bare: LaunchSpec = { executable: 'sleep', args: [], env: {}, stopSignal: 'SIGTERM' };
   const stop = () => host(node).lifecycle.stop(bare, { timeoutMs: 5000, pollMs: 10 }, ctx());

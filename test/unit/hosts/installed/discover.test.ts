@@ -19,7 +19,7 @@ let desk: Desk;
 let server: ChildProcess;
 const data = (): string => join(desk.directory, 'data');
 
-/** A server that its unit has started, and that has a file of its data open. */
+/** Starts a fake server that appears to belong to a systemd unit and holds a data file open. */
 beforeEach(async () => {
   desk = createDesk();
   desk.write('data/server.lock', '');
@@ -42,7 +42,7 @@ const found = (pid = server.pid) =>
     ctx,
   );
 
-test('R-HOST-2: a node is found as its unit, a link and the directories of its versions run it', async () => {
+test("R-HOST-2: discovers a node's unit, installation symlink and version directories", async () => {
   for (const version of ['thing-1.2.3', 'thing-1.2.4']) desk.write(`${version}/cat`, '');
   const programs = ['thing-1.2.3', 'thing-1.2.4'].map((name) => join(desk.directory, name, 'cat'));
   desk.stand('test', 'exec /usr/bin/test "$@"');
@@ -61,7 +61,7 @@ test('R-HOST-2: a node is found as its unit, a link and the directories of its v
   expect(Object.keys(artifacts)).toEqual(['1.2.3', '1.2.4']);
 });
 
-test('R-HOST-2: whatever its arguments look like, the program of a unit is what systemctl says', async () => {
+test("R-HOST-2: parses a unit's binary path regardless of its arguments", async () => {
   const seed = Number(process.env['ROLLGATE_SEED'] ?? 8);
   const { pick, next } = createRandom(seed);
   for (let round = 0; round < 8; round++) {
@@ -79,7 +79,7 @@ test('R-HOST-2: whatever its arguments look like, the program of a unit is what 
   }
 });
 
-test('R-HOST-2: a node of a package is found with what is installed and available', async () => {
+test('R-HOST-2: discovers an apt package with its installed and available versions', async () => {
   desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
   desk.stand('dpkg', 'echo "thing-17: $2"');
   desk.stand(
@@ -95,7 +95,7 @@ test('R-HOST-2: a node of a package is found with what is installed and availabl
   });
 });
 
-test('R-HOST-2: repositories are asked for the version that a cluster is to go to', async () => {
+test('R-HOST-2: queries the repositories for the target version', async () => {
   desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
   desk.stand('dpkg', 'echo "thing-17: $2"');
   desk.stand('dpkg-query', `case $3 in *Depends*) ;; *) echo 17.5-1 ;; esac`);
@@ -111,7 +111,7 @@ test('R-HOST-2: repositories are asked for the version that a cluster is to go t
   expect(await offered('17.11')).toEqual([['17.10', '17.5'], 1]);
 });
 
-test('R-HOST-2: a node of a package of Red Hat is found with all that belongs to it', async () => {
+test('R-HOST-2: discovers an RPM package and its related packages', async () => {
   desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
   desk.stand('dpkg', 'exit 1');
   desk.stand(
@@ -129,7 +129,7 @@ test('R-HOST-2: a node of a package of Red Hat is found with all that belongs to
   expect(artifacts).toEqual({ '17.10': both('1:17.10-2.el9'), '17.5': both('1:17.5-1.el9') });
 });
 
-test('R-HOST-2: a program that was copied to its place is found, and one that needs libraries is not taken for it', async () => {
+test('R-HOST-2: discovers a standalone binary only if it is statically linked', async () => {
   desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
   for (const name of ['dpkg', 'rpm']) desk.stand(name, 'exit 1');
   desk.stand('ldd', 'exit 1');
@@ -150,7 +150,7 @@ test('R-HOST-2: a binary that its unit starts through /bin/bash is found from th
   expect(InstalledHostSettings.safeParse(replacesBin).error?.message).toContain('system directory');
 });
 
-test('R-HOST-2: whoever may not look by sudo finds what everybody sees, and is told what hides the rest', async () => {
+test('R-HOST-2: without sudo, discovers public details and reports what needs permissions', async () => {
   desk.login('rollgate', 1000);
   desk.stand('sudo', 'exit 1');
   desk.stand('dpkg', 'echo "thing-17: $2"');
@@ -167,7 +167,7 @@ test('R-HOST-2: whoever may not look by sudo finds what everybody sees, and is t
   expect((await at({})).decide).toEqual([expect.stringMatching(/rollgate .*sudo.*host\.dataDir/) as unknown]);
 });
 
-test('R-HOST-2: a data directory is known by an option, a variable or a file, where nobody may look by sudo', async () => {
+test('R-HOST-2: without sudo, finds the data directory in a flag, variable or configuration file', async () => {
   desk.login('rollgate', 1000);
   desk.stand('sudo', 'exit 1');
   const dataDirBy = ['data-dir', 'THING_DATA_DIR'] as const;
@@ -189,7 +189,7 @@ test('R-HOST-2: a data directory is known by an option, a variable or a file, wh
   expect(await dataDirOf()).toBe('/data/by-unit');
 });
 
-test('R-HOST-2: a server that Patroni runs is to be discovered by that', async () => {
+test('R-HOST-2: points to Patroni discovery for a server that Patroni manages', async () => {
   const patroni = spawn('sh', ['-c', 'read x', '/usr/bin/patroni']);
   desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${patroni.pid}`);
   try {
@@ -199,7 +199,7 @@ test('R-HOST-2: a server that Patroni runs is to be discovered by that', async (
   }
 });
 
-test('what does not show is left to whoever writes the file', async () => {
+test('leaves undiscoverable settings for the operator to fill in', async () => {
   const gone = { id: 'n-1', process: { program: 'no-such-program', file: 'x' } };
   const { decide } = await lookAtMachine(desk.machine, gone, ctx);
   expect(decide).toEqual(expect.arrayContaining([expect.stringMatching(/^(?!.*sudo).*host\.dataDir/)]));

@@ -9,7 +9,7 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { permitOnly } from '../../../support/machines/permit-only.js';
 
-/* What real dnf and rpm do: `test/machines/dnf.test.ts`. */
+/* These tests use fakes. `test/machines/dnf.test.ts` covers the real dnf and rpm. */
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -22,7 +22,9 @@ const artifact: ArtifactSpec = {
   packages: { postgresql17: '17.10-1PGDG.rhel9', 'postgresql17-server': '17.10-1PGDG.rhel9' },
 };
 
-/** `versions` has what is installed, a line each: after a cut two of them. */
+/**
+ * A fake `rpm`. The `versions` file has one installed version per line, or two lines after an interruption.
+ */
 const rpm = `
 case "$*" in
   -U*) [ ! -e "$desk/lacking" ] || { echo 'error: Failed dependencies' >&2; exit 1; }
@@ -32,7 +34,7 @@ case "$*" in
   *) shift 3; for name; do sed "s/^/$name=/" "$desk/versions"; done ;;
 esac`;
 
-/** `kept` is there when files of packages are. */
+/** A fake `find`. The `kept` file exists when package files are cached. */
 const find = `
 case "$*" in
   *'-exec rpm '*) exec rpm -U "$@" ;;
@@ -56,14 +58,14 @@ beforeEach(() => {
   node = { ...installed, host: { ...installed.host, package: { kind: 'dnf', name: 'postgresql17-server' } } };
 });
 afterEach(() => desk.remove());
-/** Whoever logs in is not root, and may not do what has these words. */
+/** Simulates a non-root login for which sudo denies commands that contain `words`. */
 const refuse = (words: string): void => {
   desk.login('rollgate', 1000);
   const permitted = desk.read('bin/sudo').split('\n').slice(2).join('\n');
   desk.stand('sudo', `case "$*" in *"-l "*"${words}"*) exit 1 ;; esac; ${permitted}`);
 };
 
-test('R-HOST-3: packages that were kept are installed, and a lock names the version that is there afterwards', async () => {
+test('R-HOST-3: installs cached packages and moves the version lock', async () => {
   desk.stand('dnf');
   desk.write('kept', '');
   expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
@@ -73,7 +75,7 @@ test('R-HOST-3: packages that were kept are installed, and a lock names the vers
   expect(desk.calls('dnf').at(-1)).toBe('versionlock --setopt=reposdir=/dev/null add postgresql17');
 });
 
-test('R-HOST-3: what was cut off is installed again', async () => {
+test('R-HOST-3: repeats an interrupted installation', async () => {
   desk.stand('dnf');
   desk.write('versions', '17.5-1PGDG.rhel9\n17.10-1PGDG.rhel9\n');
   expect(await host(node).software.installedVersion(ctx)).toBeUndefined();
@@ -81,7 +83,7 @@ test('R-HOST-3: what was cut off is installed again', async () => {
   expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
 });
 
-test('R-HOST-3: what rpm says when it does not install them is in the error', async () => {
+test("R-HOST-3: includes rpm's output in an installation error", async () => {
   desk.stand('dnf');
   desk.write('kept', '');
   desk.write('lacking', '');
@@ -92,19 +94,19 @@ test('R-HOST-3: what rpm says when it does not install them is in the error', as
 });
 
 test.each([
-  ['what dnf has would have to be kept', ':', { kind: 'ok', fetch: true }],
+  ['packages that dnf provides still need caching', ':', { kind: 'ok', fetch: true }],
   [
-    'dnf has not heard of what a repository offers now',
+    'stale metadata does not hide an available version',
     '[ "$1" = repoquery ] || { echo "Error: Unable to find a match" >&2; exit 1; }; printf "%s-17.10-1PGDG.rhel9\\n" postgresql17 postgresql17-server',
     { kind: 'ok', fetch: true },
   ],
   [
-    'something would have to be fetched',
+    'packages that need downloading are accepted',
     `echo 'cannot be downloaded due to "--cacheonly" option' >&2; exit 1`,
     { kind: 'ok', fetch: true },
   ],
   [
-    'dnf cannot install them',
+    'packages that dnf cannot install are missing',
     'echo "Error: Unable to find a match" >&2; exit 1',
     { kind: 'missing', seen: expect.stringContaining('Unable to find') as unknown },
   ],
@@ -116,13 +118,17 @@ test.each([
       remedy: expect.stringContaining('dnf install openssl-libs-1:3.5.1-3.el9"') as unknown,
     },
   ],
-  ['nobody may ask dnf', 'echo "sudo: a password is required" >&2; exit 1', { kind: 'unknown' }],
+  [
+    'the state is unknown without permission to run dnf',
+    'echo "sudo: a password is required" >&2; exit 1',
+    { kind: 'unknown' },
+  ],
 ])('R-PLAN-2: %s', async (_what, dnf, state) => {
   desk.stand('dnf', dnf);
   expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject(state);
 });
 
-test('R-PLAN-2: packages that belong together are declared together', async () => {
+test('R-PLAN-2: requires related packages to be declared together', async () => {
   const { state } = await host(node).software.verify(
     '17.10',
     { packages: { 'postgresql17-server': '17.10-1PGDG.rhel9' } },
@@ -134,7 +140,7 @@ test('R-PLAN-2: packages that belong together are declared together', async () =
   });
 });
 
-test('R-PLAN-2: a version that the cluster file lacks is what its machine offers of all that belong together', async () => {
+test('R-PLAN-2: resolves an undeclared version and related packages from the repositories', async () => {
   desk.stand('dnf', '[ "$1" != repoquery ] || echo postgresql17-server-17.10-1PGDG.rhel9');
   const stateOf = async (version: string) =>
     (await host(node).software.verify(version, undefined, ctx)).state;
@@ -152,7 +158,7 @@ test('R-PLAN-2: a version that the cluster file lacks is what its machine offers
   });
 });
 
-test('R-HOST-3: packages are fetched before anything is changed, or it is said what is in the way', async () => {
+test('R-HOST-3: downloads packages in advance or reports why it cannot', async () => {
   desk.stand(
     'dnf',
     `case "$*" in
@@ -175,7 +181,7 @@ test('R-HOST-3: packages are fetched before anything is changed, or it is said w
   await host(node).software.fetch?.('17.10', artifact, ctx);
   await host(node).software.fetch?.('17.10', artifact, ctx);
   expect(desk.calls('dnf').filter((call) => call.includes('--downloadonly'))).toHaveLength(2);
-  // Whatever repositories say from now on.
+  // Once the packages are cached, the repositories no longer matter.
   desk.stand('dnf', 'exit 1');
   expect((await host(node).software.verify('17.10', artifact, ctx)).state).not.toHaveProperty('fetch');
   desk.write('lacking', '');
@@ -185,7 +191,7 @@ test('R-HOST-3: packages are fetched before anything is changed, or it is said w
   });
 });
 
-test('R-HOST-3: packages that no repository has any more are made anew of their installed files, before a node is touched', async () => {
+test('R-HOST-3: rebuilds installed packages that no repository provides before changing a node', async () => {
   const former = {
     packages: { postgresql17: '17.5-1PGDG.rhel9', 'postgresql17-server': '17.5-1PGDG.rhel9' },
   };
@@ -225,7 +231,7 @@ test('R-HOST-3: packages that no repository has any more are made anew of their 
   expect(await stateOf()).not.toHaveProperty('fetch');
 });
 
-test('R-HOST-4: whoever logs in may do by dnf what a run does, and a lock that he may not move is named', async () => {
+test('R-HOST-4: generates sudo rules for dnf and reports a missing versionlock permission', async () => {
   const artifacts = { '17.10': artifact };
   const rights = sudoers('rollgate', InstalledHostSettings.parse(node.host), artifacts);
   expect(rights).toContain('/usr/bin/systemctl stop dnf-automatic.timer');

@@ -22,7 +22,7 @@ const launch: LaunchSpec = { executable: 'thing', args: [], env: {}, stopSignal:
 let desk: Desk;
 let node: NodeSpec;
 const host = createInstalledHost();
-/** A program that says its version. */
+/** Writes a fake binary that prints its version. */
 const put = (path: string, version: string): void => {
   mkdirSync(dirname(join(desk.directory, path)), { recursive: true });
   chmodSync(
@@ -50,7 +50,7 @@ beforeEach(() => {
 });
 afterEach(() => desk.remove());
 
-test('R-HOST-3: a program that was copied there is replaced with those of its release, and kept for the way back', async () => {
+test('R-HOST-3: replaces a standalone binary and its companions, keeping a rollback copy', async () => {
   expect(await host(node).software.installedVersion(ctx)).toBe('1.2.3');
   const before = await stateOf('1.2.3', at('1.2.3'));
   expect(before).toMatchObject({ kind: 'ok', fetch: true });
@@ -71,7 +71,7 @@ test('R-HOST-3: a program that was copied there is replaced with those of its re
   }
 });
 
-test('R-HOST-3: a release that its machine can get is tried at the plan, fetched before the run, and installed', async () => {
+test('R-HOST-3: verifies a downloadable release during planning, then fetches and installs it', async () => {
   put('made/thing-1.2.7/thing', '1.2.7');
   execFileSync('tar', [
     '-czf',
@@ -88,7 +88,7 @@ test('R-HOST-3: a release that its machine can get is tried at the plan, fetched
   node = { ...node, host: { ...node.host, package: installer } };
   const state = await stateOf('1.2.7', at('1.2.7'));
   expect(state).toMatchObject({ kind: 'ok', fetch: true });
-  // Once for all plans.
+  // Later plans reuse the download.
   expect(await stateOf('1.2.7', at('1.2.7'))).toEqual(state);
   expect(desk.calls('curl')).toHaveLength(1);
   const declared = { ...at('1.2.7'), ...(state.kind === 'ok' && { sha256: state.sha256 }) };
@@ -104,7 +104,7 @@ test('R-HOST-3: a release that its machine can get is tried at the plan, fetched
   await host(node).software.install('1.2.7', declared, launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('1.2.7');
 
-  // Somebody tidies up, while another release is served by that name.
+  // The cache is deleted, and the URL now serves a different release.
   await host(node).software.install('1.2.4', at('1.2.4'), launch, ctx);
   for (const place of ['thing-1.2.7', 'home/.cache'])
     rmSync(join(desk.directory, place), { recursive: true });
@@ -129,7 +129,7 @@ test('R-HOST-3: a release that its machine can get is tried at the plan, fetched
   expect(rights).toMatch(/NOPASSWD: \/usr\/bin\/curl .*https\\:\/\/x\/v1\.2\.7\/thing\.tar\.gz\n/);
 });
 
-test('what runs can be tried, and fetched for a copy of its data, before it is kept', async () => {
+test('runs and copies the installed version before it has been cached', async () => {
   const tool = { artifact: at('1.2.3').path, executable: 'thing', args: [], timeoutMs: 5000 };
   expect((await host(node).exec.run(tool, ctx)).stdout).toContain('1.2.3');
   const before = await stateOf('1.2.3', at('1.2.3'));
@@ -139,13 +139,13 @@ test('what runs can be tried, and fetched for a copy of its data, before it is k
   expect(desk.read('copy/thingctl')).toContain('1.2.3');
 });
 
-test('R-HOST-3: what lay beside a program when an installation was cut off is replaced by the next one', async () => {
+test('R-HOST-3: replaces companion binaries after an interrupted installation', async () => {
   put('local/thing', '1.2.4');
   await host(node).software.install('1.2.4', at('1.2.4'), launch, ctx);
   expect(desk.read('local/thingctl')).toContain('1.2.4');
 });
 
-test('R-PLAN-2: a release that is not there, or is another one, is told at the plan', async () => {
+test('R-PLAN-2: reports a missing or mismatched release during planning', async () => {
   expect(await stateOf('1.2.5', at('1.2.5'))).toEqual({ kind: 'absent', path: at('1.2.5').path });
   expect(await stateOf('1.2.5', at('1.2.4'))).toMatchObject({
     reason: expect.stringContaining('thing 1.2.4') as unknown,
@@ -164,7 +164,7 @@ test('R-PLAN-2: a release that is not there, or is another one, is told at the p
   });
 });
 
-test('R-HOST-3: a disk that takes no more changes nothing, and is named', async () => {
+test('R-HOST-3: reports a full disk and keeps the installed version', async () => {
   desk.stand('cp', 'echo "cp: No space left on device" >&2; exit 1');
   const says = { code: 'HOST_INSTALL_FAILED', message: expect.stringContaining('No space left') as unknown };
   await expect(host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx)).rejects.toMatchObject(says);
@@ -172,7 +172,7 @@ test('R-HOST-3: a disk that takes no more changes nothing, and is named', async 
   expect(await host(node).software.installedVersion(ctx)).toBe('1.2.3');
 });
 
-test('R-HOST-4: whoever logs in may put there the declared releases alone', async () => {
+test('R-HOST-4: generates and checks sudo rules for the declared releases', async () => {
   const artifacts = { '1.2.3': at('1.2.3'), '1.2.4': at('1.2.4') };
   const rights = sudoers('rollgate', InstalledHostSettings.parse(node.host), artifacts);
   expect(rights).toContain(`/usr/bin/find -L ${at('1.2.4').path} -maxdepth 1`);

@@ -27,7 +27,7 @@ const launch: LaunchSpec = { executable: 'sleep', args: [], env: {}, stopSignal:
 const limits = { timeoutMs: 10_000, pollMs: 10 };
 const codeOf = (error: unknown): unknown => (error instanceof RollgateError ? error.code : error);
 
-describe("an installed node on the worker's own machine, run by commands", () => {
+describe("an installed node on the worker's host, managed by custom commands", () => {
   let directory: string;
   let node: NodeSpec;
   const host = createInstalledHost();
@@ -66,7 +66,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     await rm(directory, { recursive: true });
   });
 
-  it('R-HOST-1: is started and stopped by them, and a stop of ours is known as ours', async () => {
+  it('R-HOST-1: starts and stops, and records that rollgate stopped it', async () => {
     expect(await host(node).lifecycle.status(launch, ctx())).toEqual({ kind: 'stopped', ours: false });
     await host(node).lifecycle.start(launch, ctx(1));
     await host(node).lifecycle.start(launch, ctx(2));
@@ -78,7 +78,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(await host(node).lifecycle.status(launch, ctx())).toEqual({ kind: 'stopped', ours: true });
   });
 
-  it('R-HOST-3: is stopped with its supervisor, or by a signal alone as long as that leaves it alone', async () => {
+  it('R-HOST-3: stops with an active supervisor, or by signal if the supervisor is idle', async () => {
     const isNoted = (): Promise<boolean> =>
       readFile(pidFile()).then(
         () => true,
@@ -93,7 +93,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(await host(node).lifecycle.status(launch, ctx())).toEqual({ kind: 'stopped', ours: true });
   });
 
-  it('R-HOST-1: is started where its commands still take what was stopped for running', async () => {
+  it('R-HOST-1: restarts even if the stop command has not finished cleaning up', async () => {
     const service = node.host['service'] as Record<string, string[]>;
     service['start'] = ['sh', '-c', `[ -e ${pidFile()} ] || { setsid sleep 600 & echo $! >${pidFile()}; }`];
     service['stop'] = ['sh', '-c', `kill $(cat ${pidFile()}); sleep 1; rm ${pidFile()}`];
@@ -101,7 +101,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     await host(node).lifecycle.stop(launch, limits, ctx(2));
     await host(node).lifecycle.start(launch, ctx(3));
     expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
-    // A switchover goes on as soon as the node has done its work.
+    // A switchover continues as soon as the server has shut down.
     const enough = async (): Promise<boolean> =>
       (await host(node).lifecycle.status(launch, ctx())).kind === 'stopped';
     await host(node).lifecycle.stop(launch, { ...limits, enough }, ctx(4));
@@ -109,7 +109,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
   });
 
-  it('R-HOST-3: is installed by them, and what they cannot install is told beforehand', async () => {
+  it('R-HOST-3: installs a version and detects an unavailable one in advance', async () => {
     await host(node).software.install('2.0', undefined, launch, ctx(1));
     expect(await host(node).software.installedVersion(ctx())).toBe('2.0');
     const { state } = await host(node).software.verify('3.0', undefined, ctx());
@@ -117,7 +117,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(JSON.stringify(state)).toContain('no 3.0 anywhere');
   });
 
-  it('R-TRUTH-3: an effect that comes late changes nothing', async () => {
+  it('R-TRUTH-3: rejects an operation with a stale fencing token', async () => {
     await host(node).files.write('f', 'new', ctx(20));
     await expect(host(node).files.write('f', 'old', ctx(10)).catch(codeOf)).resolves.toBe('EFFECT_OVERTAKEN');
     await expect(host(node).lifecycle.start(launch, ctx(10)).catch(codeOf)).resolves.toBe('EFFECT_OVERTAKEN');
@@ -130,7 +130,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
   });
 
-  it('R-TRUTH-1: a journal that a full disk has cut off tells what came before and after it', async () => {
+  it('R-TRUTH-1: tolerates a journal entry truncated by a full disk', async () => {
     await host(node).lifecycle.start(launch, ctx(1));
     await host(node).lifecycle.stop(launch, limits, ctx(2));
     const journal = join(directory, 'data.rollgate-journal');
@@ -142,7 +142,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect((await readFile(journal, 'utf8')).split('\n').filter((l) => l.endsWith('}'))).toHaveLength(4);
   });
 
-  it('a service that does not run the node is named before anything is done', async () => {
+  it("reports a service that does not manage the node's process during preflight", async () => {
     await host(node).lifecycle.start(launch, ctx(1));
     const found = (as: LaunchSpec) => createInstalledHost()(node).lifecycle.preflight?.(as, {}, ctx());
     expect(await found(launch)).toEqual([]);
@@ -153,7 +153,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(await found(launch)).toMatchObject([{ code: 'HOST_SERVICE', message: /no running process/ }]);
   });
 
-  it('reads, writes and removes files of the data directory, and no others', async () => {
+  it('reads, writes and removes files only inside the data directory', async () => {
     const content = Buffer.from(Array.from({ length: 256 }, (_, i) => i));
     await host(node).files.write('f', content, ctx(1));
     expect(await host(node).files.read('f', ctx())).toEqual(content);
@@ -170,7 +170,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
     expect(await host(node).files.readHead({ ...last, suffix: '.log' }, ctx())).toBeUndefined();
   });
 
-  it('R-SAGA-2: two clusters do not work on the same data', async () => {
+  it('R-SAGA-2: prevents two clusters from locking the same data', async () => {
     const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
     await host(node).lock.acquire(holder, ctx(1));
     expect(await host(node).lock.holder(ctx())).toEqual(holder);
@@ -189,7 +189,7 @@ describe("an installed node on the worker's own machine, run by commands", () =>
   it('R-SAGA-2: a stale lock is taken over by exactly one of several concurrent runs', () =>
     expectAtomicTakeover(host, node, ctx()));
 
-  it('R-PLAN-2: a directory there has the digest that `rollgate digest` prints', async () => {
+  it('R-PLAN-2: computes the same directory digest as `rollgate digest`', async () => {
     const path = join(directory, 'thing-1.2.3');
     await mkdir(join(path, 'bin', 'empty'), { recursive: true });
     await writeFile(join(path, 'bin', 'run it'), 'x');

@@ -23,7 +23,10 @@ test.each([
     'postgresql-18 postgresql18-server /var/lib/pgsql/18/data',
   ],
   ['apt', 'patroni postgresql-14 /disk114/2014/1.14/pg14', 'patroni postgresql-18 /disk114/2014/1.14/pg18'],
-] as const)('R-HOST-2: a machine for 18 is like one for 14 by %s with %s', (kind, before, after) => {
-  const wanted = host('10.0.0.14', kind, after.split(' '));
-  expect(hostForMajor(host('db-1', kind, before.split(' ')), wanted.machine, 14, 18)).toEqual(wanted);
-});
+] as const)(
+  'R-HOST-2: derives version 18 host settings from version 14 for %s with %s',
+  (kind, before, after) => {
+    const wanted = host('10.0.0.14', kind, after.split(' '));
+    expect(hostForMajor(host('db-1', kind, before.split(' ')), wanted.machine, 14, 18)).toEqual(wanted);
+  },
+);

@@ -28,7 +28,7 @@ const startOf = (shown: readonly string[]): Promise<NextStart | undefined> => {
 const command = (argv: string): string =>
   `ExecStart={ path=/usr/bin/etcd ; argv[]=${argv} ; ignore_errors=no ; start_time=[n/a] ; pid=0 }`;
 
-test('what a unit gives its program is read of the unit and of its files as systemd reads them', async () => {
+test("resolves a unit's command and environment as systemd does", async () => {
   desk.write('conf/1.env', 'ETCD_NAME=first\n; ETCD_X=1\n # ETCD_X=1\nETCD_QUOTA_BACKEND_BYTES=8GB  \n');
   desk.write(
     'conf/2.env',
@@ -55,12 +55,12 @@ test('what a unit gives its program is read of the unit and of its files as syst
   });
 });
 
-test('a unit that is enabled starts with its machine', async () => {
+test('reports that an enabled unit starts at boot', async () => {
   expect(await startOf([command('/usr/bin/etcd'), 'UnitFileState=enabled'])).toHaveProperty('isAtBoot', true);
   expect(await startOf([command('/usr/bin/etcd'), 'UnitFileState=disabled'])).not.toHaveProperty('isAtBoot');
 });
 
-test('a file that may not be read is named, with when it was changed', async () => {
+test('reports an unreadable environment file with its modification time', async () => {
   const path = desk.write('secret.env', 'ETCD_NAME=x');
   desk.stand('cat', `case $1 in *.env) exit 1 ;; *) exec /bin/cat "$@" ;; esac`);
   const found = await startOf([command('/usr/bin/etcd'), `EnvironmentFiles=${path} (ignore_errors=no)`]);

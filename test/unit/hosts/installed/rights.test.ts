@@ -39,8 +39,8 @@ const entry = (users: string, option: string, ...commands: string[]): string =>
     .concat(commands.map((command) => `\t${command}`))
     .join('\n');
 
-/** As sudo 1.9 lists the rights that `host-access` prints. */
-const own = (): string =>
+/** Returns the rules from `host-access` in the listing format of sudo 1.9. */
+const generatedRules = (): string =>
   sudoers('rollgate', InstalledHostSettings.parse(node.host), artifacts)
     .split('\n')
     .flatMap((line) => {
@@ -49,8 +49,8 @@ const own = (): string =>
     })
     .join('\n');
 
-/** What sudo would want a password for, with these rules; it permits everything. */
-async function asked(rules: string, validates = 'exit 1'): Promise<string | undefined> {
+/** Returns the HOST_RIGHTS message, if any, for a fake sudo that lists `rules` and permits every command. */
+async function sudoProblem(rules: string, validates = 'exit 1'): Promise<string | undefined> {
   desk.write('rules', `User rollgate may run the following commands on db-1:\n${rules}\n`);
   desk.stand(
     'sudo',
@@ -60,45 +60,47 @@ async function asked(rules: string, validates = 'exit 1'): Promise<string | unde
   return found?.find((o) => o.code === 'HOST_RIGHTS')?.message;
 }
 
-test('R-HOST-4: a password that sudo would ask for is found by the last rule that fits', async () => {
+test('R-HOST-4: detects a password prompt from the last matching sudo rule', async () => {
   const admins = entry('ALL', '', 'ALL');
-  expect(await asked(`${admins}\n${own()}`)).toBeUndefined();
+  expect(await sudoProblem(`${admins}\n${generatedRules()}`)).toBeUndefined();
   desk.write('asks', '');
-  expect(await asked(`${own()}\n${admins}`)).toMatch(/rollgate for a password.*apt-get install.*rule "ALL"/);
+  expect(await sudoProblem(`${generatedRules()}\n${admins}`)).toMatch(
+    /rollgate for a password.*apt-get install.*rule "ALL"/,
+  );
   rmSync(join(desk.directory, 'asks'));
-  const older = own().replaceAll('17.10', '17.5');
-  expect(await asked(`${admins}\n${older}`)).toMatch(/password[^:]*: env [^;]*17\.10[^;]*$/);
+  const older = generatedRules().replaceAll('17.10', '17.5');
+  expect(await sudoProblem(`${admins}\n${older}`)).toMatch(/password[^:]*: env [^;]*17\.10[^;]*$/);
 });
 
 test.each([
   ['a wildcard', entry('root', 'authenticate', '/usr/bin/systemctl stop *'), ' systemctl stop '],
-  ['a folder of programs', entry('#0, %adm', 'authenticate', '/usr/bin/'), ' systemctl start '],
+  ['a directory', entry('#0, %adm', 'authenticate', '/usr/bin/'), ' systemctl start '],
   [
-    'a program with any arguments',
+    'a command with any arguments',
     entry('root', '!setenv, authenticate', 'sha256:abc /usr/bin/dpkg'),
     ' dpkg ',
   ],
   ['no arguments', entry('root', 'authenticate', '/usr/bin/dpkg ""'), undefined],
   [
-    'another program',
+    'another command',
     entry('root', 'authenticate', '/usr/bin/apt-[!g]*', '/usr/sbin/system?tl start'),
     undefined,
   ],
   ['another user', entry('ALL, !root', 'authenticate', '/usr/bin/systemctl'), undefined],
-])('R-HOST-4: of the rules of sudo, one for %s', async (_what, rule, command) => {
-  const message = await asked(`${own()}\n${rule}`);
+])('R-HOST-4: evaluates a sudo rule for %s', async (_what, rule, command) => {
+  const message = await sudoProblem(`${generatedRules()}\n${rule}`);
   if (command === undefined) expect(message).toBeUndefined();
   else expect(message).toContain(command);
 });
 
-test('R-HOST-4: where sudo lets in without a password whoever has a key, no rule has to say so', async () => {
-  expect(await asked(entry('ALL', '', 'ALL'), 'exit 0')).toBeUndefined();
-  expect(await asked(`    env_reset, verifypw=never\n${entry('ALL', '', 'ALL')}`, 'exit 0')).toContain(
+test('R-HOST-4: does not require NOPASSWD if sudo authenticates without a password', async () => {
+  expect(await sudoProblem(entry('ALL', '', 'ALL'), 'exit 0')).toBeUndefined();
+  expect(await sudoProblem(`    env_reset, verifypw=never\n${entry('ALL', '', 'ALL')}`, 'exit 0')).toContain(
     'password',
   );
 });
 
-test('R-HOST-4: a sudo that wants a terminal is named, with what lets rollgate in', async () => {
+test('R-HOST-4: reports requiretty with a remedy', async () => {
   desk.stand('sudo', 'echo "sudo: sorry, you must have a tty to run sudo" >&2; exit 1');
   const [found] = (await host(node).lifecycle.preflight?.(launch, artifacts, ctx)) ?? [];
   expect(found).toMatchObject({
@@ -107,7 +109,7 @@ test('R-HOST-4: a sudo that wants a terminal is named, with what lets rollgate i
   });
 });
 
-test('R-HOST-4: a machine without any rights is refused for them, though nothing else can be seen there', async () => {
+test('R-HOST-4: reports missing permissions even if no other check can run', async () => {
   desk.stand('sudo', 'echo "sudo: a password is required" >&2; exit 1');
   const found = await host(node).lifecycle.preflight?.(
     { ...launch, pidFile: 'postmaster.pid' },
@@ -117,20 +119,20 @@ test('R-HOST-4: a machine without any rights is refused for them, though nothing
   expect(found?.find((o) => o.code === 'HOST_RIGHTS')?.remedy).toContain('rollgate host-access');
 });
 
-test('R-HOST-4: a data directory that is to hold the record, and is not there, is to be made', async () => {
+test('R-HOST-4: suggests creating a missing data directory that must hold the records', async () => {
   const dataDir = join(desk.directory, 'absent');
   node = { ...node, host: { ...node.host, dataDir, record: `${dataDir}/.rollgate` } };
-  await asked(own());
+  await sudoProblem(generatedRules());
   const found = (await host(node).lifecycle.preflight?.(launch, artifacts, ctx))?.find(
     (o) => o.code === 'HOST_RECORD',
   );
   expect(found?.remedy).toContain(`install -d -o postgres -m 700 ${dataDir}"`);
 });
 
-test('R-HOST-4: a login without a home, where installations wait for each other, is named', async () => {
-  expect(await asked(own())).toBeUndefined();
+test('R-HOST-4: reports a missing home directory, which the installation lock needs', async () => {
+  expect(await sudoProblem(generatedRules())).toBeUndefined();
   rmSync(join(desk.directory, 'home'), { recursive: true });
-  expect(await asked(own())).toMatch(/\/home is not writable/);
+  expect(await sudoProblem(generatedRules())).toMatch(/\/home is not writable/);
 });
 
 const rulesFor = (installer: object): string =>

@@ -20,7 +20,10 @@ const launch: LaunchSpec = {
 };
 const unit = 'postgresql@17-main';
 
-/** Its unit runs `sleep` in the data directory; `active` lists whatever else is active. */
+/**
+ * A fake `systemctl` whose unit runs `sleep` in the data directory. The `active` file lists other active
+ * units.
+ */
 const systemctl = `
 pid=$(cat "$desk/data/server.pid" 2>/dev/null)
 case "$*" in
@@ -71,7 +74,7 @@ test.each(['failed', 'activating'])(
   },
 );
 
-test('R-HOST-2: timers that were active are stopped for the time of a run, and started again', async () => {
+test('R-HOST-2: stops active update timers during a run and restarts them afterward', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
   await host(node).lock.acquire(holder, ctx(1));
   await host(node).lock.acquire(holder, ctx(1));
@@ -81,7 +84,7 @@ test('R-HOST-2: timers that were active are stopped for the time of a run, and s
   expect(changes()).toEqual(['stop apt-daily.timer', 'start apt-daily.timer']);
 });
 
-test('R-TRAIN-2: a run that waits lets the timers run, keeps the data, and stops them again', async () => {
+test('R-TRAIN-2: restarts the timers while a run waits, but keeps the lock', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
   await host(node).lock.acquire(holder, ctx(1));
   await host(node).lock.releaseTimers?.('another run', ctx(2));
@@ -94,7 +97,7 @@ test('R-TRAIN-2: a run that waits lets the timers run, keeps the data, and stops
   expect(desk.read('active')).toBe('apt-daily.timer\n');
 });
 
-test('R-PLAN-5: whatever else restarts servers there is named, and what the login may not do', async () => {
+test('R-PLAN-5: reports missing permissions and other tools that can restart the server', async () => {
   await host(node).lifecycle.start(launch, ctx(1));
   desk.write('active', 'puppet\npacemaker\napt-daily-upgrade.service\n');
   desk.stand('cibadmin');
@@ -114,7 +117,7 @@ test('R-PLAN-5: whatever else restarts servers there is named, and what the logi
   ]);
 });
 
-test('R-PLAN-5: what a package would start with the data of a node, beside its own unit, is named', async () => {
+test("R-PLAN-5: reports leftover package units that could start on the node's data", async () => {
   desk.stand('dpkg-query', 'printf "/usr/lib/systemd/system/%s.service\\n" db thing@ old-db');
   desk.stand('pg_lsclusters', 'printf "17 %s 5432 down postgres $desk/%s /x.log\\n" left data other other');
   const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'db.service' } } };
@@ -155,7 +158,7 @@ test('R-SAGA-2: a lock alone leaves the update timers running', async () => {
   expect([desk.read('active'), await host(node).lock.holder(ctx())]).toEqual(['apt-daily.timer\n', holder]);
 });
 
-test('R-PLAN-5: a service that a package of Red Hat restarts with that of the node is named', async () => {
+test('R-PLAN-5: reports other services that an RPM upgrade would restart', async () => {
   const { host: settings } = node;
   const own = { service: { kind: 'systemd', unit }, package: { kind: 'dnf', name: 'postgresql17-server' } };
   desk.write('active', 'postgresql-17\n');
@@ -170,7 +173,7 @@ test('R-PLAN-5: a service that a package of Red Hat restarts with that of the no
   ]);
 });
 
-test('R-PLAN-2: a node that belongs to another user than the cluster file says could not be stopped', async () => {
+test('R-PLAN-2: reports a server that runs as a user other than host.user', async () => {
   await host(node).lifecycle.start(launch, ctx(1));
   desk.login('rollgate', 1000);
   desk.stand('stat', 'case "$*" in *%U*) echo ubuntu ;; *) exec /usr/bin/stat "$@" ;; esac');
@@ -184,7 +187,7 @@ test('R-PLAN-2: a node that belongs to another user than the cluster file says c
   });
 });
 
-test('R-HOST-2: a server that answers before its unit has started is run by it', async () => {
+test('R-HOST-2: recognizes a running server whose unit is still starting', async () => {
   await host(node).lifecycle.start(launch, ctx(1));
   desk.stand(
     'systemctl',
@@ -195,7 +198,7 @@ test('R-HOST-2: a server that answers before its unit has started is run by it',
   expect(await found()).toContain('HOST_SERVICE');
   desk.stand('sed', `case "$*" in */cgroup) echo ${unit}.service ;; *) exec /bin/sed "$@" ;; esac`);
   expect(await found()).not.toContain('HOST_SERVICE');
-  // Its start ends between the question for its process and the one whether it starts.
+  // The unit finishes starting between the MainPID query and the job query.
   desk.stand(
     'systemctl',
     `case "$*" in
@@ -208,7 +211,7 @@ test('R-HOST-2: a server that answers before its unit has started is run by it',
   desk.stand('systemctl', systemctl);
 });
 
-test('R-HOST-3: a supervised node that something else has started is none', async () => {
+test('R-HOST-3: rejects a supervised node that was started outside its service', async () => {
   const supervised = { ...launch, supervisor: 'active' } as const;
   await host(node).lifecycle.start(launch, ctx(1));
   await expect(host(node).lifecycle.start(supervised, ctx(2))).rejects.toThrow(
@@ -228,7 +231,7 @@ test('R-HOST-3: a supervised node that something else has started is none', asyn
   desk.stand('systemctl', systemctl);
 });
 
-test('a program runs there with its input and environment, and a directory is measured', async () => {
+test('runs a command with input and environment, and inspects a directory', async () => {
   const program = { artifact: '', executable: 'sh', timeoutMs: 5000, input: 'words', env: { HERE: "it's" } };
   const args = ['-c', 'echo "$HERE $1 $(cat)"', 'sh', 'a b'];
   expect(await host(node).exec.run({ ...program, args }, ctx())).toMatchObject({
@@ -242,14 +245,14 @@ test('a program runs there with its input and environment, and a directory is me
   expect(await host(node).data.inspect(ctx(), 'gone')).toBeUndefined();
 });
 
-test('R-SAGA-2: of two runs that take the same data at once one is told of the other', async () => {
+test('R-SAGA-2: fails with DATA_HELD if another run wins the race for the lock', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
   desk.write('other', JSON.stringify({ ...holder, cluster: 'b', runId: 'r-2' }));
   desk.stand('ln', 'cat "$desk/other" >"$2"; exec /bin/ln "$@"');
   await expect(host(node).lock.acquire(holder, ctx(1))).rejects.toMatchObject({ code: 'DATA_HELD' });
 });
 
-test('a data directory that is not there is named', async () => {
+test('reports a missing data directory', async () => {
   const other = { ...node, host: { ...node.host, dataDir: join(desk.directory, 'gone') } };
   await expect(host(other).files.read('f', ctx())).rejects.toThrow(`${desk.directory}/gone does not exist`);
 });

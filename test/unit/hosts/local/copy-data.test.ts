@@ -48,11 +48,11 @@ const everything = async (path: string) => {
 const leftOvers = async () =>
   (await readdir(dirname(target))).filter((name) => name.includes('partial') || name.includes('replaced'));
 
-test('R-FORM-1: a copy has the content, owners, permissions and times of the original, which is untouched', async () => {
+test('R-FORM-1: preserves content, owners, modes and times, and leaves the original unchanged', async () => {
   await chmod(join(f.dataDir, 'member'), 0o500);
   await chmod(join(f.dataDir, 'db'), 0o640);
   await symlink('member/wal', join(f.dataDir, 'wal'));
-  // Whole seconds: a time of modification is kept to about a microsecond.
+  // Use whole seconds, because copying preserves an mtime only to about a microsecond.
   for (const [i, name] of ['', 'member', 'member/wal', 'member/wal/0.wal', 'db'].entries()) {
     await utimes(join(f.dataDir, name), 1_000_000 + i, 1_000_000 + i);
   }
@@ -68,7 +68,7 @@ test('R-FORM-1: a copy has the content, owners, permissions and times of the ori
   await chmod(join(target, 'member'), 0o700);
 });
 
-test('R-FORM-3: what an earlier copying left is replaced as a whole, and so is a complete copy', async () => {
+test('R-FORM-3: fully replaces an earlier partial or complete copy', async () => {
   await copyData();
   await writeFile(join(target, 'of-the-first-copy'), 'x');
   await mkdir(`${target}.rollgate-partial`);
@@ -79,7 +79,7 @@ test('R-FORM-3: what an earlier copying left is replaced as a whole, and so is a
   expect(await leftOvers()).toEqual([]);
 });
 
-test('R-FORM-3: a crash between the two renames leaves no copy, and the next one is whole', async () => {
+test('R-FORM-3: recovers from a crash between the two renames', async () => {
   await copyData();
   await rename(target, `${target}.rollgate-replaced`);
   expect(await f.host(copy).data.inspect(f.ctx)).toBeUndefined();
@@ -88,7 +88,7 @@ test('R-FORM-3: a crash between the two renames leaves no copy, and the next one
   expect(await leftOvers()).toEqual([]);
 });
 
-test('R-SAGA-3: a copying that is cancelled leaves no copy and nothing half-made', async () => {
+test('R-SAGA-3: leaves nothing behind when canceled', async () => {
   const cancel = new AbortController();
   const seen: boolean[] = [];
   const heartbeat = () => {
@@ -103,7 +103,7 @@ test('R-SAGA-3: a copying that is cancelled leaves no copy and nothing half-made
   expect(await leftOvers()).toEqual([]);
 });
 
-test('R-FORM-1: data that changes while it is copied makes no copy', async () => {
+test('R-FORM-1: fails if the data changes during the copy', async () => {
   let changed = false;
   const heartbeat = () => {
     if (!changed) writeFileSync(join(f.dataDir, 'member', 'new'), 'x');
@@ -116,7 +116,7 @@ test('R-FORM-1: data that changes while it is copied makes no copy', async () =>
   expect(await leftOvers()).toEqual([]);
 });
 
-test('R-FORM-1: the data of a running node is not copied, nor is that of one that may run', async () => {
+test('R-FORM-1: does not copy from a node that is or may be running', async () => {
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await expect(copyData()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   await f.host(f.node).lifecycle.stop(f.launch(), { timeoutMs: 5000, pollMs: 10 }, f.ctx);
@@ -125,7 +125,7 @@ test('R-FORM-1: the data of a running node is not copied, nor is that of one tha
   expect(existsSync(target)).toBe(false);
 });
 
-test('R-FORM-1: a copy is not replaced under a process that runs on it', async () => {
+test('R-FORM-1: does not replace a copy that a process is using', async () => {
   await copyData();
   await f.host(copy).software.install('1.0', await f.artifact('1.0'), f.launch(), f.ctx);
   await f.host(copy).lifecycle.start(f.launch(), f.ctx);
@@ -140,7 +140,7 @@ test('R-FORM-1: a copy is not replaced under a process that runs on it', async (
   expect(existsSync(join(f.dataDir, 'server.pid'))).toBe(false);
 });
 
-test('R-SAFE-4: only copies of ours are replaced, never the data of another node', async () => {
+test("R-SAFE-4: never overwrites another node's data", async () => {
   const place = join(f.directory, 'other');
   await mkdir(join(place, 'data'), { recursive: true });
   const other = { ...f.node, id: 'n-2', host: { ...f.node.host, directory: place } };
@@ -152,11 +152,11 @@ test('R-SAFE-4: only copies of ours are replaced, never the data of another node
 });
 
 test.each([
-  ['out', '../outside'],
-  ['by an absolute path', '/etc'],
-  ['out and in again by name', '../data/member'],
+  ['outside', '../outside'],
+  ['to an absolute path', '/etc'],
+  ['outside and back in', '../data/member'],
   ['nowhere', 'none'],
-])('R-FORM-1: a link that leads %s cannot be the same in the copy: refused', async (_how, to) => {
+])('R-FORM-1: rejects a symlink that points %s', async (_how, to) => {
   await mkdir(join(f.directory, 'node', 'outside'));
   await symlink(to, join(f.dataDir, 'link'));
   await expect(copyData()).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
@@ -164,7 +164,7 @@ test.each([
   expect(await leftOvers()).toEqual([]);
 });
 
-test('R-FORM-1: a data directory that holds the scratch directory cannot be copied there', async () => {
+test('R-FORM-1: rejects a destination inside the data directory', async () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: join(f.directory, 'node') } };
   const copying = f.host(node).copies.copyTo(copy, f.launch(), f.ctx);
   await expect(copying).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });

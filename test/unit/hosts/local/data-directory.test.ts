@@ -16,7 +16,7 @@ const elsewhere = () => ({ ...f.node, host: { ...f.node.host, dataDir: join(f.di
 const aside = (suffix = 'standalone') => f.host(f.node).data.moveAside(suffix, f.launch(), f.ctx);
 const actions = async () => (await f.actions()).slice(1);
 
-test('R-PLAN-1: the facts of a data directory are its bytes and the room on its disk; nothing is changed', async () => {
+test("R-PLAN-1: reports a data directory's size and free space without changing it", async () => {
   expect(await f.host(f.node).data.inspect(f.ctx)).toMatchObject({ path: f.dataDir, bytes: 0, empty: true });
   await mkdir(join(f.dataDir, 'member', 'wal'), { recursive: true });
   await writeFile(join(f.dataDir, 'member', 'wal', '0.wal'), Buffer.alloc(70_000));
@@ -28,21 +28,21 @@ test('R-PLAN-1: the facts of a data directory are its bytes and the room on its 
   expect(await actions()).toEqual([]);
 });
 
-test('R-PLAN-1: an absent data directory is absent; that of an absent node is not known', async () => {
+test('R-PLAN-1: distinguishes a missing data directory from a missing node directory', async () => {
   expect(await f.host(elsewhere()).data.inspect(f.ctx)).toBeUndefined();
   const node = { ...f.node, host: { kind: 'local', directory: join(f.directory, 'not-mounted') } };
   await expect(f.host(node).data.inspect(f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   await expect(f.host(node).data.create(f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });
 
-test('R-FORM-4: a data directory is made once, for the user of the node alone', async () => {
+test("R-FORM-4: idempotently creates a data directory that is private to the node's user", async () => {
   for (let i = 0; i < 2; i++) await f.host(elsewhere()).data.create(f.ctx);
   const made = await stat(join(f.directory, 'other-data'));
   expect({ uid: made.uid, mode: made.mode & 0o777 }).toEqual({ uid: uid(), mode: 0o700 });
   expect(await actions()).toEqual(['make-data']);
 });
 
-test('R-FORM-4: a data directory that was made and not yet given to its user is given to it', async () => {
+test('R-FORM-4: fixes the owner of an existing empty data directory', async () => {
   const path = join(f.directory, 'other-data');
   await mkdir(path, { mode: 0o700 });
   await f.host(elsewhere()).data.create(f.ctx);
@@ -50,7 +50,7 @@ test('R-FORM-4: a data directory that was made and not yet given to its user is 
   expect(await actions()).toEqual(isRoot ? ['make-data'] : []);
 });
 
-test('R-FORM-4: a data directory that holds something is left as it is', async () => {
+test('R-FORM-4: leaves a nonempty data directory unchanged', async () => {
   const path = join(f.directory, 'other-data');
   await mkdir(path);
   await writeFile(join(path, 'x'), 'yours');
@@ -65,7 +65,7 @@ test('R-FORM-4: a data directory that holds something is left as it is', async (
   expect(await actions()).toEqual([]);
 });
 
-test('R-SAGA-1: data is moved aside once and kept whole', async () => {
+test('R-SAGA-1: moves data aside intact and idempotently', async () => {
   await writeFile(join(f.dataDir, 'x'), 'kept');
   const kept = `${f.dataDir}.standalone`;
   for (let i = 0; i < 2; i++) expect(await aside()).toBe(kept);
@@ -74,14 +74,14 @@ test('R-SAGA-1: data is moved aside once and kept whole', async () => {
   expect(await actions()).toEqual(['move-data-aside']);
 });
 
-test('R-SAGA-1: where neither the data nor what was moved aside is, there is nothing to move', async () => {
+test('R-SAGA-1: does nothing if there is no data to move aside', async () => {
   const node = elsewhere();
   const path = await f.host(node).data.moveAside('old', f.launch(), f.ctx);
   expect(path).toBe(join(f.directory, 'other-data.old'));
   expect(await actions()).toEqual([]);
 });
 
-test('R-FORM-1: data is not moved over something that is there already, nor under a running process', async () => {
+test('R-FORM-1: does not move data over an existing path or while the server runs', async () => {
   await mkdir(`${f.dataDir}.standalone`);
   await expect(aside()).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
@@ -90,14 +90,14 @@ test('R-FORM-1: data is not moved over something that is there already, nor unde
 });
 
 test.each(['', '../x', 'a/b', '.', 'rollgate-partial'])(
-  'R-SAFE-2: %j does not end the name of data that is moved aside',
+  'R-SAFE-2: rejects the suffix %j when moving data aside',
   async (suffix) => {
     await expect(aside(suffix)).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
     expect(await readdir(f.dataDir)).toEqual([]);
   },
 );
 
-test('R-SAGA-1: data is adopted once, when its place is free', async () => {
+test('R-SAGA-1: adopts data idempotently, and only if the destination is free', async () => {
   const scratch = f.host(f.node).scratch.node('seed');
   await f.host(scratch).data.create(f.ctx);
   const made = (await f.host(scratch).data.inspect(f.ctx))?.path ?? '';
@@ -113,13 +113,13 @@ test('R-SAGA-1: data is adopted once, when its place is free', async () => {
   expect(await actions()).toEqual(['move-data-aside', 'adopt-data']);
 });
 
-test('R-SAGA-1: where there is no data to adopt, that is no success', async () => {
+test('R-SAGA-1: fails if there is no data to adopt', async () => {
   await aside();
   const scratch = f.host(f.node).scratch.node('seed');
   await expect(f.host(scratch).copies.moveTo(f.node, f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });
 
-test('R-FORM-1: data under a running process is not given away', async () => {
+test('R-FORM-1: does not adopt data that a process is using', async () => {
   const scratch = f.host(f.node).scratch.node('seed');
   await f.host(scratch).data.create(f.ctx);
   await f.host(scratch).software.install('1.0', await f.artifact('1.0'), f.launch(), f.ctx);
@@ -134,7 +134,7 @@ test('R-FORM-1: data under a running process is not given away', async () => {
   }
 });
 
-test('R-SAGA-1: an adoption by copying that was cut off after the copy was complete is finished', async () => {
+test('R-SAGA-1: finishes an adoption that was interrupted after copying', async () => {
   const scratch = f.host(f.node).scratch.node('seed');
   await f.host(scratch).data.create(f.ctx);
   const made = (await f.host(scratch).data.inspect(f.ctx))?.path ?? '';
@@ -150,7 +150,7 @@ test('R-SAGA-1: an adoption by copying that was cut off after the copy was compl
   });
 });
 
-test('R-SAFE-2: an owner is not given away by a link in place of the data directory', async () => {
+test('R-SAFE-2: does not change ownership through a symlinked data directory', async () => {
   const target = join(f.directory, 'mine');
   await mkdir(target);
   if (isRoot) await chown(target, 0, 0);

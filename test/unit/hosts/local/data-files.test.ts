@@ -11,7 +11,7 @@ beforeEach(async () => {
 });
 afterEach(() => f.dispose());
 
-test('R-SAGA-1: a file is written whole and once, owned as the data is, and removed once', async () => {
+test("R-SAGA-1: idempotently writes and removes a file with the data directory's owner", async () => {
   for (let i = 0; i < 2; i++) await f.host(f.node).files.write('standby.signal', 'hello', f.ctx);
   expect((await f.host(f.node).files.read('standby.signal', f.ctx))?.toString()).toBe('hello');
   const [data, file] = [await stat(f.dataDir), await stat(join(f.dataDir, 'standby.signal'))];
@@ -27,7 +27,7 @@ test('R-SAGA-1: a file is written whole and once, owned as the data is, and remo
   expect(await f.actions()).toEqual(['write', 'remove']);
 });
 
-test('a data directory that a group may read keeps that for new files', async () => {
+test('new files inherit group read access from the data directory', async () => {
   await chmod(f.dataDir, 0o750);
   await f.host(f.node).files.write('x', 'hello', f.ctx);
   expect((await stat(join(f.dataDir, 'x'))).mode & 0o777).toBe(0o640);
@@ -44,12 +44,12 @@ const escapes: [string, string, (() => Promise<void>)?][] = [
   ['a parent in the middle', 'a/../../outside'],
   ['an absolute path', '/etc/hostname'],
   ['the directory itself', '.'],
-  ['nothing', ''],
+  ['an empty string', ''],
   ['a NUL', 'x\0y'],
   ['a link to a file', 'link', () => symlink('../../outside', join(f.dataDir, 'link'))],
   ['a link to a directory', 'dir/x', () => symlink('../../elsewhere', join(f.dataDir, 'dir'))],
 ];
-test.each(escapes)('R-SAFE-2: %s does not lead out of the data directory', async (_what, path, prepare) => {
+test.each(escapes)('R-SAFE-2: rejects %s as a data file path', async (_what, path, prepare) => {
   await prepare?.();
   const refused = { code: 'HOST_PATH_REFUSED' };
   await expect(f.host(f.node).files.read(path, f.ctx)).rejects.toMatchObject(refused);
@@ -59,7 +59,7 @@ test.each(escapes)('R-SAFE-2: %s does not lead out of the data directory', async
   expect(await readdir(join(f.directory, 'elsewhere'))).toEqual([]);
 });
 
-test('R-SAFE-2: a directory in place of a file is refused; a file in no directory is absent', async () => {
+test('R-SAFE-2: rejects reading a directory, and treats a missing parent as a missing file', async () => {
   await mkdir(join(f.dataDir, 'base'));
   await expect(f.host(f.node).files.read('base', f.ctx)).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
   expect(await f.host(f.node).files.read('none/such', f.ctx)).toBeUndefined();

@@ -17,7 +17,7 @@ const run = (cluster: string, runId: string, temporal = 'ours'): Holder => ({
 });
 const hold = (holder: Holder): Promise<void> => f.host(f.node).lock.acquire(holder, f.ctx);
 
-test('R-SAGA-2: the same data under another cluster name is in the hands of one run', async () => {
+test('R-SAGA-2: locks the data against a run that uses another cluster name', async () => {
   await hold(run('orders', 'r-1'));
   await hold(run('orders', 'r-1'));
   await expect(hold(run('payments', 'r-2'))).rejects.toMatchObject({ code: 'DATA_HELD' });
@@ -28,7 +28,7 @@ test('R-SAGA-2: the same data under another cluster name is in the hands of one 
   await hold(run('payments', 'r-2'));
 });
 
-test('R-SAGA-2: what a run that was terminated has left is taken over by the next one of its cluster', async () => {
+test("R-SAGA-2: the next run of a cluster takes over a terminated run's lock", async () => {
   await hold(run('orders', 'r-1'));
   await hold(run('orders', 'r-2'));
   expect(await f.host(f.node).lock.holder(f.ctx)).toMatchObject({ runId: 'r-2' });
@@ -45,7 +45,7 @@ test('R-SAGA-2: a run does not take over a lock that was acquired after it had c
   expect(await f.host(f.node).lock.holder(f.ctx)).toMatchObject({ runId: 'r-2', workflowId: 'second' });
 });
 
-test('R-SAGA-2: what another Temporal has begun is not taken over: here nobody knows whether it goes on', async () => {
+test('R-SAGA-2: does not take over a lock from another Temporal deployment', async () => {
   await hold(run('orders', 'r-1'));
   await expect(hold(run('orders', 'r-2', 'another'))).rejects.toMatchObject({
     code: 'DATA_HELD',
@@ -54,7 +54,7 @@ test('R-SAGA-2: what another Temporal has begun is not taken over: here nobody k
   });
 });
 
-test('R-SAGA-2: of two that come at the same time one has it', async () => {
+test('R-SAGA-2: exactly one of two concurrent runs acquires the lock', async () => {
   const both = await Promise.allSettled([hold(run('orders', 'r-1')), hold(run('payments', 'r-2'))]);
   expect(both.map((b) => b.status).sort()).toEqual(['fulfilled', 'rejected']);
 });

@@ -11,7 +11,7 @@ beforeEach(async () => {
 });
 afterEach(() => f.dispose());
 
-test('R-ROLL-5: install swaps the version, keeps the former one, and is done once', async () => {
+test('R-ROLL-5: switches versions idempotently and keeps the previous one', async () => {
   expect(await f.host(f.node).software.installedVersion(f.ctx)).toBeUndefined();
   await f.install('1.0');
   await f.install('2.0');
@@ -25,7 +25,7 @@ test('R-ROLL-5: install swaps the version, keeps the former one, and is done onc
   ]);
 });
 
-test('R-ROLL-5: the swap is atomic: a reader finds a whole version at every moment', async () => {
+test('R-ROLL-5: switches versions atomically', async () => {
   await f.install('1.0');
   const seen = new Set<string>();
   const swaps = new AbortController();
@@ -41,7 +41,7 @@ test('R-ROLL-5: the swap is atomic: a reader finds a whole version at every mome
   expect([...seen].sort()).toEqual(['1.0', '2.0']);
 });
 
-test('R-SAGA-1: a crash between the two links of an install leaves the former version, and a rerun goes on', async () => {
+test('R-SAGA-1: keeps the old version after a crash between the two symlinks, and can retry', async () => {
   await f.install('1.0');
   const next = await f.artifact('2.0');
   await symlink(next.path, join(home, 'versions', '2.0'));
@@ -66,7 +66,7 @@ test('R-SAFE-3: an artifact that differs from its digest is not installed', asyn
   expect(await f.actions()).toEqual(['install']);
 });
 
-test('R-SAFE-3: an artifact that has changed since it was installed is not taken for done', async () => {
+test('R-SAFE-3: detects an artifact that changed after installation', async () => {
   const artifact = await f.artifact('1.0');
   await f.host(f.node).software.install('1.0', artifact, f.launch(), f.ctx);
   await writeFile(join(artifact.path, 'bin', 'server'), 'something else');
@@ -75,7 +75,7 @@ test('R-SAFE-3: an artifact that has changed since it was installed is not taken
   });
 });
 
-test('R-PLAN-2: absent, undeclared and matching artifacts are told apart', async () => {
+test('R-PLAN-2: distinguishes absent, undeclared and matching artifacts', async () => {
   const artifact = await f.artifact('1.0');
   const stateOf = async (spec: typeof artifact | undefined) =>
     (await f.host(f.node).software.verify('1.0', spec, f.ctx)).state;
@@ -90,14 +90,14 @@ test('R-PLAN-2: absent, undeclared and matching artifacts are told apart', async
   });
 });
 
-test('nothing is swapped under a running process', async () => {
+test('does not install while the server is running', async () => {
   await f.install('1.0');
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await expect(f.install('2.0')).rejects.toThrow(/install version 2\.0 .*process \d+/);
   expect(await f.host(f.node).software.installedVersion(f.ctx)).toBe('1.0');
 });
 
-test('R-SAGA-1: what rollgate has not made is not taken for its record', async () => {
+test('R-SAGA-1: does not trust a `current` symlink that rollgate did not create', async () => {
   const artifact = await f.artifact('1.0');
   await symlink(artifact.path, join(home, 'current'));
   await expect(f.host(f.node).software.installedVersion(f.ctx)).rejects.toMatchObject({

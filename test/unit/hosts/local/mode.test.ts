@@ -28,7 +28,7 @@ const preparing: ModeRecord = {
   resumeHint: 'rollgate form init -f cluster.yaml',
 };
 
-test('R-FORM-2: a mode lies beside the data, is written once and removed once', async () => {
+test('R-FORM-2: idempotently writes and removes the mode file next to the data directory', async () => {
   expect(await f.host(f.node).data.readMode(f.ctx)).toBeUndefined();
   for (const at of [preparing.at, '2024-01-02T09:00:00.000Z']) await write({ ...preparing, at });
   expect(await f.host(f.node).data.readMode(f.ctx)).toEqual(preparing);
@@ -45,13 +45,13 @@ test('R-FORM-2: a mode lies beside the data, is written once and removed once', 
   ]);
 });
 
-test('R-FORM-2: a data directory whose path ends in a slash has its mode beside it all the same', async () => {
+test('R-FORM-2: finds the mode file if the data path has a trailing slash', async () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: `${f.dataDir}/` } };
   await write(preparing);
   expect(await f.host(node).data.readMode(f.ctx)).toEqual(preparing);
 });
 
-test('R-FORM-2: what a crash left half-written beside the mode file does not count, and is replaced', async () => {
+test('R-FORM-2: ignores and replaces a partial temporary file from a crash', async () => {
   const temporary = join(f.directory, 'node', '.data.rollgate-mode.json.rollgate-tmp');
   await write(preparing);
   await writeFile(temporary, '{ "mode": "clus');
@@ -62,7 +62,7 @@ test('R-FORM-2: what a crash left half-written beside the mode file does not cou
   expect(await readdir(join(f.directory, 'node'))).not.toContain('.data.rollgate-mode.json.rollgate-tmp');
 });
 
-test('R-FORM-2: a directory in preparation is not started; the error says what goes on from there', async () => {
+test('R-FORM-2: does not start a node in preparing mode, and reports the resume command', async () => {
   await write(preparing);
   await expect(start()).rejects.toMatchObject({ code: 'HOST_PREPARING', remedy: preparing.resumeHint });
   await expect(start()).rejects.toThrow(/run-7.*preparing.*snapshot-saved/);
@@ -70,7 +70,7 @@ test('R-FORM-2: a directory in preparation is not started; the error says what g
   expect(await f.actions()).toEqual(['install', 'mode']);
 });
 
-test.each(['seeded', 'cluster'] as const)('R-FORM-2: a directory in mode %s is started', async (mode) => {
+test.each(['seeded', 'cluster'] as const)('R-FORM-2: starts a node in %s mode', async (mode) => {
   await write({ ...preparing, mode });
   await start();
   expect(await status()).toMatchObject({ kind: 'running' });
@@ -78,33 +78,33 @@ test.each(['seeded', 'cluster'] as const)('R-FORM-2: a directory in mode %s is s
 
 const strange: [string, () => Promise<void>][] = [
   ['empty', () => writeFile(file(), '')],
-  ['cut off', () => writeFile(file(), JSON.stringify(preparing).slice(0, 40))],
-  ['of a mode that is not known', () => writeFile(file(), JSON.stringify({ ...preparing, mode: 'x' }))],
-  ['with a key that is not known', () => writeFile(file(), JSON.stringify({ ...preparing, more: 1 }))],
-  ['without a checkpoint', () => writeFile(file(), JSON.stringify({ ...preparing, checkpoint: undefined }))],
+  ['truncated', () => writeFile(file(), JSON.stringify(preparing).slice(0, 40))],
+  ['set to an unknown mode', () => writeFile(file(), JSON.stringify({ ...preparing, mode: 'x' }))],
+  ['extended with an unknown key', () => writeFile(file(), JSON.stringify({ ...preparing, more: 1 }))],
+  [
+    'missing its checkpoint',
+    () => writeFile(file(), JSON.stringify({ ...preparing, checkpoint: undefined })),
+  ],
   ['a directory', () => mkdir(file())],
   ['a link', () => symlink('elsewhere', file())],
 ];
-test.each(strange)(
-  'R-FORM-2: a mode file that is %s is no standalone: nothing is started',
-  async (_what, make) => {
-    await make();
-    const named = { code: 'FORMAT_UNKNOWN', message: expect.stringContaining(file()) as unknown };
-    await expect(f.host(f.node).data.readMode(f.ctx)).rejects.toMatchObject(named);
-    await expect(start()).rejects.toMatchObject(named);
-    await expect(write(undefined)).rejects.toMatchObject(named);
-    await expect(write(preparing)).rejects.toMatchObject(named);
-    expect(await status()).toMatchObject({ kind: 'stopped' });
-    expect(await f.actions()).toEqual(['install']);
-  },
-);
+test.each(strange)('R-FORM-2: does not start a node whose mode file is %s', async (_what, make) => {
+  await make();
+  const named = { code: 'FORMAT_UNKNOWN', message: expect.stringContaining(file()) as unknown };
+  await expect(f.host(f.node).data.readMode(f.ctx)).rejects.toMatchObject(named);
+  await expect(start()).rejects.toMatchObject(named);
+  await expect(write(undefined)).rejects.toMatchObject(named);
+  await expect(write(preparing)).rejects.toMatchObject(named);
+  expect(await status()).toMatchObject({ kind: 'stopped' });
+  expect(await f.actions()).toEqual(['install']);
+});
 
-test('R-FORM-2: where the data cannot lie, the absence of a mode file is not known to be a standalone', async () => {
+test('R-FORM-2: does not assume standalone mode if the parent directory is missing', async () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: join(f.directory, 'not-mounted', 'data') } };
   await expect(f.host(node).data.readMode(f.ctx)).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });
 
-test('R-FORM-2: a mode set while a start is under way ends in a stopped node, at whatever moment it comes', async () => {
+test('R-FORM-2: a start that races with a mode change either fails or is visible to the writer', async () => {
   let refused = 0;
   for (let delay = 0; delay < 24; delay += 2) {
     const starting = start().then(
@@ -116,7 +116,7 @@ test('R-FORM-2: a mode set while a start is under way ends in a stopped node, at
     const seen = await status();
     const result = await starting;
     if (result === 'started') {
-      // Started before the mode was looked at for the last time: then whoever has set it sees the process.
+      // The start passed its last mode check first, so the writer of the mode must see the process.
       expect(seen.kind).toBe('running');
       await stop();
     } else {
@@ -131,8 +131,8 @@ test('R-FORM-2: a mode set while a start is under way ends in a stopped node, at
   expect(refused).toBeGreaterThan(0);
 });
 
-test('R-FORM-2: a mode found after the launch ends the process that was launched', async () => {
-  // By a clock that the journal of the start asks: the process lives then, and has not been looked at again.
+test('R-FORM-2: terminates a launched process if preparing mode is set during the start', async () => {
+  // The journal reads the clock after the process is spawned and before the mode is checked again.
   let launched = false;
   const host = createLocalHost({
     now: () => {

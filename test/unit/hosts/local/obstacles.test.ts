@@ -18,7 +18,7 @@ const found = async (): Promise<string[]> =>
     ({ code, message }) => `${code}: ${message}`,
   );
 
-test('R-PLAN-2: what keeps a server from being started again is found while it runs', async () => {
+test('R-PLAN-2: reports log paths that would prevent a restart', async () => {
   await f.install();
   expect(await found()).toEqual([]);
   await writeFile(dirname(f.log), '');
@@ -33,7 +33,7 @@ test('R-PLAN-2: what keeps a server from being started again is found while it r
   ]);
 });
 
-test('R-PLAN-2: a server that the worker may not stop is named', async () => {
+test('R-PLAN-2: reports a server that the worker has no permission to stop', async () => {
   await f.install();
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   expect(await found()).toEqual([]);
@@ -58,7 +58,7 @@ const programs = {
 } as const;
 
 test.each(Object.entries(programs))(
-  'R-PLAN-2: a program that %s is refused',
+  'R-PLAN-2: rejects a binary that %s',
   async (_what, [content, mode, said]) => {
     const path = join(f.directory, 'server-2.0');
     await mkdir(join(path, 'bin'), { recursive: true });

@@ -13,16 +13,16 @@ beforeEach(async () => {
 });
 afterEach(() => f.dispose());
 
-const handedOut = (token: number): EffectContext => ({ ...f.ctx, token });
+const withToken = (token: number): EffectContext => ({ ...f.ctx, token });
 const [older, newer] = [1000, 2000];
-const overtaken = { code: 'EFFECT_OVERTAKEN' };
+const superseded = { code: 'EFFECT_OVERTAKEN' };
 const running = async (): Promise<boolean> =>
   (await f.host(f.node).lifecycle.status(f.launch(), f.ctx)).kind === 'running';
 
-test('R-SAFE-4: an effect that comes later than a newer one changes nothing on the host', async () => {
-  const late = handedOut(older);
+test('R-SAFE-4: an operation with a stale fencing token changes nothing on the host', async () => {
+  const late = withToken(older);
   await f.host(f.node).files.write('guard', 'there', late);
-  await f.host(f.node).lock.claim(handedOut(newer));
+  await f.host(f.node).lock.claim(withToken(newer));
   const changes: (() => Promise<unknown>)[] = [
     () => f.host(f.node).lifecycle.start(f.launch(), late),
     async () => f.host(f.node).software.install('2.0', await f.artifact('2.0'), f.launch(), late),
@@ -38,56 +38,56 @@ test('R-SAFE-4: an effect that comes later than a newer one changes nothing on t
         ),
   ];
   const before = await f.actions();
-  for (const change of changes) await expect(change()).rejects.toMatchObject(overtaken);
+  for (const change of changes) await expect(change()).rejects.toMatchObject(superseded);
   expect(await running()).toBe(false);
   expect(await f.host(f.node).software.installedVersion(f.ctx)).toBe('1.0');
   expect(await readFile(join(f.dataDir, 'guard'), 'utf8')).toBe('there');
   expect(await f.host(f.node).files.read('more', f.ctx)).toBeUndefined();
   expect(await f.host(f.node).data.readMode(f.ctx)).toBeUndefined();
 
-  await f.host(f.node).lifecycle.start(f.launch(), handedOut(newer));
+  await f.host(f.node).lifecycle.start(f.launch(), withToken(newer));
   const stop = { timeoutMs: 500, pollMs: 10 };
-  await expect(f.host(f.node).lifecycle.stop(f.launch(), stop, late)).rejects.toMatchObject(overtaken);
+  await expect(f.host(f.node).lifecycle.stop(f.launch(), stop, late)).rejects.toMatchObject(superseded);
   expect(await running()).toBe(true);
   expect(await f.actions()).toEqual([...before, 'start']);
 });
 
-test('R-SAFE-2: links in the place of the token and the journal lead us nowhere', async () => {
+test('R-SAFE-2: does not follow symlinks at the token or journal path', async () => {
   const elsewhere = join(f.directory, 'elsewhere');
   const token = join(f.directory, 'node', 'data.rollgate-token');
   const journal = join(f.directory, 'node', 'rollgate', 'journal.ndjson');
   await symlink(elsewhere, token);
-  await expect(f.host(f.node).lock.claim(handedOut(newer))).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
+  await expect(f.host(f.node).lock.claim(withToken(newer))).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   await rm(token);
   await rm(journal);
   await symlink(elsewhere, journal);
-  const written = f.host(f.node).files.write('guard', 'there', handedOut(newer));
+  const written = f.host(f.node).files.write('guard', 'there', withToken(newer));
   await expect(written).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   await expect(readFile(elsewhere)).rejects.toMatchObject({ code: 'ENOENT' });
 });
 
-test('R-SAFE-4: a start that is overtaken between its launch and its program is none', async () => {
+test('R-SAFE-4: aborts a start that is superseded between spawn and exec', async () => {
   const starting = f.host(f.node).lifecycle.start(f.launch(), {
-    ...handedOut(older),
+    ...withToken(older),
     get runId() {
-      // The journal asks for it when the process is there and waits for the word.
+      // The journal reads `runId` while the spawned process is waiting for the signal to proceed.
       writeFileSync(join(f.directory, 'node', 'data.rollgate-token'), `${newer}\n`);
       return 'run-1';
     },
   });
-  await expect(starting).rejects.toMatchObject(overtaken);
+  await expect(starting).rejects.toMatchObject(superseded);
   expect(await f.actions()).toEqual(['install', 'start']);
   expect(await running()).toBe(false);
 });
 
-test('R-SAFE-4: tokens are compared also where there is no flock, and nothing changes where they cannot be', async () => {
+test('R-SAFE-4: compares tokens without flock, and fails if the comparison cannot run', async () => {
   const path = pathWithout(['flock'], join(f.directory, 'path'));
   vi.stubEnv('PATH', path);
   try {
-    await f.host(f.node).lock.claim(handedOut(newer));
-    await expect(f.host(f.node).lock.claim(handedOut(older))).rejects.toMatchObject(overtaken);
+    await f.host(f.node).lock.claim(withToken(newer));
+    await expect(f.host(f.node).lock.claim(withToken(older))).rejects.toMatchObject(superseded);
     writeFileSync(join(path, 'flock'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
-    await expect(f.host(f.node).lock.claim(handedOut(newer))).rejects.toThrow('could not check whether');
+    await expect(f.host(f.node).lock.claim(withToken(newer))).rejects.toThrow('could not check whether');
   } finally {
     vi.unstubAllEnvs();
   }

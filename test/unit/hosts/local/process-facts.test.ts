@@ -4,9 +4,9 @@ import { processFacts, processFactsFromPs } from '../../../../hosts/local/proces
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 
 test.each([
-  ['the way of this platform', processFacts],
+  ['the native lookup', processFacts],
   ['ps', processFactsFromPs],
-])('R-SAGA-1: %s tells two processes apart, sees their program, and that one is gone', async (_way, look) => {
+])('R-SAGA-1: %s identifies a process and its binary, and detects its exit', async (_way, look) => {
   const began = Date.now();
   const first = spawn('sleep', ['61']);
   try {

@@ -30,7 +30,7 @@ async function waitForPidFile(): Promise<void> {
   await until('the pid file is written', async () => (await readFile(pidFile(), 'utf8')).trim() !== '');
 }
 
-test('R-SAGA-1: start and stop act once, however often they are asked', async () => {
+test('R-SAGA-1: start and stop are idempotent', async () => {
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   const pid = await runningPid();
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
@@ -42,7 +42,7 @@ test('R-SAGA-1: start and stop act once, however often they are asked', async ()
   expect(await readFile(f.log, 'utf8')).toContain('serving 1.0');
 });
 
-test('a start is watched until the process itself says that it is ready, not one before it', async () => {
+test("a start waits for the new process's ready marker and ignores a stale one", async () => {
   const patient = createLocalHost({ startGraceMs: 3_600_000 });
   await writeFile(pidFile(), '4194303\nready\n');
   await expect(
@@ -55,7 +55,7 @@ test('a start is watched until the process itself says that it is ready, not one
   expect(await readFile(pidFile(), 'utf8')).toBe(`${await runningPid()}\n`);
 });
 
-test('R-SAFE-4: a copy of the directories of a node is another node, whose process has not been started', async () => {
+test("R-SAFE-4: a copy of a running node's directory is a separate, stopped node", async () => {
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   const copy = join(f.directory, 'copy');
   await cp(join(f.directory, 'node'), copy, { recursive: true, verbatimSymlinks: true });
@@ -66,7 +66,7 @@ test('R-SAFE-4: a copy of the directories of a node is another node, whose proce
   await runningPid();
 });
 
-test('R-SAGA-1: what others have started and stopped since is not ours', async () => {
+test('R-SAGA-1: does not attribute a later external stop to rollgate', async () => {
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await stop();
   const child = f.spawnForeign();
@@ -77,7 +77,7 @@ test('R-SAGA-1: what others have started and stopped since is not ours', async (
   expect(await status()).toMatchObject({ kind: 'stopped', ours: false });
 });
 
-test('the process is a session of its own, of the user that the spec names', async () => {
+test('runs the process in its own session as the configured user', async () => {
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   const pid = await runningPid();
   await waitForPidFile();
@@ -91,7 +91,7 @@ test('the process is a session of its own, of the user that the spec names', asy
   expect(stdout.trim().split(/\s+/).map(Number)).toEqual([pid, nobody?.uid ?? process.getuid?.()]);
 });
 
-test('R-SPEC-3: the process is given what the spec says, and nothing of the environment of the worker', async () => {
+test("R-SPEC-3: passes the configured environment, but not the worker's", async () => {
   vi.stubEnv('ROLLGATE_CANARY_SECRET', 'canary-8c1f');
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await waitForPidFile();
@@ -100,7 +100,7 @@ test('R-SPEC-3: the process is given what the spec says, and nothing of the envi
   expect(env).not.toContain('canary-8c1f');
 });
 
-test('R-SAGA-1: a process that others started is adopted: not started twice, and stopped', async () => {
+test('R-SAGA-1: adopts an externally started process', async () => {
   const child = f.spawnForeign();
   await waitForPidFile();
   expect(await runningPid()).toBe(child.pid);
@@ -110,7 +110,7 @@ test('R-SAGA-1: a process that others started is adopted: not started twice, and
   expect(await status()).toMatchObject({ kind: 'stopped' });
 });
 
-test('R-SAGA-1: a reused pid is not the process that had it', async () => {
+test('R-SAGA-1: detects a reused PID', async () => {
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   process.kill(await runningPid(), 'SIGKILL');
   await until('it is gone', async () => (await status()).kind === 'stopped');
@@ -129,7 +129,7 @@ test('R-SAGA-1: a reused pid is not the process that had it', async () => {
   }
 });
 
-test('R-SAGA-1: a pid file that leads to the same program of another node is unknown: nothing is signalled', async () => {
+test("R-SAGA-1: sends no signal if the PID file points to another node's server", async () => {
   const other = f.spawnForeign('serve', f.directory);
   await until('it runs', async () => (await processFacts(other.pid ?? 0)) !== undefined);
   await writeFile(pidFile(), `${String(other.pid)}\n`);
@@ -140,7 +140,7 @@ test('R-SAGA-1: a pid file that leads to the same program of another node is unk
   });
   expect(await processFacts(other.pid ?? 0)).toBeDefined();
 
-  // Written long before that process began: it cannot be the one that wrote it.
+  // A PID file that predates the process cannot belong to it.
   await utimes(pidFile(), 1_000_000, 1_000_000);
   expect(await status()).toMatchObject({ kind: 'stopped' });
 });
@@ -154,7 +154,7 @@ test.each(['', 'not a pid', '-77', '0'])(
 );
 
 test('a zombie counts as stopped', async () => {
-  // The shell becomes a program that never asks how its child ended, before the child ends.
+  // The shell execs `sleep` before the child exits, so the child is never reaped.
   const parent = spawn('sh', ['-c', 'sleep 0.5 & echo $!; exec sleep 60']);
   try {
     const pid = await new Promise<number>((resolve) =>
@@ -169,7 +169,7 @@ test('a zombie counts as stopped', async () => {
   }
 });
 
-test('R-SAGA-4: a start that fails shows how it ended and what this start wrote', async () => {
+test('R-SAGA-4: a failed start reports the exit code and only its own log output', async () => {
   await f.host(f.node).lifecycle.start(f.launch(), f.ctx);
   await stop();
   const failing = f.host(f.node).lifecycle.start(f.launch('die'), f.ctx);
@@ -179,7 +179,7 @@ test('R-SAGA-4: a start that fails shows how it ended and what this start wrote'
   expect(await status()).toMatchObject({ kind: 'stopped' });
 });
 
-test('a program that is not there is a failed start', async () => {
+test('a missing binary fails the start', async () => {
   const launch = { ...f.launch(), executable: 'bin/absent' };
   const failing = f.host(f.node).lifecycle.start(launch, f.ctx);
   await expect(failing).rejects.toMatchObject({ code: 'HOST_START_FAILED' });
@@ -187,7 +187,7 @@ test('a program that is not there is a failed start', async () => {
   expect(await f.actions()).toEqual(['install']);
 });
 
-test('R-SAGA-1: a process that does not stop is an unknown outcome: no SIGKILL, and asked again it is one stop', async () => {
+test('R-SAGA-1: a stop times out without SIGKILL, and retries are journaled as one stop', async () => {
   await f.host(f.node).lifecycle.start(f.launch('deaf'), f.ctx);
   const pid = await runningPid();
   await waitForPidFile();
@@ -199,7 +199,7 @@ test('R-SAGA-1: a process that does not stop is an unknown outcome: no SIGKILL, 
   expect(await f.actions()).toEqual(['install', 'start', 'stop']);
 });
 
-test('R-SAGA-3: a cancelled stop ends at once with the reason of the cancellation', async () => {
+test('R-SAGA-3: a canceled stop fails immediately with the cancellation reason', async () => {
   await f.host(f.node).lifecycle.start(f.launch('deaf'), f.ctx);
   await waitForPidFile();
   const cancel = new AbortController();

@@ -24,19 +24,21 @@ const unprivileged = () => ({
   host: { kind: 'local', directory: join(f.directory, 'unprivileged', 'node') },
 });
 
-test('a user that does not exist is named in the error, and nothing is started', async () => {
+test('reports an unknown user and starts nothing', async () => {
   const node = { ...f.node, host: { ...f.node.host, runAs: 'no-such-user' } };
   const starting = f.host(node).lifecycle.start(f.launch(), f.ctx);
   await expect(starting).rejects.toMatchObject({ code: 'HOST_USER_UNKNOWN' });
   await expect(starting).rejects.toThrow('no-such-user');
-  // What the plan asks, before anything is stopped.
+  // Planning makes this call, so the error appears before any node is stopped.
   await expect(f.host(node).software.installedVersion(f.ctx)).rejects.toMatchObject({
     code: 'HOST_USER_UNKNOWN',
   });
   expect(await f.actions()).toEqual(['install']);
 });
 
-/** What a worker without privilege does; it runs as a process of its own, because a test cannot change its user. */
+/**
+ * Simulates an unprivileged worker. The script runs in a child process because a test cannot change its user.
+ */
 const script = `
 import { createLocalHost } from './hosts/local/host.js';
 const { directory, artifact, me } = JSON.parse(process.argv[2]);
@@ -57,7 +59,7 @@ said.end = (await host(node()).lifecycle.status(launch, ctx)).kind;
 console.log(JSON.stringify(said));
 `;
 
-test('without root a node runs as our own user; naming that user is fine, another one is refused', async () => {
+test('an unprivileged worker can run a node only as its own user', async () => {
   const place = join(f.directory, 'unprivileged');
   await mkdir(join(place, 'node', 'data'), { recursive: true });
   if (nobody) {
@@ -80,7 +82,7 @@ test('without root a node runs as our own user; naming that user is fine, anothe
   });
 });
 
-/** The host's own code as it was built, where any user can read it. */
+/** Copies the compiled host code to `place`, where any user can read it, and returns the script's path. */
 async function built(place: string): Promise<string> {
   for (const folder of ['core', 'util', 'shell', 'hosts']) {
     await cp(inCheckout('dist', folder), join(place, folder), { recursive: true });
@@ -92,7 +94,7 @@ async function built(place: string): Promise<string> {
   return program;
 }
 
-/** Node itself may be installed in a private home. */
+/** Returns a Node.js binary that `nobody` can run. The original may be in a private home directory. */
 async function reachableNode(): Promise<string> {
   try {
     await run(process.execPath, ['--version'], { ...nobody, cwd: '/' });

@@ -19,7 +19,7 @@ const scratch = (name = 'seed') => f.host(f.node).scratch.node(name);
 const remove = (node: NodeSpec) => f.host(node).copies.removeScratch(f.ctx);
 const refused = { code: 'HOST_PATH_REFUSED' };
 
-test('R-FORM-1: a scratch node has a directory of its own below the record of the node, and its host and user', () => {
+test('R-FORM-1: a scratch node inherits the host and user, and is located in the record directory', () => {
   const node = { ...f.node, host: { ...f.node.host, dataDir: join(f.directory, 'elsewhere') } };
   const made = f.host(node).scratch.node('seed');
   expect(made).toEqual({
@@ -32,7 +32,7 @@ test('R-FORM-1: a scratch node has a directory of its own below the record of th
   expect(existsSync(record)).toBe(false);
 });
 
-test('the id of a scratch node stays a valid id, and differs for nodes of long ids', () => {
+test('scratch node IDs stay valid and unique for long node IDs', () => {
   const ids = ['x', 'y'].map(
     (last) => f.host({ ...f.node, id: `${'a.'.repeat(31)}${last}` }).scratch.node('seed').id,
   );
@@ -41,13 +41,13 @@ test('the id of a scratch node stays a valid id, and differs for nodes of long i
 });
 
 test.each(['', '..', '../x', 'a/b', 'A', 'a b', '-a', 'a'.repeat(40)])(
-  'R-SAFE-2: %j names no scratch directory',
+  'R-SAFE-2: rejects the scratch name %j',
   (name) => {
     expect(() => scratch(name)).toThrow(expect.objectContaining(refused));
   },
 );
 
-test('R-FORM-1: a scratch node is stopped before its directory is made, and used like any other after', async () => {
+test('R-FORM-1: a scratch node is initially stopped and has a normal lifecycle', async () => {
   const node = scratch();
   expect(await f.host(node).lifecycle.status(f.launch(), f.ctx)).toMatchObject({ kind: 'stopped' });
   await f.host(node).lifecycle.stop(f.launch(), { timeoutMs: 1000, pollMs: 10 }, f.ctx);
@@ -65,7 +65,7 @@ test('R-FORM-1: a scratch node is stopped before its directory is made, and used
   expect(await f.actions()).toEqual(['remove-scratch']);
 });
 
-test("R-SAFE-2: the node's user can make files in the scratch directory, and not replace ours", async () => {
+test("R-SAFE-2: the node's user can create scratch files but cannot replace rollgate's records", async () => {
   const node = scratch();
   await f.host(node).data.create(f.ctx);
   const directory = join(record, 'scratch-seed');
@@ -80,7 +80,7 @@ test("R-SAFE-2: the node's user can make files in the scratch directory, and not
   expect(existsSync(directory)).toBe(false);
 });
 
-test('R-SAGA-1: a removal that was cut off is finished', async () => {
+test('R-SAGA-1: finishes an interrupted removal', async () => {
   await f.host(scratch()).data.create(f.ctx);
   await rename(join(record, 'scratch-seed'), join(record, '.removing-scratch-seed'));
   await remove(scratch());
@@ -117,7 +117,7 @@ test('R-SAFE-2: only scratch directories are removed', async () => {
 });
 
 test.each(['the scratch directory', 'the record'])(
-  'R-SAFE-2: %s as a link that leads out is neither filled nor removed',
+  'R-SAFE-2: neither writes nor deletes if %s is a symlink to another location',
   async (which) => {
     const outside = join(f.directory, 'outside');
     await mkdir(join(outside, 'scratch-seed'), { recursive: true });
@@ -133,7 +133,7 @@ test.each(['the scratch directory', 'the record'])(
   },
 );
 
-test('R-SAFE-2: links inside a scratch directory are removed, not what they lead to', async () => {
+test('R-SAFE-2: removes symlinks in a scratch directory without following them', async () => {
   await f.host(scratch()).data.create(f.ctx);
   await writeFile(join(f.dataDir, 'x'), 'yours');
   await symlink(f.dataDir, join(record, 'scratch-seed', 'data', 'link'));
@@ -141,7 +141,7 @@ test('R-SAFE-2: links inside a scratch directory are removed, not what they lead
   expect(await readdir(f.dataDir)).toEqual(['x']);
 });
 
-test('R-SAGA-1: the scratch directory of a node that is not there is not made', async () => {
+test("R-SAGA-1: creates no scratch directory if the node's directory is missing", async () => {
   const node = { ...f.node, host: { kind: 'local', directory: join(f.directory, 'not-mounted') } };
   const making = f.host(f.host(node).scratch.node('seed')).data.create(f.ctx);
   await expect(making).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });

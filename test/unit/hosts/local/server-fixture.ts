@@ -12,14 +12,19 @@ import { digestDirectory } from '../../../../hosts/artifact-digest.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import type { JournalLine } from '../../../../hosts/records/journal.js';
 
+/* A fixture for local host tests: one node in a temporary directory, with a shell script as its server. */
+
 export const isRoot = process.getuid?.() === 0;
-/** As root the server runs as another user, otherwise as ourselves: both suites are the same tests. */
+/** The server runs as `nobody` if the tests run as root, and otherwise as the current user. */
 export const runAs = isRoot ? 'nobody' : undefined;
 export const nobody = isRoot
   ? { uid: Number(execFileSync('id', ['-u', 'nobody'])), gid: Number(execFileSync('id', ['-g', 'nobody'])) }
   : undefined;
 
-/** A server of a few lines: writes its pid and environment to its data directory, ends at SIGTERM. */
+/**
+ * A minimal server that writes its PID and environment to the data directory and exits on SIGTERM. Mode `die`
+ * fails at startup, and mode `deaf` ignores SIGTERM.
+ */
 const server = `#!/bin/sh
 # version VERSION
 case "$1" in
@@ -42,13 +47,13 @@ export interface ServerFixture {
   readonly host: ReturnType<typeof createLocalHost>;
   artifact(version: string): Promise<DirectoryArtifact>;
   launch(mode?: 'serve' | 'die' | 'deaf'): LaunchSpec;
-  /** Install 1.0. */
+  /** Installs `version`, which defaults to 1.0. */
   install(version?: string): Promise<void>;
   journal(): Promise<JournalLine[]>;
   actions(): Promise<string[]>;
-  /** Start the server as somebody else would: not through rollgate. */
+  /** Starts the server directly, bypassing rollgate. */
   spawnForeign(mode?: 'serve' | 'deaf', cwd?: string): ChildProcess;
-  /** End what is left and remove all files. */
+  /** Kills the remaining processes and removes all files. */
   dispose(): Promise<void>;
 }
 

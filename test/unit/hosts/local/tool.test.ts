@@ -48,7 +48,7 @@ const records = async () => {
   return existsSync(place) ? readdir(place) : [];
 };
 
-/** The pid of what `hang` has begun. */
+/** Returns a PID file path for the tool's `hang` mode, and a function that waits for the child's PID. */
 async function hanging(): Promise<{ path: string; pid: () => Promise<number> }> {
   const place = join(f.directory, 'hang');
   await mkdir(place);
@@ -62,7 +62,7 @@ async function hanging(): Promise<{ path: string; pid: () => Promise<number> }> 
 }
 const isGone = async (pid: number) => (await processFacts(pid)) === undefined;
 
-test('R-SAFE-2: a tool is given its arguments as they are, and its exit code and words are handed back', async () => {
+test('R-SAFE-2: passes arguments verbatim and returns the exit code and output', async () => {
   const text = '$(id) "a b" ; *';
   expect(await run(['say', text])).toEqual({ code: 7, stdout: `out ${text}\n`, stderr: `err ${text}\n` });
   expect(await records()).toEqual([]);
@@ -80,20 +80,20 @@ test("a tool runs as the node's user in the node's directory", async () => {
   expect(there.stdout).toContain(join('rollgate', 'scratch-x'));
 });
 
-test('R-SPEC-3: a tool is given nothing of the environment of the worker', async () => {
+test("R-SPEC-3: does not pass the worker's environment to a tool", async () => {
   vi.stubEnv('ROLLGATE_CANARY_SECRET', 'canary-51e0');
   const { stdout } = await run(['env']);
   expect(stdout).toContain('PATH=');
   expect(stdout).not.toContain('canary-51e0');
 });
 
-test('what a tool says is kept up to 1 MiB; it is read to its end all the same', async () => {
+test('truncates output at 1 MiB but reads it to the end', async () => {
   const { code, stdout, stderr } = await run(['much']);
   expect({ code, stderr }).toEqual({ code: 0, stderr: 'all said\n' });
   expect(stdout).toHaveLength(1024 * 1024 + '\n[1951424 more bytes omitted]'.length);
 });
 
-test('R-SAGA-1: a tool that takes too long is ended with all it has begun; what came of it is unknown', async () => {
+test('R-SAGA-1: kills a timed-out tool and its children, and reports an unknown outcome', async () => {
   const hang = await hanging();
   const running = run(['hang', hang.path], { timeoutMs: 700 });
   await expect(running).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
@@ -103,7 +103,7 @@ test('R-SAGA-1: a tool that takes too long is ended with all it has begun; what 
   expect(await records()).toEqual([]);
 });
 
-test('R-SAGA-3: a cancelled tool is ended', async () => {
+test('R-SAGA-3: kills a canceled tool', async () => {
   const hang = await hanging();
   const cancel = new AbortController();
   const running = run(['hang', hang.path], { signal: cancel.signal });
@@ -113,7 +113,7 @@ test('R-SAGA-3: a cancelled tool is ended', async () => {
   await until('its child is gone', () => isGone(pid), 5000);
 });
 
-test('R-SAGA-1: a tool that was ended by a signal, or that is not there, is no exit code', async () => {
+test('R-SAGA-1: throws if a tool is missing or killed by a signal', async () => {
   await expect(run(['die'])).rejects.toThrow(/SIGKILL.*last words/);
   for (const executable of ['absent', 'tool/below']) {
     await expect(run([], { executable })).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
@@ -122,13 +122,13 @@ test('R-SAGA-1: a tool that was ended by a signal, or that is not there, is no e
 });
 
 test.each(['../tool', '/bin/sh', 'a//b', ''])(
-  'R-SAFE-2: %j is not a program of the artifact',
+  'R-SAFE-2: rejects the executable path %j',
   async (executable) => {
     await expect(run([], { executable })).rejects.toMatchObject({ code: 'HOST_PATH_REFUSED' });
   },
 );
 
-test('a child that a tool leaves behind does not keep us waiting', async () => {
+test("does not wait for a tool's background child", async () => {
   const { code, stdout } = await run(['leave']);
   const pid = Number(stdout.trim());
   try {
@@ -139,7 +139,7 @@ test('a child that a tool leaves behind does not keep us waiting', async () => {
   }
 });
 
-test('R-SAGA-1: a tool that an earlier worker began is waited for before the next one begins', async () => {
+test("R-SAGA-1: waits for a previous worker's tool before starting another", async () => {
   const directory = join(f.directory, 'node', 'rollgate', 'tools');
   await mkdir(directory, { recursive: true });
   const earlier = spawn('sleep', ['60'], { stdio: 'ignore' });
@@ -160,7 +160,7 @@ test('R-SAGA-1: a tool that an earlier worker began is waited for before the nex
   expect(await records()).toEqual([]);
 });
 
-test('R-SAGA-1: a tool that runs is on record, so that the next worker finds it', async () => {
+test('R-SAGA-1: records a running tool so that the next worker can find it', async () => {
   const hang = await hanging();
   const cancel = new AbortController();
   const running = run(['hang', hang.path], { signal: cancel.signal });

@@ -14,7 +14,10 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 type Files = Readonly<Record<string, string>>;
 
-/** `main.ini` is what a process reads, from this directory; `named.ini` is one of `files` of the cluster file. */
+/**
+ * Writes `files` to a temporary directory and runs `read_files` on them. `main.ini` is the configuration of a
+ * process running there, and `named.ini` stands for an entry of `files` in the cluster file.
+ */
 function asPgbouncerReads(files: Files, ...question: readonly string[]): string {
   const directory = mkdtempSync(join(root, 'files-'));
   for (const [name, text] of Object.entries(files)) {
@@ -31,8 +34,8 @@ function asPgbouncerReads(files: Files, ...question: readonly string[]): string 
   return said.replaceAll(directory, 'HERE');
 }
 
-/** What `files` are when `app` leads to db-2:5433; what does not change is left out. */
-function sent(files: Files, names = 'app'): Files {
+/** Points `app` to db-2:5433 and returns the contents of the changed files, or the reasons for failure. */
+function repoint(files: Files, names = 'app'): Files {
   const lines = asPgbouncerReads(files, 'changes', names, 'db-2:5433').trim().split('\n').filter(Boolean);
   return Object.fromEntries(
     lines.sort().map((line) => {
@@ -45,39 +48,43 @@ function sent(files: Files, names = 'app'): Files {
 
 const inDatabases = (text: string) => `[databases]\n${text}\n[pgbouncer]\nlisten_port = 6432\n`;
 
-describe('R-ROUTE-2: an entry leads elsewhere, and everything else stays as it was', () => {
+describe('R-ROUTE-2: repointing a database entry preserves everything else', () => {
   test.each([
-    ['as most have it', 'app = host=db-1 port=5432 dbname=app', 'app = host=db-2 port=5433 dbname=app'],
+    ['in the usual format', 'app = host=db-1 port=5432 dbname=app', 'app = host=db-2 port=5433 dbname=app'],
     ['without a port', 'app=host=db-1 pool_size=5', 'app=host=db-2 pool_size=5 port=5433'],
     ['in any order', 'app = port=1 dbname=x host=db-1', 'app = port=5433 dbname=x host=db-2'],
-    ['with blanks', '\t app \t=\t host = db-1  port  =5432  ', '\t app \t=\t host = db-2  port  =5433  '],
+    [
+      'with extra whitespace',
+      '\t app \t=\t host = db-1  port  =5432  ',
+      '\t app \t=\t host = db-2  port  =5433  ',
+    ],
     ['with quotes', "app = host='db-1' port='5432'", 'app = host=db-2 port=5433'],
     [
-      'beside a value that looks like a host',
+      'with a value that looks like a host',
       "app = connect_query='SELECT ''a'' -- host=x' host=db-1 port=5432",
       "app = connect_query='SELECT ''a'' -- host=x' host=db-2 port=5433",
     ],
     ['with a quoted name', "'app' = host=db-1 port=5432", "'app' = host=db-2 port=5433"],
-    ['from Windows', 'app = host=db-1\r', 'app = host=db-2 port=5433\r'],
+    ['with CRLF line endings', 'app = host=db-1\r', 'app = host=db-2 port=5433\r'],
     ['with several hosts', 'app = host=db-1,db-2 port=5432', 'app = host=db-2 port=5433'],
     [
-      'beside others, and comments',
+      'among other entries and comments',
       '; app = host=db-1\n#app = host=db-1\nmyapp = host=db-1\napp.x = host=db-1\napp = host=db-1 port=5432',
       '; app = host=db-1\n#app = host=db-1\nmyapp = host=db-1\napp.x = host=db-1\napp = host=db-2 port=5433',
     ],
     [
-      'twice, of which PgBouncer takes the last',
+      'with a duplicate entry, where the last one wins',
       'app = host=old port=1\napp = host=db-1 port=5432',
       'app = host=old port=1\napp = host=db-2 port=5433',
     ],
     ['by the fallback entry', '* = host=db-1 port=5432', '* = host=db-2 port=5433'],
     [
-      'by its own entry, where there is a fallback too',
+      'with both an explicit and a fallback entry',
       '* = host=db-1 port=5432\napp = host=db-1 port=5432',
       '* = host=db-1 port=5432\napp = host=db-2 port=5433',
     ],
   ])('%s', (_how, before, after) => {
-    expect(sent({ 'main.ini': inDatabases(before) })).toEqual({ 'main.ini': inDatabases(after) });
+    expect(repoint({ 'main.ini': inDatabases(before) })).toEqual({ 'main.ini': inDatabases(after) });
   });
 
   const app = 'app = host=db-1 port=5432\n';
@@ -96,37 +103,37 @@ describe('R-ROUTE-2: an entry leads elsewhere, and everything else stays as it w
       { 'a b.ini': there },
     ],
     [
-      'in one that is named from where PgBouncer runs',
+      'in an include relative to the working directory',
       { 'main.ini': inDatabases('%include d/a.ini'), 'd/a.ini': '%include d/b.ini\n', 'd/b.ini': app },
       { 'd/b.ini': there },
     ],
-    ['as deep as PgBouncer goes', nested(9), { '10.ini': there }],
-    ['in a part that the cluster file names', { 'named.ini': app }, { 'named.ini': there }],
+    ['at the maximum include depth', nested(9), { '10.ini': there }],
+    ['in a fragment listed in the cluster file', { 'named.ini': app }, { 'named.ini': there }],
     [
-      'in a part, while the fallback entry is for others',
+      'in a fragment when the main file has a fallback',
       { 'main.ini': inDatabases('* = host=x\n%include HERE/named.ini'), 'named.ini': app },
       { 'named.ini': there },
     ],
     [
-      'by a fallback entry in a part, unless its own is elsewhere',
+      'in the main file when a fragment has a fallback',
       { 'main.ini': inDatabases(app), 'named.ini': '* = host=db-1\n' },
       { 'main.ini': inDatabases(there) },
     ],
     ['in a file that is right already', { 'main.ini': inDatabases(there) }, {}],
   ])('%s', (_where, files, after) => {
-    expect(sent(files)).toEqual(after);
+    expect(repoint(files)).toEqual(after);
   });
 
   test.each<[string, Files, Files]>([
     ['no host', { 'main.ini': inDatabases('app = dbname=app') }, { app: 'has no host= in HERE/main.ini' }],
     ['no entry', { 'main.ini': inDatabases('') }, { app: 'was not found in any configuration file' }],
     [
-      'an entry of users alone',
+      'an entry that is only in [users]',
       { 'main.ini': '[users]\napp = pool_size=1\n' },
       { app: 'was not found in any configuration file' },
     ],
     [
-      'a value that PgBouncer does not take',
+      'an invalid value',
       { 'main.ini': inDatabases("app = host='db-1") },
       { app: 'has invalid syntax in HERE/main.ini' },
     ],
@@ -136,29 +143,29 @@ describe('R-ROUTE-2: an entry leads elsewhere, and everything else stays as it w
       { app: 'was not found: HERE/gone.ini is not readable' },
     ],
     [
-      'files that include too deep',
+      'includes that are nested too deeply',
       nested(10),
       { app: 'was not found: HERE/11.ini is included more than 10 levels deep' },
     ],
     [
-      'a line that ends the reading',
+      'a syntax error',
       { 'main.ini': inDatabases(`"my app" = host=x\n${app}`) },
       {
         '/': 'PgBouncer would not load HERE/main.ini, which has a syntax error in line 2',
         app: 'was not found: HERE/main.ini has a syntax error in line 2',
       },
     ],
-  ])('%s is said before anything changes', (_what, files, why) => {
-    expect(sent(files)).toEqual(why);
+  ])('reports %s before changing anything', (_what, files, why) => {
+    expect(repoint(files)).toEqual(why);
   });
 });
 
-test('R-ROUTE-2: whoever has no entry of his own is served by the fallback entry', () => {
+test('R-ROUTE-2: lists explicit entries to distinguish them from those that the fallback serves', () => {
   const files = { 'main.ini': inDatabases('app = host=a\n* = host=b\n[users]\nx = pool_size=1') };
   expect(asPgbouncerReads(files, 'own').trim().split('\n').sort()).toEqual(['*', '/whole', 'app']);
 });
 
-/** An independent reading of one line of `[databases]`: its name, and its settings. */
+/** Parses one `[databases]` line into a name and settings, independently of the script under test. */
 function entryIn(line: string): [string, Record<string, string>] | undefined {
   const [, name, value = ''] = /^\s*([\w.*-]+)[ \t]*=[ \t]*(.*?)\s*$/.exec(line) ?? [];
   if (name === undefined) return undefined;
@@ -169,7 +176,7 @@ function entryIn(line: string): [string, Record<string, string>] | undefined {
   ];
 }
 
-test('R-ROUTE-2: whatever a file looks like, its entry alone changes, and of that its host and port', () => {
+test("R-ROUTE-2: changes only the entry's host and port in randomly formatted files", () => {
   const seed = Number(process.env['ROLLGATE_SEED'] ?? 20);
   const { pick, chance, next } = createRandom(seed);
   const some = (most: number): string => ' '.repeat(Math.floor(next() * (most + 1)));
@@ -197,7 +204,7 @@ test('R-ROUTE-2: whatever a file looks like, its entry alone changes, and of tha
     const at = Math.floor(next() * 7);
     const lines = ['[databases]', ...others.slice(0, at), entry(pick(['app', '*'])), ...others.slice(at)];
     const text = `${lines.join('\n')}\n`;
-    const after = (sent({ 'main.ini': text })['main.ini'] ?? text).split('\n');
+    const after = (repoint({ 'main.ini': text })['main.ini'] ?? text).split('\n');
     const told = `seed ${seed}, round ${round}:\n${text}`;
     expect(after.toSpliced(at + 1, 1), told).toEqual(text.split('\n').toSpliced(at + 1, 1));
     const [name, settings] = entryIn(lines[at + 1] ?? '') ?? [];

@@ -11,13 +11,18 @@ test.each([
   { what: 'a longer text', text: lines(2, ' port=5432'), room: 'unlimited', there: lines(2, ' port=5432') },
   { what: 'a shorter text', text: 'app = host=db-2\n', room: 'unlimited', there: 'app = host=db-2\n' },
   { what: 'a text of the same length, on a full disk', text: lines(2), room: '2', there: lines(2) },
-  { what: 'a text for which there is no room', text: lines(2, ' '.repeat(100)), room: '2', there: lines(1) },
-])('R-ROUTE-2: $what leaves a file of PgBouncer whole', ({ text, room, there }) => {
+  {
+    what: 'a text that does not fit on the disk',
+    text: lines(2, ' '.repeat(100)),
+    room: '2',
+    there: lines(1),
+  },
+])('R-ROUTE-2: writing $what never corrupts the configuration file', ({ text, room, there }) => {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-file-'));
   const file = join(directory, 'databases.ini');
   try {
     writeFileSync(file, lines(1));
-    // In units of 512 bytes. A file that may not grow is as good as a disk that is full.
+    // `ulimit -f`, in 512-byte blocks, simulates a full disk.
     const script = `trap '' XFSZ; ulimit -f ${room}; cd ${inCheckout('routers/pgbouncer')}; . ./put.sh; put "$1" "$2" && echo done || echo refused`;
     const args = ['-c', script, 'sh', file, text.trimEnd()];
     const said = execFileSync('/bin/sh', args, { encoding: 'utf8', stdio: 'pipe' });

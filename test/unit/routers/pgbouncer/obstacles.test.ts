@@ -10,9 +10,9 @@ const settings = PgbouncerSettings.parse({
 });
 const nodes = ['db-1:5432', 'db-2:5432'];
 
-/** Both processes as they should be, with some lines instead. */
-const codes = (...lines: readonly string[]) => seen(lines).map((o) => o.code);
-const seen = (lines: readonly string[], migrates = false) => {
+/** Returns the blocker codes for two healthy processes, with `lines` overriding their default output. */
+const codes = (...lines: readonly string[]) => blockers(lines).map((o) => o.code);
+const blockers = (lines: readonly string[], migrates = false) => {
   const instead = new Set(lines.map((line) => line.split(' ').slice(0, 2).join(' ')));
   const usual = [
     'entry app db-1:5432 0 -',
@@ -25,12 +25,12 @@ const seen = (lines: readonly string[], migrates = false) => {
   return obstaclesIn('PgBouncer', settings, nodes, [...usual, ...lines].join('\n'), { migrates });
 };
 
-test('R-ROUTE-2: a PgBouncer that can hold its clients is no obstacle', () => {
+test('R-ROUTE-2: reports no blocker for a correctly configured PgBouncer', () => {
   expect(codes()).toEqual([]);
 });
 
 test.each([
-  ['a console that refuses us', ['console /run/a FATAL: no such user'], ['ROUTER_UNREACHABLE']],
+  ['a rejected admin console login', ['console /run/a FATAL: no such user'], ['ROUTER_UNREACHABLE']],
   ['an entry that one process lacks', ['entry app db-1:5432 0 -'], ['ROUTER_LACKS_NAME']],
   ['session pools', ['config pool_mode session'], ['ROUTER_SESSION_POOL']],
   [
@@ -38,54 +38,50 @@ test.each([
     ['pool app app session', 'pool app web transaction'],
     ['ROUTER_SESSION_POOL'],
   ],
+  ['an external pause', ['entry app db-1:5432 1 -', 'entry app db-1:5432 0 transaction'], ['ROUTER_PAUSED']],
   [
-    'a pause of somebody else',
-    ['entry app db-1:5432 1 -', 'entry app db-1:5432 0 transaction'],
-    ['ROUTER_PAUSED'],
-  ],
-  [
-    'reads that lead to a node itself',
+    'a read entry that points directly to a node',
     ['entry app_ro db-2:5432 0 -', 'entry app_ro db-2:5432 0 -'],
     ['ROUTER_CUTS_READS'],
   ],
   [
-    'a node by another name, which would be taken for another router',
+    'a node alias that could be mistaken for a proxy',
     ['entry app 10.0.0.1:5432 0 -', 'entry app 10.0.0.1:5432 0 -', 'alias 10.0.0.1:5432 db-1:5432'],
     ['ROUTER_OTHER_NAME'],
   ],
-  ['clients who would not wait so long', ['config query_wait_timeout 5'], ['ROUTER_IMPATIENT']],
+  ['a query_wait_timeout that is too short', ['config query_wait_timeout 5'], ['ROUTER_IMPATIENT']],
   [
-    'a file that is not ours to write',
+    'an unwritable configuration file',
     ['stuck\t-\t/etc/pgbouncer/pgbouncer.ini is not writable'],
     ['ROUTER_RIGHTS'],
   ],
   [
-    'an entry that the files do not let us change',
+    'an entry that cannot be rewritten',
     ['stuck\tapp\thas no host= in /etc/pgbouncer/pgbouncer.ini'],
     ['ROUTER_ENTRY'],
   ],
   [
-    'an entry that leads to a node by a socket',
+    'an entry that uses a Unix socket',
     ['entry app :5432 0 -', 'entry app :5432 0 -', 'alias :5432 db-1:5432'],
     ['ROUTER_ENTRY'],
   ],
   [
-    'an entry that leads to each node in turn',
+    'an entry with a round-robin host list',
     ['entry app db-1,db-2:5432 0 -', 'entry app db-1,db-2:5432 0 -'],
     ['ROUTER_ENTRY'],
   ],
   [
-    'entries that nobody would send on',
+    'entries that would not be repointed',
     ['other billing db-1:5432 0 -', 'other * db-1:5432 0 -'],
     ['ROUTER_LEFT_OUT'],
   ],
-  ['a node that does not let it in', ['login db-2:5432 FATAL: no entry'], ['ROUTER_NO_LOGIN']],
-])('R-ROUTE-2: %s is found before anything changes', (_what, lines, found) => {
+  ['a rejected login on a node', ['login db-2:5432 FATAL: no entry'], ['ROUTER_NO_LOGIN']],
+])('R-ROUTE-2: the preflight check detects %s', (_what, lines, found) => {
   expect(codes(...lines)).toEqual(found);
 });
 
-test('R-ROUTE-2: the mode of each pool counts, which is that of its user where he has one', () => {
-  expect(seen(['pool app old session', 'pool app app transaction'])).toMatchObject([
+test("R-ROUTE-2: checks each pool's mode, including per-user overrides", () => {
+  expect(blockers(['pool app old session', 'pool app app transaction'])).toMatchObject([
     {
       message: expect.stringMatching(
         /^PgBouncer: database entry app .*pool_mode=session for old, /,
@@ -94,27 +90,27 @@ test('R-ROUTE-2: the mode of each pool counts, which is that of its user where h
     },
   ]);
   expect(codes('config pool_mode session', 'pool app app transaction')).toEqual([]);
-  // He may come at any moment; a user whose pools belong to other entries will not.
-  expect(seen(['user old session', 'pool app app transaction'])).toMatchObject([
+  // A user without a pool may connect at any time. A user with pools only for other entries is ignored.
+  expect(blockers(['user old session', 'pool app app transaction'])).toMatchObject([
     { message: expect.stringMatching(/session for old, /) as string },
   ]);
   expect(codes('user old session', 'pool app app transaction', 'pool other old session')).toEqual([]);
 });
 
-test('R-ROUTE-2: in a migration each entry of writes leads to a node that is known, or it would be left there', () => {
+test('R-ROUTE-2: a major upgrade requires every write entry to point to a known node', () => {
   const elsewhere = ['entry app balancer:5000 0 -', 'entry app balancer:5000 0 -'];
-  expect(seen([], true)).toEqual([]);
-  expect(seen(elsewhere)).toEqual([]);
-  expect(seen(elsewhere, true)).toMatchObject([{ code: 'ROUTER_BETWEEN' }]);
-  const [alias] = seen([...elsewhere, 'alias balancer:5000 db-1:5432'], true);
+  expect(blockers([], true)).toEqual([]);
+  expect(blockers(elsewhere)).toEqual([]);
+  expect(blockers(elsewhere, true)).toMatchObject([{ code: 'ROUTER_BETWEEN' }]);
+  const [alias] = blockers([...elsewhere, 'alias balancer:5000 db-1:5432'], true);
   expect(alias).toMatchObject({ code: 'ROUTER_OTHER_NAME' });
   expect(alias).not.toHaveProperty('acceptAs');
 });
 
-test('R-ROUTE-2: entries that lead elsewhere are no business of ours, and those that are left out can be accepted', () => {
+test('R-ROUTE-2: ignores unrelated entries, and lets unlisted ones be acknowledged', () => {
   expect(codes('other billing db-9:5432 0 -', 'other * balancer:5432 0 -')).toEqual([]);
   const left = ['other billing db-1:5432 0 -', 'other billing db-1:5432 0 -', 'other x 10.0.0.2:5432 0 -'];
-  expect(seen([...left, 'alias 10.0.0.2:5432 db-2:5432'])).toMatchObject([
+  expect(blockers([...left, 'alias 10.0.0.2:5432 db-2:5432'])).toMatchObject([
     {
       acceptAs: 'router-entries-left-out',
       message: expect.stringMatching(/: billing \(at db-1:5432\), x \(at 10\.0\.0\.2:5432\)\./) as string,
@@ -122,7 +118,7 @@ test('R-ROUTE-2: entries that lead elsewhere are no business of ours, and those 
   ]);
 });
 
-test('R-ROUTE-2: the fallback entry may be one of writes', () => {
+test('R-ROUTE-2: allows the fallback entry in writes', () => {
   const writes = ['*', 'app'];
   expect(PgbouncerSettings.parse({ kind: 'pgbouncer', writes }).writes).toEqual(writes);
   expect(PgbouncerSettings.safeParse({ kind: 'pgbouncer', writes, reads: ['*'] }).success).toBe(false);
@@ -136,7 +132,7 @@ test('R-ROUTE-2: the fallback entry may be one of writes', () => {
   expect(found()).toMatchObject([{ code: 'ROUTER_LACKS_NAME' }]);
 });
 
-test('R-ROUTE-2: entries of a PgBouncer beside a node lead to that node, however they do', () => {
+test('R-ROUTE-2: requires a colocated PgBouncer to point to its node, by any address', () => {
   const beside = { ...settings, beside: 'n1', sockets: ['/run/a'], reads: [] };
   const found = (at: string, more: object = {}, ...lines: readonly string[]) =>
     obstaclesIn(

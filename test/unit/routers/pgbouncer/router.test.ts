@@ -33,7 +33,7 @@ beforeEach(() => {
 });
 afterEach(() => desk.remove());
 
-/** A process of PgBouncer; its entries are those of `[databases]`. */
+/** Sets up a fake PgBouncer process with `entries` as its `[databases]` section. */
 function serve(name: string, entries: string): void {
   desk.write(`${name}/conf.ini`, `[databases]\n${entries}\n[pgbouncer]\n`);
   desk.write(`${name}/pid`, String(process.pid));
@@ -66,7 +66,7 @@ const router = (more: object = {}) =>
 const [old, next] = [nodeSpec(cluster, 'db-1'), nodeSpec(cluster, 'db-2')];
 const entriesOf = (name: string): string => desk.read(`${name}/conf.ini`);
 
-test('R-ROUTE-2: clients of every process are held, and sent on to whoever takes writes', async () => {
+test('R-ROUTE-2: pauses the clients of every process and resumes them on the new primary', async () => {
   const { hold, waiting, release, prolong } = router();
   await hold?.(cluster, old, ctx);
   expect(await waiting?.(cluster, ctx)).toMatchObject([
@@ -81,11 +81,11 @@ test('R-ROUTE-2: clients of every process are held, and sent on to whoever takes
       '[databases]\napp = host=db-2 port=5432\nother = host=db-2 port=5432\n[pgbouncer]\n',
     );
   }
-  // Again, when everybody is there.
+  // A repeated release must succeed.
   await release?.(cluster, next, ctx);
 });
 
-test('R-ROUTE-2: nobody is held while a transaction goes on for too long', async () => {
+test('R-ROUTE-2: cancels the pause if a transaction runs too long', async () => {
   desk.write('p1/busy.app', '');
   const hurried = router({ hold: { within: '300ms', limit: '1m' } });
   await expect(hurried.hold?.(cluster, old, ctx)).rejects.toMatchObject({
@@ -95,7 +95,7 @@ test('R-ROUTE-2: nobody is held while a transaction goes on for too long', async
   expect(await router().waiting?.(cluster, ctx)).toEqual([]);
 });
 
-test('R-ROUTE-2: a client who keeps his server until he leaves does not keep the others from being held', async () => {
+test('R-ROUTE-2: a session-pooled client does not prevent the pause', async () => {
   desk.write('p1/session.other', '');
   const { hold, waiting, release } = router();
   await hold?.(cluster, old, ctx);
@@ -109,7 +109,7 @@ test('R-ROUTE-2: a client who keeps his server until he leaves does not keep the
   expect(await waiting?.(cluster, ctx)).toEqual([]);
 });
 
-test('R-ROUTE-2: nobody is held whom nothing could send on', async () => {
+test('R-ROUTE-2: does not pause clients if an entry cannot be repointed', async () => {
   serve('p2', 'app = host=db-1 port=5432\nother = dbname=x');
   desk.write('p2/loaded', 'app|db-1|5432\nother|db-1|5432\n');
   await expect(router().hold?.(cluster, old, ctx)).rejects.toMatchObject({
@@ -118,7 +118,7 @@ test('R-ROUTE-2: nobody is held whom nothing could send on', async () => {
   });
 });
 
-test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late, and holds nobody', async () => {
+test('R-ROUTE-2: a stalled worker leaves no clients paused after the watchdog has fired', async () => {
   desk.write('p1/on-pause', 'rm "$desk"/home/.rollgate-*/clients-*');
   await expect(router().hold?.(cluster, old, ctx)).rejects.toMatchObject({
     message: expect.stringContaining('watchdog') as unknown,
@@ -126,23 +126,23 @@ test('R-ROUTE-2: a worker that was frozen before it holds clients comes too late
   expect(await router().waiting?.(cluster, ctx)).toEqual([]);
 });
 
-test('R-ROUTE-2: the machine lets clients go by itself, as soon as a node takes writes', async () => {
+test('R-ROUTE-2: the watchdog resumes clients as soon as a node accepts writes', async () => {
   primaryIs(undefined);
   const { hold, waiting } = router();
   await hold?.(cluster, old, ctx);
-  // Its time has come.
-  const errand = readdirSync(join(desk.directory, 'home'), { recursive: true, encoding: 'utf8' }).find(
+  // Expire the watchdog's deadline.
+  const watchdog = readdirSync(join(desk.directory, 'home'), { recursive: true, encoding: 'utf8' }).find(
     (path) => /clients-[^.]*$/.test(path),
   );
-  desk.write(`home/${errand ?? ''}`, '0\n');
+  desk.write(`home/${watchdog ?? ''}`, '0\n');
   primaryIs('db-2');
   await until('nobody waits', async () => (await waiting?.(cluster, ctx))?.length === 0);
   expect(entriesOf('p1')).toContain('app = host=db-2 port=5432');
-  // It looks again for some seconds.
+  // The watchdog keeps polling for a few seconds.
   await until('it is done', () => Promise.resolve(readdirSync(join(desk.directory, 'home')).length === 0));
 });
 
-test('R-ROUTE-2: everybody whom the fallback entry serves is held with those of writes', async () => {
+test('R-ROUTE-2: pauses all databases that share the fallback entry with a write entry', async () => {
   for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432\nown = host=db-9 port=5432');
   desk.write('p1/auto', 'visitor\n');
   const { hold, waiting, release } = router({ writes: ['app'] });
@@ -155,17 +155,17 @@ test('R-ROUTE-2: everybody whom the fallback entry serves is held with those of 
   expect(entriesOf('p2')).toContain('* = host=db-2 port=5432\nown = host=db-9 port=5432\n');
 });
 
-test('R-ROUTE-2: where writes names the fallback entry, it is called so when its clients wait', async () => {
+test('R-ROUTE-2: reports paused clients as * if writes lists the fallback entry', async () => {
   for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
   desk.write('p1/auto', 'visitor\n');
   const { hold, waiting, release } = router({ writes: ['*'] });
   await hold?.(cluster, old, ctx);
   expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(/^clients of (\*, visitor|visitor, \*) are/);
   await release?.(cluster, old, ctx);
-  expect(told('"*"')).toEqual([]);
+  expect(callsWith('"*"')).toEqual([]);
 });
 
-test('R-ROUTE-2: nobody is told to end a pause that a run has made', async () => {
+test('R-ROUTE-2: suggests RESUME only for a pause that rollgate did not start', async () => {
   const { hold, release, obstacles } = router({ writes: ['app'], reads: ['other'] });
   const remedies = async () =>
     (await obstacles?.(cluster, ctx))?.filter((o) => o.code === 'ROUTER_PAUSED').map((o) => o.remedy);
@@ -176,34 +176,34 @@ test('R-ROUTE-2: nobody is told to end a pause that a run has made', async () =>
   expect(await remedies()).toEqual([expect.stringContaining('RESUME app')]);
 });
 
-const told = (command: string): string[] => desk.calls('psql').filter((call) => call.includes(command));
+const callsWith = (command: string): string[] => desk.calls('psql').filter((call) => call.includes(command));
 
-test('R-ROUTE-2: a look ends no login at an entry that nobody used a moment ago, and none stays paused unseen', async () => {
+test('R-ROUTE-2: does not disconnect an idle auto-database or leave it paused', async () => {
   for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
   const { hold, waiting, release, obstacles } = router({ writes: ['app'] });
   expect((await obstacles?.(cluster, ctx))?.map(({ code }) => code)).toEqual([]);
   await waiting?.(cluster, ctx);
   await release?.(cluster, old, ctx);
   await hold?.(cluster, old, ctx);
-  expect(told('RECONNECT "app"')).toEqual([]);
-  // It has had no client for a while.
+  expect(callsWith('RECONNECT "app"')).toEqual([]);
+  // Simulate the expiry of the idle auto-database.
   for (const process of ['p1', 'p2']) desk.write(`${process}/auto`, '');
   await release?.(cluster, old, ctx);
   for (const process of ['p1', 'p2'])
     expect(readdirSync(join(desk.directory, process))).not.toContain('paused.app');
 });
 
-test('R-ROUTE-2: after a release the wait between logins is as before, by a RELOAD only where it was lost', async () => {
+test('R-ROUTE-2: restores server_login_retry, using RELOAD only if the original value is lost', async () => {
   desk.write('p2/config', desk.read('p2/config').replace('retry|15', 'retry|0'));
   const { hold, release } = router();
   await hold?.(cluster, old, ctx);
   await release?.(cluster, old, ctx);
-  expect(told('SET server_login_retry = 0 -c RESUME')).toHaveLength(2);
+  expect(callsWith('SET server_login_retry = 0 -c RESUME')).toHaveLength(2);
   expect(desk.read('p1/config')).toContain('server_login_retry|15\n');
-  expect(told('RELOAD')).toEqual([expect.stringContaining('/p2 ')]);
+  expect(callsWith('RELOAD')).toEqual([expect.stringContaining('/p2 ')]);
 });
 
-test('R-ROUTE-2: a console that does not take its wait between logins back is named, however clients were let go', async () => {
+test('R-ROUTE-2: reports a failure to restore server_login_retry on every resume path', async () => {
   const { hold, release, drain } = router({ beside: 'db-1' });
   // Only the pause that is meant to time out gets a short limit.
   const hurried = router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } });
@@ -219,7 +219,7 @@ test('R-ROUTE-2: a console that does not take its wait between logins back is na
   await named(() => hurried.hold?.(cluster, old, ctx));
 });
 
-test('R-ROUTE-2: a process that has ended does not keep the others from letting their clients go', async () => {
+test('R-ROUTE-2: resumes the other processes if one has exited', async () => {
   const { hold, waiting, release } = router();
   await hold?.(cluster, old, ctx);
   desk.write('p2/down', 'connection to server on socket failed: Connection refused\n');
@@ -229,7 +229,7 @@ test('R-ROUTE-2: a process that has ended does not keep the others from letting 
   expect(entriesOf('p1')).toContain('app = host=db-2 port=5432');
 });
 
-test('R-ROUTE-2: clients wait until their way leads to a node that takes writes', async () => {
+test('R-ROUTE-2: keeps clients paused until the new primary accepts writes', async () => {
   const { hold, release } = router();
   await hold?.(cluster, old, ctx);
   primaryIs(undefined);
@@ -242,7 +242,7 @@ test('R-ROUTE-2: clients wait until their way leads to a node that takes writes'
   expect(entriesOf('p1')).toContain('app = host=db-2 port=5432');
 });
 
-test('R-ROUTE-2: where a process does not read its file again it is said, and clients go on waiting', async () => {
+test('R-ROUTE-2: fails and keeps clients paused if RELOAD has no effect', async () => {
   const { hold, waiting, release } = router();
   await hold?.(cluster, old, ctx);
   desk.write('p2/deaf', '');
@@ -251,7 +251,7 @@ test('R-ROUTE-2: where a process does not read its file again it is said, and cl
   expect(await waiting?.(cluster, ctx)).toHaveLength(1);
 });
 
-test('R-ROUTE-2: beside a node clients are held while it is the primary, and leave when it is not any more', async () => {
+test('R-ROUTE-2: a colocated pooler pauses clients on the primary and disconnects them on demotion', async () => {
   const text = '[databases]\napp = host=127.0.0.1 port=5432\nother = host=db-1 port=5432\n[pgbouncer]\n';
   for (const process of ['p1', 'p2']) serve(process, text.split('\n').slice(1, 3).join('\n'));
   const { hold, waiting, release, drain } = router({ beside: 'db-1' });
@@ -265,7 +265,7 @@ test('R-ROUTE-2: beside a node clients are held while it is the primary, and lea
   await hold?.(cluster, old, ctx);
   primaryIs('db-2');
   await release?.(cluster, next, ctx);
-  // One for each process.
+  // Each of the two processes receives one KILL.
   expect(killed()).toBe(2);
   expect(await waiting?.(cluster, ctx)).toEqual([]);
   expect(entriesOf('p1')).toBe(text);
@@ -274,14 +274,14 @@ test('R-ROUTE-2: beside a node clients are held while it is the primary, and lea
   await drain(cluster, old, ctx);
   expect(killed()).toBe(4);
   expect(await waiting?.(cluster, ctx)).toEqual([]);
-  // A transaction that goes on is left to end, or to the node.
+  // A running transaction is not killed. It finishes, or ends when the node stops.
   desk.write('p1/busy.app', '');
   await router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } }).drain(cluster, old, ctx);
   expect(killed()).toBe(4);
 });
 
 const connections = 'database|connect_time|ptr';
-test('R-ROUTE-1: connections of readers are made anew, and settings are as they were', async () => {
+test('R-ROUTE-1: recycles read connections and restores the settings', async () => {
   for (const process of ['p1', 'p2']) desk.write(`${process}/servers`, `${connections}\nread|12:00|1\n`);
   desk.write('p2/busy.servers', '');
   const { drain } = router({ reads: ['read'] });
@@ -298,7 +298,7 @@ test('R-ROUTE-1: connections of readers are made anew, and settings are as they 
   );
 });
 
-test('R-PLAN-5: what would keep clients from being held or sent on is said by the plan', async () => {
+test('R-PLAN-5: reports what would prevent pausing or redirecting clients', async () => {
   for (const process of ['p1', 'p2']) {
     serve(process, 'app = host=127.0.0.1 port=5432\nother = host=db-2 port=5432\n* = host=db-1 port=5432');
     desk.write(`${process}/auto`, `stranger\nwith blank\n`);
@@ -317,7 +317,7 @@ test('R-PLAN-5: what would keep clients from being held or sent on is said by th
   ]);
 });
 
-test('R-ROUTE-2: beside a node, a login through its Unix socket is sufficient', async () => {
+test('R-ROUTE-2: a colocated pooler needs only a Unix socket login', async () => {
   for (const process of ['p1', 'p2']) serve(process, 'app = host=/run/db port=5432');
   rmSync(join(desk.directory, 'nodes'), { recursive: true });
   desk.stand('psql', `case "$*" in *host=/run/db*) exec cat "$desk/local" ;; esac\n${psql}`);
@@ -338,7 +338,7 @@ test('R-ROUTE-2: beside a node, a login through its Unix socket is sufficient', 
   expect(await codes()).not.toContain('ROUTER_NO_LOGIN');
 });
 
-test('R-ROUTE-2: beside a node, clients stay paused while the database fence rejects logins on both clusters', async () => {
+test('R-ROUTE-2: a colocated pooler stays paused while both clusters are fenced', async () => {
   for (const process of ['p1', 'p2']) serve(process, 'app = host=/run/db port=5432');
   const { hold, waiting, release } = router({ beside: 'db-1', writes: ['app'] });
   await hold?.(cluster, old, ctx);

@@ -11,7 +11,7 @@ afterEach(() => {
 
 type Answer = readonly [status: number, body: unknown];
 
-/** Says what a member would. @returns its port */
+/** Starts a fake etcd member and returns its port. */
 async function member(say: (path: string) => Answer): Promise<number> {
   const server = createServer((request, response) => {
     const [status, body] = say(request.url ?? '');
@@ -22,7 +22,7 @@ async function member(say: (path: string) => Answer): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-test('R-SPEC-2: of the addresses that members tell, those are written at which each of them answers', async () => {
+test('R-SPEC-2: chooses the advertised address at which each member actually responds', async () => {
   const ports: number[] = [];
   const url = (port = 0, host = '127.0.0.1') => `http://${host}:${port}`;
   for (const index of [0, 1]) {
@@ -32,7 +32,7 @@ test('R-SPEC-2: of the addresses that members tell, those are written at which e
         ID: String(i + 1),
         name: `e${i + 1}`,
         peerURLs: [`http://10.0.0.${i + 1}:2380`],
-        // Each tells the loopback address, too, at which the first one is found from here.
+        // Every member also advertises a loopback address that reaches only the first member.
         clientURLs: [url(ports[0]), url(port, 'localhost')],
       }));
     ports.push(

@@ -41,7 +41,7 @@ afterEach(async () => {
   desk.remove();
 });
 
-test('R-FORM-5: the first start has the settings of the unit and the members of now, and its data is put in place once', async () => {
+test("R-FORM-5: starts with the unit's settings and current members, and commits idempotently", async () => {
   await begun();
   expect(desk.calls('etcd')[0]).toMatch(
     /^--name=e2 --data-dir=\S+ --initial-cluster=e1=a,e2=b --initial-cluster-state=existing /,
@@ -53,7 +53,7 @@ test('R-FORM-5: the first start has the settings of the unit and the members of 
   await expect(first().begin('8', unit, '')).rejects.toThrow('not prepared');
 });
 
-test('R-FORM-5: one that gets nothing is seen, and dropped, but not by a worker that comes late', async () => {
+test('R-FORM-5: detects and discards a stalled start, but not with a stale fencing token', async () => {
   await begun();
   for (const name of ['config', 'lock', 'pid']) utimesSync(at(`rollgate-joining-7/${name}`), 1, 1);
   await expect(first(1).dropAll()).rejects.toMatchObject({ code: 'EFFECT_OVERTAKEN' });
@@ -63,7 +63,7 @@ test('R-FORM-5: one that gets nothing is seen, and dropped, but not by a worker 
   await expect(first().commit('7')).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });
 
-test('R-FORM-5: the settings of a unit are read as etcd reads them, or said to be unknown', async () => {
+test("R-FORM-5: parses a unit's settings as etcd does, or fails if they are unknown", async () => {
   symlinkSync('/bin/true', at('etcd'));
   const of = (command: string, unread: NextStart['unread'] = []) => {
     const nextStart = () => Promise.resolve({ command: command.split(' '), env: { ETCD_NAME: 'v' }, unread });

@@ -9,7 +9,7 @@ import { program } from '../../../../shell/load-script.js';
 const script = program(`file://${inCheckout('systems/etcd/next-version/x')}`, './from-package.sh');
 let directory: string;
 
-/** Stand-ins for Debian's: a package is a folder here. */
+/** Installs fakes of the Debian package tools, for which a package's contents are a directory. */
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'rollgate-package-'));
   const standIns = {
@@ -41,7 +41,7 @@ const run = (packages: string): Promise<[number | string | null | undefined, str
     );
   });
 
-test('R-PLAN-2: a program is run out of a package that is on the machine, and nothing is left', async () => {
+test('R-PLAN-2: runs a binary from a downloaded package and cleans up', async () => {
   expect(await run('etcd-client=1:3.6 etcd-server=1:3.6')).toEqual([
     3,
     'fetched/etcd-server_1%3a3.6_amd64.deb --name=a b',

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { gatewayFault } from '../../../../systems/etcd/gateway.js';
 import { refusal } from '../../../../systems/etcd/refusal.js';
 
-it('a client certificate that the gateway does not take is named, with the remedy', () => {
-  // As etcd 3.5 and 3.6 answer: https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go
+it('reports a client certificate that the gateway rejects, with a remedy', () => {
+  // The response of etcd 3.5 and 3.6: https://github.com/etcd-io/etcd/blob/main/server/embed/serve.go
   const said =
     'CommonName of client sending a request against gateway will be ignored and not used as expected\n';
   const fault = gatewayFault('etcd-1', refusal(said, 400));

@@ -19,7 +19,7 @@ const cluster = (settings: object): ClusterSpec =>
     ],
   });
 
-test('R-ROLL-5: a member is started as one that exists, so that an empty directory founds no cluster', () => {
+test('R-ROLL-5: starts a member as existing, so that empty data cannot bootstrap a new cluster', () => {
   const spec = launchAmong(cluster({ args: ['--quota-backend-bytes=1', '--data-dir=/elsewhere'] }), 'a', [
     'a',
     'b',
@@ -39,7 +39,7 @@ test('R-ROLL-5: a member is started as one that exists, so that an empty directo
   ]);
 });
 
-test('R-ROLL-5: with TLS the URLs are https, and a name is bound to every interface', () => {
+test('R-ROLL-5: uses https URLs with TLS, and listens on all interfaces for a host name', () => {
   const { args } = launchAmong(cluster({ tls: { ca: '/ca.pem' }, peerTls: true }), 'b', ['b']);
   expect(args).toContain('--listen-client-urls=https://0.0.0.0:2379');
   expect(args).toContain('--advertise-client-urls=https://b.example:2379');
@@ -47,11 +47,11 @@ test('R-ROLL-5: with TLS the URLs are https, and a name is bound to every interf
   expect(args).toContain('--data-dir=/data/b');
 });
 
-test('R-SPEC-2: a node without a peer address is refused with a remedy', () => {
+test('R-SPEC-2: rejects a node without a peer address', () => {
   expect(() => launch(cluster({}), 'c')).toThrow(expect.objectContaining({ code: 'SPEC_INVALID' }) as Error);
 });
 
-test('R-SPEC-2: the settings of etcd are known to the checks of a spec, and a prefix must end with a slash', () => {
+test('R-SPEC-2: validates etcd settings, including the trailing slash of scratchPrefix', () => {
   const settings = systemSettings.etcd;
   expect(settings?.safeParse({ peers: {} }).success).toBe(true);
   expect(settings?.safeParse({ peers: {}, scratchPrefix: 'r' }).success).toBe(false);

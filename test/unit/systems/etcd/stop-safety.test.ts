@@ -60,7 +60,7 @@ const judge = (id: number, answers: readonly Answer[], members = list(answers.le
   return stopSafety(one, answers, known(members), 1000);
 };
 
-test('R-ROLL-3: of three members that are well any one may go', () => {
+test('R-ROLL-3: any one of three healthy members can be stopped', () => {
   const answers = [answer('1'), answer('2'), answer('3')];
   for (const id of [1, 2, 3]) expect(judge(id, answers).verdict).toBe('pass');
   expect(judge(2, answers).evidence).toBe(
@@ -69,13 +69,13 @@ test('R-ROLL-3: of three members that are well any one may go', () => {
 });
 
 test.each([
-  ['is silent', silent('3'), 'not responding'],
+  ['is unreachable', silent('3'), 'not responding'],
   ['does not serve', answer('3', {}, { quorumRead: known(false) }), 'not serving'],
-  ['may not serve', answer('3', {}, { quorumRead: unknown('slow') }), 'whether etcd-3'],
+  ['might not be serving', answer('3', {}, { quorumRead: unknown('slow') }), 'whether etcd-3'],
   ['is behind', answer('3', { applied: 3999 }), '1001 Raft entries'],
-  ['is another', answer('3', { memberId: '9' }), 'different member'],
-  ['is of another cluster', answer('3', { clusterId: '2' }), 'lag of etcd-3'],
-])('R-ROLL-3: a third member that %s holds the other two', (_, third, why) => {
+  ['has an unexpected ID', answer('3', { memberId: '9' }), 'different member'],
+  ['belongs to another cluster', answer('3', { clusterId: '2' }), 'lag of etcd-3'],
+])('R-ROLL-3: a third member that %s blocks stopping the other two', (_, third, why) => {
   const answers = [answer('1'), answer('2'), third];
   for (const id of [1, 2]) {
     expect(judge(id, answers)).toMatchObject({
@@ -86,11 +86,11 @@ test.each([
   expect(judge(3, answers).verdict).toBe('pass');
 });
 
-test('R-ROLL-3: exactly as many entries behind as are allowed still counts', () => {
+test('R-ROLL-3: a member exactly at the lag limit counts as healthy', () => {
   expect(judge(2, [answer('1'), answer('2'), answer('3', { applied: 4000 })]).verdict).toBe('pass');
 });
 
-test('R-ROLL-3: learners do not count, five voters bear one that is down, two bear none', () => {
+test('R-ROLL-3: quorum depends on the number of voters and ignores learners', () => {
   const learner = [answer('1'), answer('2'), answer('3', { learner: true })];
   expect(judge(2, learner, list(3, ['3'])).verdict).toBe('hold');
   expect(judge(3, learner, list(3, ['3'])).verdict).toBe('pass');
@@ -100,7 +100,7 @@ test('R-ROLL-3: learners do not count, five voters bear one that is down, two be
   expect(judge(1, [answer('1'), answer('2')]).verdict).toBe('hold');
 });
 
-test('R-ROLL-3: without a leader, or without the member list, nothing is said', () => {
+test('R-ROLL-3: the verdict is unknown without a leader or a member list', () => {
   const headless = [answer('1', { leads: false }), answer('2'), answer('3')];
   expect(judge(2, headless).verdict).toBe('unknown');
   expect(stopSafety(answer('1'), [answer('1')], unknown('no quorum'), 1000)).toEqual({
@@ -110,14 +110,14 @@ test('R-ROLL-3: without a leader, or without the member list, nothing is said', 
   expect(judge(3, [answer('1'), answer('2'), answer('3')], list(2)).verdict).toBe('unknown');
 });
 
-test('R-ROLL-3: an old leader that has not noticed is none', () => {
+test('R-ROLL-3: ignores a stale leader from an earlier term', () => {
   const answers = [answer('1', { term: 1 }), answer('2', { leads: true }), answer('3')];
   expect(judge(3, answers).verdict).toBe('pass');
   expect(lagOf(answer('3', { applied: 4990 }), answers[1])).toEqual(known(10));
   expect(lagOf(answer('3', { applied: 5010 }), answers[1])).toEqual(known(0));
 });
 
-test('R-SWITCH-1: a member whose storage differs from the cluster version is on neither feature level', () => {
+test('R-SWITCH-1: the feature level is unknown if the storage and cluster versions differ', () => {
   expect(nodeLevel(answer('1'))).toEqual(known('3.6'));
   const lowered = answer('1', {}, { clusterLevel: known('3.5') });
   expect(nodeLevel(lowered)).toMatchObject({ kind: 'unknown' });

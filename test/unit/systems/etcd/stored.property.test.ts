@@ -10,10 +10,13 @@ const pageSize = 4096;
 const [branch, leaf, meta] = [1, 2, 4];
 type Item = readonly [key: string, value: Buffer, isBucket?: boolean];
 
-/** Pages of https://github.com/etcd-io/bbolt/blob/main/internal/common/page.go, in the order in which they are asked for. */
+/**
+ * Builds a bbolt database with at most `keysPerLeaf` keys in each leaf page. See
+ * https://github.com/etcd-io/bbolt/blob/main/internal/common/page.go
+ */
 function database(
   buckets: ReadonlyMap<string, readonly (readonly [string, string])[]>,
-  most: number,
+  keysPerLeaf: number,
 ): Buffer {
   const pages = [Buffer.alloc(pageSize), Buffer.alloc(pageSize)];
   const page = (flags: number, items: readonly Item[], id = 0): Buffer => {
@@ -44,7 +47,7 @@ function database(
     bytes.writeBigUInt64LE(BigInt(n));
     return bytes;
   };
-  /** What is longer than a page takes the next ones too. */
+  /** Appends a page, with overflow pages if needed, and returns its ID. */
   const put = (flags: number, items: readonly Item[]): number => {
     const id = pages.length;
     const bytes = page(flags, items, id);
@@ -58,8 +61,8 @@ function database(
     const items = all.map(([key, value]): Item => [key, Buffer.from(value)]);
     if (items.length <= 1) return [name, Buffer.concat([Buffer.alloc(16), page(leaf, items)]), true];
     const leaves: Item[] = [];
-    for (let i = 0; i < items.length; i += most) {
-      const part = items.slice(i, i + most);
+    for (let i = 0; i < items.length; i += keysPerLeaf) {
+      const part = items.slice(i, i + keysPerLeaf);
       leaves.push([part[0]?.[0] ?? '', number(put(leaf, part))]);
     }
     return [name, Buffer.concat([number(put(branch, leaves)), Buffer.alloc(8)]), true];
@@ -69,7 +72,7 @@ function database(
     const bytes = pages[transaction] ?? Buffer.alloc(0);
     bytes.writeUInt16LE(meta, 8);
     [0xed0cdaed, 2, pageSize].forEach((n, i) => bytes.writeUInt32LE(n, 16 + 4 * i));
-    // The earlier one leads nowhere.
+    // The older meta page points to an invalid root.
     number(transaction === 1 ? root : 999).copy(bytes, 32);
     number(transaction).copy(bytes, 64);
     let hash = 0xcbf29ce484222325n;
@@ -80,12 +83,12 @@ function database(
   return Buffer.concat(pages);
 }
 
-it('R-FORM-2: the members in the data of a stopped etcd are read from its pages; damage is an error, and ends', async () => {
+it('R-FORM-2: reads members from a bbolt file, and does not hang on a corrupt one', async () => {
   const { pick, chance, next } = createRandom(seed);
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-stored-'));
   const file = databaseOf(directory);
   mkdirSync(dirname(file), { recursive: true });
-  // Its log begins with a checksum, and who it is: field 1 of the metadata, here 0x7b.
+  // Write a WAL metadata record whose field 1, the member ID, is 0x7b.
   mkdirSync(join(directory, 'member', 'wal'));
   const record = Buffer.from([6, 0, 0, 0, 0, 0, 0, 0, 8, 1, 0x1a, 2, 8, 0x7b]);
   writeFileSync(join(directory, 'member', 'wal', '0.wal'), record);

@@ -5,14 +5,14 @@ import { versionRules } from '../../../../systems/etcd/system.js';
 const path = (from: string, to: string, allowDowngrade = false) =>
   versionPath(from, to, versionRules, { allowDowngrade });
 
-test('R-PLAN-2: one minor version at a time is direct, up and down', () => {
+test('R-PLAN-2: allows a direct upgrade or downgrade by one minor version', () => {
   for (const [from, to] of [
     ['3.5.32', '3.6.16'],
     ['3.5.35', '3.6.16'],
     ['3.6.11', '3.7.3'],
     ['3.6.16', '3.7.3'],
     ['3.5.30', '3.5.35'],
-    // Waypoints below 3.5.32 are of the way to 3.6 only.
+    // Releases before 3.5.32 need an intermediate version only when upgrading to 3.6.
     ['3.5.19', '3.5.35'],
   ] as const) {
     expect(path(from, to), `${from} to ${to}`).toEqual({ kind: 'direct' });
@@ -21,7 +21,7 @@ test('R-PLAN-2: one minor version at a time is direct, up and down', () => {
   expect(path('3.7.3', '3.6.16')).toEqual({ kind: 'direct' });
 });
 
-test('R-PLAN-2: below 3.5.32 the way to 3.6 is through a later 3.5', () => {
+test('R-PLAN-2: upgrades from before 3.5.32 to 3.6 go through a later 3.5 release', () => {
   expect(path('3.5.19', '3.6.16')).toMatchObject({
     kind: 'via',
     waypoints: ['3.5.35'],
@@ -35,13 +35,13 @@ test('R-PLAN-2: below 3.5.32 the way to 3.6 is through a later 3.5', () => {
   });
 });
 
-test('R-PLAN-2: two minor versions are proposed as a way through the one between', () => {
+test('R-PLAN-2: proposes an intermediate version instead of skipping a minor version', () => {
   expect(path('3.5.35', '3.7.3')).toMatchObject({ kind: 'via', waypoints: ['3.6.16'] });
   expect(path('3.5.19', '3.7.3')).toMatchObject({ kind: 'via', waypoints: ['3.5.35', '3.6.16'] });
   expect(path('3.6.3', '3.7.3')).toMatchObject({ kind: 'via', waypoints: ['3.6.16'] });
 });
 
-test('R-PLAN-2: what is out of reach or known to be bad is refused', () => {
+test('R-PLAN-2: rejects distant and known-bad versions', () => {
   expect(path('3.4.30', '3.6.16')).toMatchObject({ kind: 'refused', code: 'VERSION_TOO_FAR' });
   expect(path('3.7.3', '3.5.35')).toMatchObject({ kind: 'refused', code: 'VERSION_TOO_FAR' });
   expect(path('3.7.3', '3.5.35', true)).toMatchObject({ kind: 'refused', code: 'VERSION_TOO_FAR' });
@@ -54,7 +54,7 @@ test('R-PLAN-2: what is out of reach or known to be bad is refused', () => {
   expect(path('3.5.35', '3.4.30')).toMatchObject({ kind: 'refused', code: 'VERSION_DOWNGRADE' });
 });
 
-test('R-PLAN-2: every row says why and where it is written', () => {
+test('R-PLAN-2: every rule has a reason and a source', () => {
   for (const row of versionRules.rows) {
     expect(row.reason.length).toBeGreaterThan(20);
     expect(row.source).toMatch(/^https:\/\//);

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
 import { answeringNodes } from '../../../../systems/postgres/server/primary.js';
 
-test('R-MIG-2: a server that refuses TLS is not lost, one that does not listen may be', async () => {
+test('R-MIG-2: a server that rejects TLS counts as reachable, but a closed port does not', async () => {
   const refusing = createServer((socket) => socket.once('data', () => socket.end('N')));
   await once(refusing.listen(0, '127.0.0.1'), 'listening');
   const { port } = refusing.address() as AddressInfo;

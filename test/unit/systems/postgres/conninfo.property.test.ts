@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { formatConninfo, parseConninfo } from '../../../../systems/postgres/server/conninfo.js';
 import { createRandom } from '../../core/random.js';
 
-it('a connection string is read as libpq reads it, however it is written', () => {
+it('parses and round-trips random libpq connection strings', () => {
   const seed = Number(process.env['ROLLGATE_SEED'] ?? 5);
   const { pick, chance, next } = createRandom(seed);
   const some = (most: number): string => pick([' ', '\n', '\t']).repeat(Math.floor(next() * (most + 1)));

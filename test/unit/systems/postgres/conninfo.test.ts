@@ -14,7 +14,7 @@ const node = (id: string, address: string): NodeSpec =>
 const [a, b, c] = [node('a', 'db-a:5432'), node('b', 'db-b:5432'), node('c', 'db-c:5433')];
 const read = (text: string): Record<string, string> => Object.fromEntries(parseConninfo(text));
 
-describe('a URI is read as libpq reads it', () => {
+describe('parses a URI as libpq does', () => {
   it.each([
     ['postgresql://', {}],
     ['postgres://db-a', { host: 'db-a' }],
@@ -39,24 +39,34 @@ describe('a URI is read as libpq reads it', () => {
   });
 });
 
-describe('a replica is pointed to another primary', () => {
+describe('pointing a replica to another primary', () => {
   it.each([
-    ['one host is replaced', 'host=db-a user=r', b, { host: 'db-b', port: '5432', user: 'r' }],
-    ['also by its address', 'host=x hostaddr=10.0.0.1 port=1', b, { host: 'db-b', port: '5432' }],
-    ['also a socket', 'user=r', b, { host: 'db-b', port: '5432', user: 'r' }],
-    ['one that leads there stays', 'host=db-b user=r', b, { host: 'db-b', user: 'r' }],
+    ['replaces a single host', 'host=db-a user=r', b, { host: 'db-b', port: '5432', user: 'r' }],
+    ['replaces hostaddr', 'host=x hostaddr=10.0.0.1 port=1', b, { host: 'db-b', port: '5432' }],
+    ['replaces a socket', 'user=r', b, { host: 'db-b', port: '5432', user: 'r' }],
+    ['keeps a matching host', 'host=db-b user=r', b, { host: 'db-b', user: 'r' }],
     [
-      'a list is kept',
+      'reorders a host list',
       'host=db-a,db-b,db-c port=5432,5432,5433',
       c,
       { host: 'db-c,db-a,db-b', port: '5433,5432,5432' },
     ],
-    ['without ports', 'host=db-a,db-b', b, { host: 'db-b,db-a' }],
-    ['with one port for all', 'host=db-a,db-b port=5432', b, { host: 'db-b,db-a', port: '5432' }],
-    ['by addresses with names', 'host=n1,n2 hostaddr=db-a,db-b', b, { host: 'n2,n1', hostaddr: 'db-b,db-a' }],
-    ['a node that is not in it is added', 'host=db-a,db-b', c, { host: 'db-c,db-a,db-b', port: '5433,,' }],
+    ['reorders a list without ports', 'host=db-a,db-b', b, { host: 'db-b,db-a' }],
     [
-      'options stay',
+      'reorders a list with a shared port',
+      'host=db-a,db-b port=5432',
+      b,
+      { host: 'db-b,db-a', port: '5432' },
+    ],
+    [
+      'reorders host and hostaddr together',
+      'host=n1,n2 hostaddr=db-a,db-b',
+      b,
+      { host: 'n2,n1', hostaddr: 'db-b,db-a' },
+    ],
+    ['adds a missing host to the list', 'host=db-a,db-b', c, { host: 'db-c,db-a,db-b', port: '5433,,' }],
+    [
+      'keeps other options',
       'host=db-a,db-b target_session_attrs=primary',
       a,
       { host: 'db-a,db-b', target_session_attrs: 'primary' },
@@ -70,7 +80,7 @@ describe('a replica is pointed to another primary', () => {
   });
 });
 
-test('a connection without a port leads to the default one', () => {
+test('uses the default port if none is given', () => {
   const [target] = targetsOf(parseConninfo('host=db-a user=r'));
   expect([a, b, node('other', 'db-a:5433')].map((to) => leadsTo(target ?? {}, c, to))).toEqual([
     true,
@@ -79,7 +89,7 @@ test('a connection without a port leads to the default one', () => {
   ]);
 });
 
-test('a host with an address of its own is known by both', () => {
+test('matches a server by its hostaddr', () => {
   const conninfo = 'host=db-b,here hostaddr=10.0.0.2,10.0.0.1 port=5432';
   const at = node('a', '10.0.0.1:5432');
   expect(leadsTo(connectedTo({ host: 'here', port: '5432' }, conninfo), b, at)).toBe(true);
@@ -87,7 +97,7 @@ test('a host with an address of its own is known by both', () => {
   expect(connectedTo({ host: 'other', port: '5432' }, conninfo)).toEqual({ host: 'other', port: '5432' });
 });
 
-test('a socket, and localhost, lead to a server of the same machine', () => {
+test("resolves sockets and localhost to the replica's own host", () => {
   const other = node('other', 'db-a:5433');
   for (const host of ['', '/run/postgresql', 'localhost', '127.0.0.1']) {
     expect(leadsTo({ host, port: '5433' }, a, other)).toBe(true);
@@ -95,7 +105,7 @@ test('a socket, and localhost, lead to a server of the same machine', () => {
   }
 });
 
-test('a setting with quotes and backslashes is written so that the server reads the same', () => {
+test('round-trips a setting with quotes and backslashes', () => {
   const value = String.raw`password='it\'s \\ here' host='a'`;
   const text = writeSetting("primary_conninfo = 'x'\nport = 1\n", 'primary_conninfo', value);
   expect(text).toBe(

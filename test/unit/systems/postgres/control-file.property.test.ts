@@ -16,7 +16,7 @@ interface Written {
 }
 const checksumAt = 288;
 
-/** As PostgreSQL lays it out on a machine of 64 bits: src/include/catalog/pg_control.h */
+/** Builds a control file in the 64-bit layout of PostgreSQL's src/include/catalog/pg_control.h. */
 function controlFile({ version, state, identifier, checkpoint, timeline, segment }: Written): Buffer {
   const bytes = Buffer.alloc(8192);
   bytes.writeBigUInt64LE(identifier, 0);
@@ -30,7 +30,7 @@ function controlFile({ version, state, identifier, checkpoint, timeline, segment
   return bytes;
 }
 
-/** Where a shutdown checkpoint ends that begins there, by counting its bytes past the heads of pages and segments. */
+/** Returns the end LSN of a shutdown checkpoint at `start`, skipping WAL page and segment headers. */
 function endOf(start: bigint, segment: bigint): bigint {
   let at = start;
   for (let left = 24 + 2 + 88; left > 0; left--) {
@@ -40,12 +40,12 @@ function endOf(start: bigint, segment: bigint): bigint {
   return (at + 7n) & ~7n;
 }
 
-it('R-ROLL-7: a control file says what was written, and where its log ends; a damaged one says nothing', () => {
+it('R-ROLL-7: parses a control file, computes the end of WAL and rejects corruption', () => {
   const { pick, next } = createRandom(seed);
   const below = (most: number): number => Math.floor(next() * most);
   for (let round = 0; round < 150; round++) {
     const segment = pick([1, 16, 64, 1024]) * 2 ** 20;
-    // Often near the end of a page, or of a segment; no record begins in the head of one.
+    // Include positions near page and segment ends. A record never starts inside a header.
     const page = BigInt(below(2 ** 24)) * 8192n + (next() < 0.3 ? BigInt(segment) * 3n - 8192n : 0n);
     const written: Written = {
       version: pick([1300, 1700, 1800]),

@@ -56,7 +56,7 @@ async function copy(): Promise<void> {
 }
 const leftOver = (): string[] => readdirSync(desk.directory).filter((name) => name.endsWith('-growth'));
 
-it('R-FORM-5: a node that is made anew keeps its configuration and its places, and its former data stays whole', async () => {
+it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old data", async () => {
   for (const file of [
     'data/postgresql.conf',
     'data/conf.d/own.conf',
@@ -65,7 +65,7 @@ it('R-FORM-5: a node that is made anew keeps its configuration and its places, a
     'space/file',
   ])
     desk.write(file, 'old');
-  // Of a run that was given up long ago.
+  // This file is left over from an abandoned run.
   desk.write('data.rollgate-growth/own/postgresql.conf', 'stale');
   desk.write('data/PG_VERSION', '17');
   mkdirSync(at('data/pg_tblspc'));
@@ -92,7 +92,7 @@ it('R-FORM-5: a node that is made anew keeps its configuration and its places, a
   expect(leftOver()).toEqual([]);
 });
 
-it('R-FORM-5: a copy that does not verify never takes its place, and is removed on all disks', async () => {
+it('R-FORM-5: a copy that fails verification is not installed and is removed from all disks', async () => {
   desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
   await expect(copy()).rejects.toThrow('checksum mismatch');
   await expect(putInPlace(machine, '')).rejects.toThrow('complete base backup');
@@ -103,14 +103,14 @@ it('R-FORM-5: a copy that does not verify never takes its place, and is removed 
   expect(leftOver()).toEqual([]);
 });
 
-it('R-FORM-5: a copy replaces no data that has come meanwhile', async () => {
+it('R-FORM-5: a copy does not overwrite data that appeared in the meantime', async () => {
   await copy();
   desk.write('data/PG_VERSION', 'of somebody');
   await expect(putInPlace(machine, '')).rejects.toThrow(/into place.*not empty/);
   expect(desk.read('data/PG_VERSION')).toBe('of somebody');
 });
 
-it('R-FORM-5: a place without room, without a directory above it, or that is a mount point is refused', async () => {
+it('R-FORM-5: rejects a location that is too small, has no parent or is a mount point', async () => {
   const refusals = async (bytes: number, location = at('space')): Promise<string> => {
     const { places } = await lookAtDisks(machine, [{ link: 'pg_tblspc/7', location }]);
     return placeObstacles(machine, places, new Map([['.', bytes]]))
@@ -124,7 +124,7 @@ it('R-FORM-5: a place without room, without a directory above it, or that is a m
   expect(await refusals(1)).toContain('is a mount point');
 });
 
-it("R-FORM-5: settings are read from the file that Debian's unit names, with the node's own postgresql.auto.conf", async () => {
+it("R-FORM-5: reads settings from the Debian unit's configuration and postgresql.auto.conf", async () => {
   desk.write('data/postgresql.auto.conf', "port = '1'\n");
   desk.stand(
     'postgres',
@@ -143,7 +143,7 @@ it("R-FORM-5: settings are read from the file that Debian's unit names, with the
   });
 });
 
-it('R-FORM-5: a base backup into the data directory is ended, and no other one', async () => {
+it('R-FORM-5: kills only the pg_basebackup that writes to the data directory', async () => {
   desk.stand('pg_basebackup', 'read -r _');
   const backups = ['data/', 'data2'].map((into) =>
     spawn(at('bin/pg_basebackup'), [`--pgdata=${at(into)}`], { env: { desk: desk.directory } }),

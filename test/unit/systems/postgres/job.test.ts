@@ -52,7 +52,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
     await expect(running).rejects.toThrow(reason);
   }
 
-  it('outlasts its worker, and the next attempt gets what comes of it', async () => {
+  it('survives a worker shutdown and returns its result to the next attempt', async () => {
     await leave('WORKER_SHUTDOWN');
     const next = { ...attempt(2), heartbeat: () => void desk.write('go', '') };
     expect(await runJob(host(node), job, next)).toEqual({ code: 3, stdout: 'said\n', stderr: 'bad' });
@@ -60,13 +60,13 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
     expect(existsSync(job.directory)).toBe(false);
   });
 
-  it('ends when the run cancels it', async () => {
+  it('is killed when the run cancels it', async () => {
     await leave('CANCELLED');
     expect(await lives()).toBe(false);
     expect(existsSync(job.directory)).toBe(false);
   });
 
-  it('is ended before another one begins, but not by a worker that is late', async () => {
+  it('is killed before another job starts, but not by a superseded worker', async () => {
     await leave('TIMED_OUT');
     await expect(endJob(host(node), job.directory, attempt(0))).rejects.toMatchObject({
       code: 'EFFECT_OVERTAKEN',
@@ -88,7 +88,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
     expect(await lives()).toBe(false);
   });
 
-  it('that is killed has not ended well', async () => {
+  it('fails if it is killed without an exit code', async () => {
     await expect(runJob(host(node), { ...job, script: 'kill -9 0' }, attempt(1))).rejects.toThrow(
       'without an exit code',
     );

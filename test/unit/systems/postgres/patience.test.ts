@@ -4,7 +4,7 @@ import { Worker } from 'node:worker_threads';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../../../systems/postgres/server/sessions.js';
 
-/** A server that says so much of the protocol that a client has a session; in a thread of its own, which goes on while we stand still. */
+/** A server that only completes the startup handshake. Its thread keeps running while the test is blocked. */
 const greeter = `
 const { createServer } = require('node:net');
 const { parentPort } = require('node:worker_threads');
@@ -32,9 +32,9 @@ afterAll(async () => {
 
 const options = (at: number) => ({ host: '127.0.0.1', port: at, user: 'x', connectionTimeoutMillis: 300 });
 
-test('a process that stood still reads what has come meanwhile before it gives a server up', async () => {
+test('reads a pending response before timing out after an event loop stall', async () => {
   const session = connect(options(port));
-  // The request has to leave first.
+  // Let the startup packet go out before blocking.
   await new Promise((resolve) => setTimeout(resolve, 50));
   const until = performance.now() + 1000;
   while (performance.now() < until);
@@ -42,7 +42,7 @@ test('a process that stood still reads what has come meanwhile before it gives a
   await end();
 });
 
-test('a server that says nothing is given up in time', async () => {
+test('times out if the server never responds', async () => {
   const address = silent.address();
   const at = typeof address === 'object' && address ? address.port : 0;
   await expect(connect(options(at))).rejects.toThrow('timeout expired');

@@ -3,11 +3,13 @@ import { sampleOf } from '../../../../systems/postgres/upgrade/preflight/sample.
 import { createRandom } from '../../core/random.js';
 
 const pairsOf = (ids: readonly string[]) =>
-  ids.flatMap((heir) =>
-    ids.filter((id) => id !== heir).map((follower) => ({ follower: { id: follower }, heir: { id: heir } })),
+  ids.flatMap((candidate) =>
+    ids
+      .filter((id) => id !== candidate)
+      .map((follower) => ({ follower: { id: follower }, heir: { id: candidate } })),
   );
 
-test('R-PLAN-5: each follower meets each set of rules, each heir is tried, and the first ones by everybody', () => {
+test('R-PLAN-5: covers every candidate, and each rule set and preferred candidate from every replica', () => {
   const { pick } = createRandom(1);
   for (let nodes = 7; nodes <= 30; nodes++) {
     const rules = Array.from({ length: nodes }, () => pick(['a', 'b', 'c', undefined]));
@@ -15,14 +17,18 @@ test('R-PLAN-5: each follower meets each set of rules, each heir is tried, and t
     const all = pairsOf([...rulesOf.keys()]);
     const tried = sampleOf(all, ['n0', 'n1'], rulesOf);
     const meetings = (pairs: typeof all) =>
-      new Set(pairs.map(({ follower, heir }) => `${follower.id} ${rulesOf.get(heir.id) ?? heir.id}`));
+      new Set(
+        pairs.map(
+          ({ follower, heir: candidate }) => `${follower.id} ${rulesOf.get(candidate.id) ?? candidate.id}`,
+        ),
+      );
     expect(meetings(tried)).toEqual(meetings(all));
     expect(new Set(tried.map((p) => p.heir.id))).toEqual(new Set(rulesOf.keys()));
     expect(tried).toEqual(expect.arrayContaining(all.filter((p) => ['n0', 'n1'].includes(p.heir.id))));
   }
 });
 
-test('of 30 nodes with the same rules nobody logs in more than three times', () => {
+test('needs at most three logins per node for 30 nodes with the same rules', () => {
   const ids = Array.from({ length: 30 }, (_, i) => `n${i}`);
   const tried = sampleOf(pairsOf(ids), ['n0', 'n1'], new Map(ids.map((id) => [id, 'same'])));
   expect(Math.max(...ids.map((id) => tried.filter((p) => p.follower.id === id).length))).toBe(3);

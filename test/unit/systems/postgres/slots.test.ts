@@ -30,35 +30,40 @@ const failover = { failover: true };
 const extension = { extension: true };
 
 it.each([
-  ['there is none on the replica', {}, answer('b', undefined), true],
-  ['one of that name is there, which nobody keeps', {}, answer('b', {}), true],
-  ['the server keeps a copy', failover, answer('b', { ...failover, synced: true }, { on: true }), false],
+  ['the slot is missing on the replica', {}, answer('b', undefined), true],
+  ['the replica has an unsynchronized slot of the same name', {}, answer('b', {}), true],
   [
-    'its copy is not whole yet',
+    'PostgreSQL synchronizes the slot',
+    failover,
+    answer('b', { ...failover, synced: true }, { on: true }),
+    false,
+  ],
+  [
+    'the synchronized slot is not ready yet',
     failover,
     answer('b', { ...failover, synced: true, whole: false }, { on: true }),
     true,
   ],
   [
-    'the copy is being made anew after a switchover',
+    'the slot is being recreated after a switchover',
     { ...failover, synced: true },
     answer('b', undefined, { on: true }),
     false,
   ],
   [
-    'one that is left over is in its way',
+    'a leftover slot blocks synchronization',
     { ...failover, synced: true },
     answer('b', failover, { on: true }),
     true,
   ],
-  ['pg_failover_slots keeps a copy', {}, answer('b', {}, extension), false],
-  ['and is still at it', {}, answer('b', { active: true }, extension), true],
+  ['pg_failover_slots has synchronized the slot', {}, answer('b', {}, extension), false],
+  ['pg_failover_slots is still synchronizing', {}, answer('b', { active: true }, extension), true],
 ])('PG_LOGICAL_SLOTS: %s', (_, slot, replica, isLost) => {
   const codes = slotObstacles([answer('a', slot, { on: true }), replica], false).map((o) => o.code);
   expect(codes).toEqual(isLost ? ['PG_LOGICAL_SLOTS'] : []);
 });
 
-it('PG_LOGICAL_SLOTS: the present primary would keep no copy as a standby', () => {
+it('PG_LOGICAL_SLOTS: the current primary would not synchronize slots as a standby', () => {
   const replica = answer('b', { ...failover, synced: true }, { on: true });
   const [found] = slotObstacles([answer('a', failover, { feedback: false }), replica], false);
   expect(found).toMatchObject({ code: 'PG_LOGICAL_SLOTS', node: 'a', acceptAs: 'logical-slots-lost' });
@@ -67,7 +72,7 @@ it('PG_LOGICAL_SLOTS: the present primary would keep no copy as a standby', () =
   );
 });
 
-it('PG_ARCHIVE_SLOT: only Patroni keeps physical slots from being made; it copies logical ones', () => {
+it('PG_ARCHIVE_SLOT: under Patroni, reports the physical slot but not a copied logical slot', () => {
   const codes = slotObstacles([answer('a', {}), answer('b', {})], true).map((o) => o.code);
   expect(codes).toEqual(['PG_ARCHIVE_SLOT']);
 });

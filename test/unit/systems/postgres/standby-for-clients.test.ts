@@ -7,7 +7,7 @@ const ofSource =
 const compare = (text: string) =>
   noticedRules('new-1', { text, place: 'its file' }, { node: 'pg-1', settings: {} }, ofSource, 'dba');
 
-it('names the rules for clients in which a new node would differ from the source', () => {
+it('reports pg_hba.conf client rules that differ between a target node and the source', () => {
   expect(compare('local all postgres peer\nhost shop app 10.0.0.0/24 md5\n')).toMatchObject([
     {
       code: 'PG_HOST_RULES',
@@ -19,7 +19,7 @@ it('names the rules for clients in which a new node would differ from the source
   ]);
 });
 
-it('takes neither spelling nor the rules for rollgate and replicas for a difference', () => {
+it('ignores formatting and the rules for rollgate and replication', () => {
   const own = 'host replication repl all md5\nhost shop rollgate_probe all md5\n';
   expect(
     compare(`local all postgres peer # ours\nhostssl "shop"  app 10.0.0.0 255.255.255.0 md5\n${own}`),
@@ -27,7 +27,7 @@ it('takes neither spelling nor the rules for rollgate and replicas for a differe
   expect(compare('include_dir rules.d')).toEqual([]);
 });
 
-it('proposes no line that lets in without TLS who needs it now', () => {
+it('suggests hostssl for clients that currently use TLS', () => {
   expect(linesFor([{ database: 'shop', user: 'app', from: '10.0.0.1', isEncrypted: true }])).toBe(
     '"hostssl shop app 10.0.0.1/32"',
   );

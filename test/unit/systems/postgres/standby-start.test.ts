@@ -23,7 +23,7 @@ const given = {
   HOST_RULES: 'rules',
 };
 
-/** @returns its output; where it fails, its exit code and its errors */
+/** Runs a standby script. Returns its stdout, or its exit code and stderr if it fails. */
 function run(
   name: string,
   args: readonly string[] = [],
@@ -49,126 +49,129 @@ function promoted(): void {
   ]);
 }
 
-describe.runIf(process.platform === 'linux')('R-MIG-8: the scripts of a start from a standby', () => {
-  beforeEach(() => {
-    desk = createDesk();
-    desk.write(
-      'source/global/pg_control',
-      'Database system identifier: 1\nDatabase cluster state: in production\n',
-    );
-    desk.write('source/postgresql.conf', 'of Patroni');
-    desk.write('source/postgresql.base.conf', 'archive_mode = on\n  Gone=1\nwork_mem = 5MB\n');
-    desk.write('source/pg_wal/00000002.history', '1\t0/5\tbefore LSN\n\n');
-    mkdirSync(at('place'));
-    desk.stand('sync');
-    desk.stand('pg_controldata', 'cat "$1/global/pg_control"');
-    desk.stand('pg_basebackup', 'cp -a "$desk/source" "$2" && mkdir "$desk/place/PG_14_1"');
-    desk.stand(
-      'initdb',
-      'mkdir -p "$2/global" && cd "$2" && touch postgresql.conf pg_ident.conf && echo "Database system identifier: 2" >global/pg_control',
-    );
-    desk.stand(
-      'pg_upgrade',
-      `[ ! -e "$desk/refuses" ] || { mkdir "$8/pg_upgrade_output.d"; echo 'a table' >"$8/pg_upgrade_output.d/found.txt"; echo 'Checking  fatal'; exit 1; }
+describe.runIf(process.platform === 'linux')(
+  'R-MIG-8: the scripts for a major upgrade from a standby',
+  () => {
+    beforeEach(() => {
+      desk = createDesk();
+      desk.write(
+        'source/global/pg_control',
+        'Database system identifier: 1\nDatabase cluster state: in production\n',
+      );
+      desk.write('source/postgresql.conf', 'of Patroni');
+      desk.write('source/postgresql.base.conf', 'archive_mode = on\n  Gone=1\nwork_mem = 5MB\n');
+      desk.write('source/pg_wal/00000002.history', '1\t0/5\tbefore LSN\n\n');
+      mkdirSync(at('place'));
+      desk.stand('sync');
+      desk.stand('pg_controldata', 'cat "$1/global/pg_control"');
+      desk.stand('pg_basebackup', 'cp -a "$desk/source" "$2" && mkdir "$desk/place/PG_14_1"');
+      desk.stand(
+        'initdb',
+        'mkdir -p "$2/global" && cd "$2" && touch postgresql.conf pg_ident.conf && echo "Database system identifier: 2" >global/pg_control',
+      );
+      desk.stand(
+        'pg_upgrade',
+        `[ ! -e "$desk/refuses" ] || { mkdir "$8/pg_upgrade_output.d"; echo 'a table' >"$8/pg_upgrade_output.d/found.txt"; echo 'Checking  fatal'; exit 1; }
        case $* in *--check) ;; *) mv "$6/global/pg_control" "$6/global/pg_control.old" && [ ! -e "$desk/is-cut-off" ] ;; esac`,
-    );
-    const server = `process.on('SIGINT', () => { fs.rmSync('postmaster.pid'); process.exit(); });
+      );
+      const server = `process.on('SIGINT', () => { fs.rmSync('postmaster.pid'); process.exit(); });
       fs.writeFileSync('postmaster.pid', String(process.pid)); setTimeout(() => {}, 30000)`;
-    desk.stand(
-      'postgres',
-      `case $1 in
+      desk.stand(
+        'postgres',
+        `case $1 in
          --version) exec echo 'postgres (PostgreSQL) 14.2' ;;
          -C) ! grep -qi '^ *gone' "$4/postgresql.conf" || { echo 'LOG:  unrecognized configuration parameter "gone" in file' >&2; exit 1; }; exit ;;
        esac
        [ ! -e "$desk/says" ] || exec cat "$desk/says"
        ulimit -c 0; cd "$2" && exec ${process.execPath} -e "${server}"`,
-    );
-    desk.stand(
-      'psql',
-      `case $* in
+      );
+      desk.stand(
+        'psql',
+        `case $* in
          *pg_last_wal_replay_lsn*) cat "$desk"/data.rollgate-major/*/postmaster.pid 2>/dev/null | grep -q . && echo 't|0/5' ;;
          *pg_walfile_name*) echo 00000002 ;;
          *logins) echo '["app"]' ;;
          *) cat >>"$desk/sql" ;;
        esac`,
-    );
-  });
-  afterEach(() => {
-    run('wipe', ['a to b']);
-    desk.remove();
-  });
+      );
+    });
+    afterEach(() => {
+      run('wipe', ['a to b']);
+      desk.remove();
+    });
 
-  it('mark only a machine that has nothing, and for one migration', () => {
-    desk.write('place/theirs', '');
-    expect(claim()).toMatch(/place is not empty/);
-    expect(run('status', ['whole', 'yes'])).toBe('data none\n');
-    expect(run('wipe', ['a to b'])).toMatch(/does not belong/);
-    expect(readdirSync(at('place'))).toEqual(['theirs']);
-  });
+    it('neither claim nor wipe a host that has existing data', () => {
+      desk.write('place/theirs', '');
+      expect(claim()).toMatch(/place is not empty/);
+      expect(run('status', ['whole', 'yes'])).toBe('data none\n');
+      expect(run('wipe', ['a to b'])).toMatch(/does not belong/);
+      expect(readdirSync(at('place'))).toEqual(['theirs']);
+    });
 
-  it('remove no data that has come there since', () => {
-    expect([claim(), claim(), claim('c to b')]).toEqual([
-      '',
-      '',
-      expect.stringContaining('different major upgrade: a to b'),
-    ]);
-    desk.write('data/theirs', '');
-    expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
-    expect(run('status', ['identity', '2'])).toBe('data ours\nmark a to b\nidentity 2\n');
-    desk.write('data/global/pg_control', 'Database system identifier: 1\n');
-    expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
-    expect(readdirSync(at('data'))).toEqual(['global', 'theirs']);
-  });
+    it("reject another upgrade's claim and never delete data that appeared later", () => {
+      expect([claim(), claim(), claim('c to b')]).toEqual([
+        '',
+        '',
+        expect.stringContaining('different major upgrade: a to b'),
+      ]);
+      desk.write('data/theirs', '');
+      expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
+      expect(run('status', ['identity', '2'])).toBe('data ours\nmark a to b\nidentity 2\n');
+      desk.write('data/global/pg_control', 'Database system identifier: 1\n');
+      expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
+      expect(readdirSync(at('data'))).toEqual(['global', 'theirs']);
+    });
 
-  it('do not record a base backup that fails verification', () => {
-    desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
-    expect([claim(), run('copy')]).toEqual(['', 'failed with 1: checksum mismatch\n']);
-    expect(run('status')).not.toContain('copied');
-  });
+    it('do not record a base backup that fails verification', () => {
+      desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
+      expect([claim(), run('copy')]).toEqual(['', 'failed with 1: checksum mismatch\n']);
+      expect(run('status')).not.toContain('copied');
+    });
 
-  it('tell a copy that may follow later from one that never will', () => {
-    expect([claim(), run('copy'), run('copy')]).toEqual(['', '', '']);
-    expect(desk.calls('pg_basebackup')).toHaveLength(1);
-    desk.write('says', 'FATAL:  no space left');
-    expect(run('follow', ['0/4', ''])).toMatch(/^failed with 75: .* exited: FATAL: {2}no space left/);
-    desk.write('says', 'FATAL:  requested WAL segment 1 has already been removed');
-    expect(run('follow', ['0/4', ''])).toMatch(/^failed with 76/);
-  });
+    it('distinguish temporary from permanent replication failures', () => {
+      expect([claim(), run('copy'), run('copy')]).toEqual(['', '', '']);
+      expect(desk.calls('pg_basebackup')).toHaveLength(1);
+      desk.write('says', 'FATAL:  no space left');
+      expect(run('follow', ['0/4', ''])).toMatch(/^failed with 75: .* exited: FATAL: {2}no space left/);
+      desk.write('says', 'FATAL:  requested WAL segment 1 has already been removed');
+      expect(run('follow', ['0/4', ''])).toMatch(/^failed with 76/);
+    });
 
-  it('promote a copy once, and not one that ran while the slot was made or has left at another position', () => {
-    expect([claim(), run('copy'), run('follow', ['0/4', ''])]).toEqual(['', '', '']);
-    expect(run('promote', ['0/5'])).toMatch(/^failed with 76: .* not prepared .* 0\/5/);
-    expect(run('follow', ['0/4', 'stop'])).toBe('');
-    expect(run('promote', ['0/6'])).toMatch(/^failed with 76: .* 0\/5 instead of 0\/6/);
-    expect(run('follow', ['0/4', ''])).toMatch(/^failed with 76/);
-    expect([run('wipe', ['a to b']), readdirSync(at('place'))]).toEqual(['', []]);
-    promoted();
-    expect([run('promote', ['0/5']), desk.read('sql')]).toEqual(['', 'forget\n']);
-  });
+    it('promote idempotently, and only a stopped standby at the expected LSN', () => {
+      expect([claim(), run('copy'), run('follow', ['0/4', ''])]).toEqual(['', '', '']);
+      expect(run('promote', ['0/5'])).toMatch(/^failed with 76: .* not prepared .* 0\/5/);
+      expect(run('follow', ['0/4', 'stop'])).toBe('');
+      expect(run('promote', ['0/6'])).toMatch(/^failed with 76: .* 0\/5 instead of 0\/6/);
+      expect(run('follow', ['0/4', ''])).toMatch(/^failed with 76/);
+      expect([run('wipe', ['a to b']), readdirSync(at('place'))]).toEqual(['', []]);
+      promoted();
+      expect([run('promote', ['0/5']), desk.read('sql')]).toEqual(['', 'forget\n']);
+    });
 
-  it('say what pg_upgrade has found, and leave nothing of the try', () => {
-    expect([claim(), run('copy'), run('check', ['owner'], { FILES: 'elsewhere' })]).toEqual(['', '', '']);
-    expect(existsSync(at(work('new')))).toBe(false);
-    desk.write('refuses', '');
-    expect(run('check', ['owner'])).toMatch(/^failed with 1: Checking {2}fatal\na table\n/);
-  });
+    it('report pg_upgrade --check findings and clean up', () => {
+      expect([claim(), run('copy'), run('check', ['owner'], { FILES: 'elsewhere' })]).toEqual(['', '', '']);
+      expect(existsSync(at(work('new')))).toBe(false);
+      desk.write('refuses', '');
+      expect(run('check', ['owner'])).toMatch(/^failed with 1: Checking {2}fatal\na table\n/);
+    });
 
-  it('go on after an upgrade that was cut off, and put closed data with its configuration in place', () => {
-    promoted();
-    desk.write('is-cut-off', '');
-    expect(run('upgrade', ['owner'])).toMatch(/^failed/);
-    rmSync(at('is-cut-off'));
-    expect([run('upgrade', ['owner']), run('upgrade', ['owner'])].map((said) => said.trim())).toEqual([
-      'gone',
-      'gone',
-    ]);
-    expect(desk.read('data/postgresql.conf')).toBe('# archive_mode = on\n#   Gone=1\nwork_mem = 5MB\n');
-    expect([desk.read('data/postgresql.auto.conf'), desk.read('data/pg_hba.conf')]).toEqual([
-      'port = 1\n',
-      'rules',
-    ]);
-    expect([desk.read('sql'), readdirSync(at('place'))]).toEqual(['forget\nclose\n', []]);
-    expect(run('status')).toMatch(/^data ours\n(.*\n)*identity 2\nlogins \["app"\]\n$/);
-    expect([run('wipe', ['a to b']), readdirSync(at('data'))]).toEqual(['', []]);
-  });
-});
+    it('resume an interrupted pg_upgrade and install the fenced data with its configuration', () => {
+      promoted();
+      desk.write('is-cut-off', '');
+      expect(run('upgrade', ['owner'])).toMatch(/^failed/);
+      rmSync(at('is-cut-off'));
+      expect([run('upgrade', ['owner']), run('upgrade', ['owner'])].map((said) => said.trim())).toEqual([
+        'gone',
+        'gone',
+      ]);
+      expect(desk.read('data/postgresql.conf')).toBe('# archive_mode = on\n#   Gone=1\nwork_mem = 5MB\n');
+      expect([desk.read('data/postgresql.auto.conf'), desk.read('data/pg_hba.conf')]).toEqual([
+        'port = 1\n',
+        'rules',
+      ]);
+      expect([desk.read('sql'), readdirSync(at('place'))]).toEqual(['forget\nclose\n', []]);
+      expect(run('status')).toMatch(/^data ours\n(.*\n)*identity 2\nlogins \["app"\]\n$/);
+      expect([run('wipe', ['a to b']), readdirSync(at('data'))]).toEqual(['', []]);
+    });
+  },
+);

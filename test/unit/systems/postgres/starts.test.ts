@@ -20,15 +20,15 @@ afterEach(() => {
 
 const at = (path: string): string => join(directory, path);
 
-/** A program in the place of a server's: it notes what it is asked for, what it sees of the data, and its libraries. */
-function stand(version: string, end = ''): void {
+/** Installs a fake `postgres` that records its last argument, data directory listing and library path. */
+function installFake(version: string, end = ''): void {
   mkdirSync(at(`${version}/bin`), { recursive: true });
   const script = `#!/bin/sh
     for word; do case $word in data_directory=*) ls -A "\${word#*=}" ;; esac; done >'${at('seen')}'
     for last; do :; done; echo "${version} $last $LD_LIBRARY_PATH" >'${at('asked')}'; ${end}`;
   writeFileSync(at(`${version}/bin/postgres`), script, { mode: 0o755 });
 }
-const told = (file: string): string => readFileSync(at(file), 'utf8').trim();
+const recorded = (file: string): string => readFileSync(at(file), 'utf8').trim();
 
 const run = ({ artifact, executable, args }: ToolRun) =>
   new Promise<{ code: number; stdout: string; stderr: string }>((done) => {
@@ -37,8 +37,8 @@ const run = ({ artifact, executable, args }: ToolRun) =>
     });
   });
 
-/** What is found on the machine of a node whose data is of `major`, and whose server has the process `pid`. */
-async function rehearse(major: string, versions: readonly string[], pid = process.pid) {
+/** Runs the start preflight check for a node with data of version `major` and server process `pid`. */
+async function preflight(major: string, versions: readonly string[], pid = process.pid) {
   mkdirSync(at('data/base'), { recursive: true });
   writeFileSync(at('data/PG_VERSION'), `${major}\n`);
   writeFileSync(at('data/postmaster.pid'), `${pid}\n`);
@@ -63,34 +63,34 @@ async function rehearse(major: string, versions: readonly string[], pid = proces
   );
 }
 
-it('R-PLAN-4: a start is tried with the data and settings of a node, and leaves nothing there', async () => {
-  stand('17.5');
-  stand('17.10');
-  expect(await rehearse('17', ['17.10'])).toEqual([]);
-  expect(told('asked')).toBe('17.10 shared_memory_size');
-  expect(told('seen').split('\n')).toEqual(['.hidden', 'PG_VERSION', 'base']);
+it("R-PLAN-4: tests a start with the node's data and settings, and leaves no files", async () => {
+  installFake('17.5');
+  installFake('17.10');
+  expect(await preflight('17', ['17.10'])).toEqual([]);
+  expect(recorded('asked')).toBe('17.10 shared_memory_size');
+  expect(recorded('seen').split('\n')).toEqual(['.hidden', 'PG_VERSION', 'base']);
   expect(readdirSync(at('data')).sort()).toEqual(['.hidden', 'PG_VERSION', 'base', 'postmaster.pid']);
-  // Up to version 14 libraries cannot be tried.
-  expect(await rehearse('14', [])).toEqual([]);
-  expect(told('asked')).toBe('17.5 data_directory');
+  // PostgreSQL 14 and earlier cannot test library loading.
+  expect(await preflight('14', [])).toEqual([]);
+  expect(recorded('asked')).toBe('17.5 data_directory');
 });
 
-it('with the libraries that the service of the server names', async () => {
-  stand('17.5');
+it("uses the running server's LD_LIBRARY_PATH", async () => {
+  installFake('17.5');
   const server = spawn('sleep', ['60'], { env: { ...process.env, LD_LIBRARY_PATH: '/opt/pg/lib' } });
   await once(server, 'spawn');
-  expect(await rehearse('17', [], server.pid)).toEqual([]);
-  expect(told('asked')).toBe('17.5 shared_memory_size /opt/pg/lib');
+  expect(await preflight('17', [], server.pid)).toEqual([]);
+  expect(recorded('asked')).toBe('17.5 shared_memory_size /opt/pg/lib');
   server.kill();
 });
 
-it('a version that is not there, and one that would not start', async () => {
-  stand('17.5', `echo '2026-12-24 04:30:37 UTC [7] FATAL:  no "x"' >&2; exit 1`);
+it('reports a missing version and a version that fails to start', async () => {
+  installFake('17.5', `echo '2026-12-24 04:30:37 UTC [7] FATAL:  no "x"' >&2; exit 1`);
   const wouldNot = { code: 'PG_WOULD_NOT_START', node: 'pg-1' };
-  expect(await rehearse('17', ['17.9'])).toMatchObject([
+  expect(await preflight('17', ['17.9'])).toMatchObject([
     { ...wouldNot, message: expect.stringMatching(/start on 17\.9: .*nowhere/) as string },
   ]);
-  expect(await rehearse('17', [])).toMatchObject([
+  expect(await preflight('17', [])).toMatchObject([
     { ...wouldNot, message: expect.stringMatching(/start again: no "x"$/) as string },
   ]);
 });

@@ -16,7 +16,7 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 let desk: Desk;
 const at = (path: string): string => join(desk.directory, path);
 
-/** @returns its output; where it fails, its errors after `failed: ` */
+/** Runs a storage script. Returns its stdout, or `failed: ` and its stderr. */
 function run(name: string, ...args: string[]): string {
   const script = program(import.meta.url, `../../../../systems/postgres/storage/${name}.sh`);
   const env = { desk: desk.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
@@ -27,7 +27,9 @@ function run(name: string, ...args: string[]): string {
 
 const wal = (number: number): string => `pg_wal/00000001000000000000000${number}`;
 
-/** A segment of the log with so many records; `was`: the one that it has been before it was renamed. */
+/**
+ * Writes a fake WAL segment. For a recycled segment, `was` is the previous number, which its header retains.
+ */
 function segment(storage: string, number: number, records: number, was = number): void {
   const head = Buffer.alloc(16);
   head.set(new Uint8Array(BigUint64Array.of(BigInt(was) << 24n).buffer), 8);
@@ -39,13 +41,13 @@ function segment(storage: string, number: number, records: number, was = number)
 const records = (number: number): number =>
   readFileSync(at(`data/${wal(number)}`), 'latin1').split('rmgr').length - 1;
 
-function made(): void {
+function buildStorage(): void {
   expect(run('begin', at('new'), 'wanted', 'run', at('data/postgresql.conf'))).toBe('');
   expect(run('copy', 'host=here', 'slot')).toBe('');
   expect(run('make', '0/5', '1')).toBe('');
 }
 
-describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change of storage', () => {
+describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change scripts', () => {
   beforeEach(() => {
     desk = createDesk();
     for (const name of ['base', 'pg_tblspc', 'pg_replslot', 'pg_wal/archive_status', 'pg_logical/mappings'])
@@ -80,7 +82,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
   });
   afterEach(() => desk.remove());
 
-  it('say what is in the way, and touch no directory that holds something', () => {
+  it('report blockers and leave nonempty directories unchanged', () => {
     expect(run('inspect', at('new/below'))).toBe('');
     desk.write('data.rollgate-other/theirs', '');
     expect(run('inspect', at('new'))).toBe(`taken ${at('data.rollgate-other')}\n`);
@@ -96,15 +98,15 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
     expect(run('inspect', '')).toMatch(/^closed /);
   });
 
-  it('log in on the node with the password for its upstream, and leave it nowhere', () => {
+  it('log in to the node with its replication password and leave no copy of it', () => {
     const file = desk.write('pgpass', 'leader:5432:*:me:secret');
     expect(run('log-in', 'try', '42', file, 'leader', 'host=bad', 'host=good')).toBe('1\n');
     expect(run('log-in', 'try', '43', file, 'leader', 'host=good')).toMatch(/^failed/);
     expect(readdirSync(desk.directory).filter((name) => name.startsWith('data.'))).toEqual([]);
   });
 
-  it('compare at the position of the sums alone, and tell of a server that ends', () => {
-    made();
+  it('compare only at the LSN of the recorded checksums, and report a server exit', () => {
+    buildStorage();
     expect(run('keep-sums', '0', '0/5')).toBe('');
     desk.write('sums', 'b\t3\t9\na\t2\t7\nc\t0\n');
     expect(run('compare', '0/5', 'databases', 'sums')).toBe('2 5\n\n2\nb\nc\n');
@@ -119,7 +121,7 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
     ['leaves recovery', 't|f|0/4', /unexpectedly left recovery/],
     ['stalls', 'f|t|0/4', /no progress toward LSN 0\/5 .* 0\/4/],
   ])('fail if the temporary standby %s', (_, row, error) => {
-    made();
+    buildStorage();
     desk.stand('psql', `until [ -s "$desk/new/postmaster.pid" ]; do sleep 0.05; done; echo '${row}'`);
     // Each call advances the clock by 100 seconds.
     desk.stand('date', 'echo "$(grep -c ^date "$desk/calls")00"');
@@ -127,8 +129,8 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the scripts of a change o
     expect(run('rest')).toBe('0/4\n');
   });
 
-  it('cut over only with the whole log, and take nothing damaged back', () => {
-    made();
+  it('cut over only with complete WAL, and copy nothing corrupt back in a rollback', () => {
+    buildStorage();
     segment('data', 1, 5);
     segment('data', 3, 2);
     segment('data', 4, 9, 0);

@@ -4,7 +4,7 @@ import { versionRules } from '../../../../systems/postgres/system.js';
 
 const path = (from: string, to: string) => versionPath(from, to, versionRules, { allowDowngrade: false });
 
-test('R-PLAN-2: minor releases are direct, another major version is refused', () => {
+test('R-PLAN-2: allows minor upgrades and rejects major ones', () => {
   expect(path('17.5', '17.10')).toEqual({ kind: 'direct' });
   expect(path('17.5', '18.4')).toMatchObject({ kind: 'refused', code: 'MAJOR_NEEDS_MIGRATION' });
 });
@@ -15,7 +15,7 @@ test.each([
   ['16.12', '16.13'],
   ['15.16', '15.17'],
   ['14.21', '14.22'],
-])('R-PLAN-2: %s, whose standbys fail on what an earlier primary writes, is no target', (bad, fixed) => {
+])('R-PLAN-2: rejects %s, whose standbys fail on WAL from an older primary', (bad, fixed) => {
   expect(knownBad(bad, versionRules)?.source).toContain(`/release/${fixed}/`);
   expect(knownBad(fixed, versionRules)).toBeUndefined();
 });

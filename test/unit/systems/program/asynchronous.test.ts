@@ -26,7 +26,10 @@ const replica = (follows: string, epoch: number, more = {}) => ({
   ...more,
 });
 
-/** Nodes that say what is given here, or nothing; what changes something is noted, and `changes` is run for it. */
+/**
+ * Creates an adapter that reports the given node states, where `undefined` means unreachable. Verbs other
+ * than `describe` and `observe` are logged and then run the `changes` script.
+ */
 function given(
   said: Readonly<Record<string, object | undefined>>,
   { verbs = ['transfer', 'attach'], changes = "echo '{}'", looks = '', answerWithin = '1m' } = {},
@@ -66,8 +69,8 @@ function given(
 const asked = (): string[] =>
   [...new Set(readFileSync(join(directory, 'asked'), 'utf8').split('\n'))].filter(Boolean).sort();
 
-describe('R-OWN-3: what is seen of shards without a shared log', () => {
-  it('each group has its own identity, primary and lag, and the loss of last writes has to be accepted', async () => {
+describe('R-OWN-3: observing asynchronously replicated shards', () => {
+  it("reports each group's primary and lag, and the risk of losing recent writes", async () => {
     const { system, cluster } = given({
       a1: primary(7),
       a2: replica('a1', 7, { lag: 12 }),
@@ -91,19 +94,19 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
     });
   });
 
-  it('a primary of an older epoch is a second one: it needs nobody to acknowledge a write', async () => {
+  it('counts a primary of an older epoch, because it can still acknowledge writes', async () => {
     const { system, cluster } = given({ a1: primary(1), a2: primary(2), a3: replica('a2', 2) });
     expect((await system.observe(cluster, ctx)).groups[0]?.primaries).toEqual(['a2', 'a1']);
   });
 
   it.each([
     [
-      'a node follows the primary of another',
+      "a node replicates from another group's primary",
       { a1: primary(1), b1: replica('a1', 1) },
       /b1 .*group b .*a1 .*group a/,
     ],
     [
-      'two shards are in one',
+      'two shards share a group',
       {
         a1: primary(1),
         a2: replica('a1', 1),
@@ -112,7 +115,7 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
       },
       /a1 and a3/,
     ],
-  ])('the groups of the cluster file are wrong where %s', async (_, said, message) => {
+  ])('reports WRONG_GROUP if %s', async (_, said, message) => {
     const { system, cluster } = given(said);
     expect((await system.observe(cluster, ctx)).obstacles[0]).toMatchObject({
       code: 'WRONG_GROUP',
@@ -120,7 +123,7 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
     });
   });
 
-  it('a stop that is not safe passes where a run accepts the name that the adapter gives it', async () => {
+  it("allows an unsafe stop if the adapter's named risk is acknowledged", async () => {
     const stop = { safe: false, why: 'no copy is left', acceptAs: 'sole-replica-down' };
     const { judge } = given({ a1: primary(1), a2: replica('a1', 1, { stop }) });
     const verdictWith = async (acceptedWindows: string[]) =>
@@ -128,7 +131,7 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
     expect([await verdictWith([]), await verdictWith(['sole-replica-down'])]).toEqual(['hold', 'pass']);
   });
 
-  it('a session that talks is found when the plan is made', async () => {
+  it('detects a session with stray output during planning', async () => {
     const changes = `[ $1 != session ] || { read -r line; echo DEBUG; }; echo '{"entries":[]}'`;
     const { system, cluster } = given({ a1: primary(1) }, { verbs: ['session'], changes });
     expect(await system.rehearse?.(cluster, { nodes: ['a1'], versions: [] }, ctx)).toMatchObject([
@@ -136,7 +139,7 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
     ]);
   });
 
-  it('an answer with neither a position nor inSync is none', async () => {
+  it('rejects a response with neither a position nor inSync', async () => {
     const { judge } = given({ a1: { role: 'primary', epoch: 1 } });
     expect(await judge({ gate: 'node-healthy', node: 'a1' })).toMatchObject({
       verdict: 'unknown',
@@ -144,7 +147,7 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
     });
   });
 
-  it('a gate that passes says which answer came near its limit', async () => {
+  it('mentions a response that nearly timed out in a passing gate', async () => {
     const { judge } = given({ a1: primary(1) }, { looks: 'sleep 2.1;', answerWithin: '4s' });
     expect(await judge({ gate: 'cluster-healthy', group: 'a', except: [] })).toMatchObject({
       verdict: 'pass',
@@ -153,40 +156,40 @@ describe('R-OWN-3: what is seen of shards without a shared log', () => {
   });
 });
 
-describe('R-OWN-1: who is attached', () => {
+describe('R-OWN-1: attaching nodes to the primary', () => {
   it.each<[string, Record<string, object | undefined>, string[], string[]]>([
     [
-      'a replica of the former primary',
+      'attaches a replica of the old primary',
       { a1: replica('a2', 2), a2: primary(2), a3: replica('a1', 1) },
       [],
       ['a3 a2'],
     ],
     [
-      'a node that was started, and leads itself',
+      'attaches a node that restarted as a primary',
       { a1: primary(2), a2: primary(2), a3: undefined },
       ['a2'],
       ['a2 a1'],
     ],
     [
-      'no second primary that has run all along',
+      'does not attach a second primary that was not restarted',
       { a1: primary(1), a2: primary(2), a3: replica('a1', 1) },
       [],
       [],
     ],
     [
-      'none that has seen a later epoch',
+      'does not attach a primary with a later epoch',
       { a1: primary(1), a2: primary(2), a3: replica('a1', 1) },
       ['a2'],
       [],
     ],
     [
-      'nobody to a started node while the primary is silent',
+      'attaches nothing to a restarted node while the primary is unreachable',
       { a1: undefined, a2: primary(2), a3: replica('a1', 2) },
       ['a2'],
       [],
     ],
     [
-      'the rest to a started node that was elected',
+      'attaches the others to a restarted node that was elected',
       { a1: replica('a2', 3), a2: primary(3), a3: replica('a1', 2) },
       ['a2'],
       ['a3 a2'],
@@ -198,7 +201,7 @@ describe('R-OWN-1: who is attached', () => {
   });
 });
 
-describe('R-OWN-1: a move of the primary where nobody votes', () => {
+describe('R-OWN-1: a switchover without consensus', () => {
   const move = ({ system, cluster }: ReturnType<typeof given>, timeoutMs = 0) =>
     system.switchover?.kind === 'transfer'
       ? system.switchover.transfer(
@@ -209,27 +212,27 @@ describe('R-OWN-1: a move of the primary where nobody votes', () => {
         )
       : undefined;
 
-  it('keeps to the first heir in sync, because the adapter of a dead worker may be promoting that one', async () => {
+  it("keeps the first in-sync candidate, which a crashed worker's adapter may be promoting", async () => {
     const nodes = given({ a1: primary(1), a2: replica('a1', 1, { lag: 5 }), a3: replica('a1', 1) });
     await expect(move(nodes)).rejects.toMatchObject({ code: 'PROMOTION_UNVERIFIED' });
     expect(asked()).toEqual([]);
   });
 
-  it('is asked for again where it was cut off with no primary', async () => {
+  it('is repeated if an interruption left no primary', async () => {
     const changes = `sed -i 's/"replica"/"primary"/; s/"epoch":1/"epoch":2/' a3; echo '{}'`;
     const nodes = given({ a1: replica('a3', 1), a2: replica('a1', 1), a3: replica('a1', 1) }, { changes });
     expect(await move(nodes, 60_000)).toMatchObject({ node: 'a3', epoch: 2 });
     expect(asked()).toEqual(['transfer a a1 a3']);
   });
 
-  it('is not where a node is silent, which may lead', async () => {
+  it('is not repeated while an unreachable node might be the primary', async () => {
     await expect(move(given({ a1: replica('a3', 1), a2: undefined, a3: replica('a1', 1) }))).rejects.toThrow(
       'a2',
     );
     expect(asked()).toEqual([]);
   });
 
-  it("fails with the adapter's own error, not with that of a last call that had no time", async () => {
+  it("reports the adapter's error instead of the last call's timeout", async () => {
     const changes =
       'if [ "$ROLLGATE_WITHIN_MS" -gt 2000 ]; then echo NOPERM failover >&2; exit 1; fi; sleep 9';
     const nodes = given({ a1: primary(1), a2: replica('a1', 1), a3: replica('a1', 1) }, { changes });
@@ -237,10 +240,10 @@ describe('R-OWN-1: a move of the primary where nobody votes', () => {
   });
 });
 
-describe('R-OWN-3: a node that leads further groups', () => {
+describe('R-OWN-3: a node that leads additional groups', () => {
   const verbs = ['drain', 'rejoin'];
 
-  it('hands them over, and holds the gate of its drain until then', async () => {
+  it('blocks the drain gate until it has transferred their leadership', async () => {
     const changes = `[ $1 = rejoin ] || sed -i 's/"leads":3/"leads":0/' a1; echo '{}'`;
     const { system, cluster, judge } = given({ a1: primary(1, { leads: 3 }) }, { verbs, changes });
     const gate = { gate: 'in-flight-finished', node: 'a1', since: '' } as const;
@@ -254,7 +257,7 @@ describe('R-OWN-3: a node that leads further groups', () => {
     expect(asked()).toEqual(['drain a a1', 'rejoin a a1']);
   });
 
-  it('is not stopped on the word of an adapter that has moved nothing', async () => {
+  it('is not stopped if the adapter reports success but transferred nothing', async () => {
     const { system, cluster } = given({ a1: primary(1, { leads: 3 }) }, { verbs });
     await expect(system.leadership?.handOver(cluster, 'a1', 0, ctx)).rejects.toMatchObject({
       code: 'GATE_HELD',
@@ -265,7 +268,7 @@ describe('R-OWN-3: a node that leads further groups', () => {
   it.each([
     [{ leads: 0 }, [], 'leaders-stay'],
     [{}, verbs, undefined],
-  ])('that says %j with the verbs %j is against a run', async (more, offered, acceptAs) => {
+  ])('is a blocker if it reports %j with the verbs %j', async (more, offered, acceptAs) => {
     const { system, cluster } = given({ a1: primary(1, more) }, { verbs: offered });
     const found = (await system.observe(cluster, ctx)).obstacles.filter((o) => o.code === 'LEADERS_STAY');
     expect(found.map((o) => o.acceptAs)).toEqual([acceptAs]);

@@ -8,7 +8,7 @@ const described = JSON.stringify({
   verbs: ['observe', 'write', 'read'],
 });
 
-it('an adapter is asked again where the first who asked it has given up', async () => {
+it('repeats describe for a concurrent caller if the first caller cancels', async () => {
   const cluster = ClusterSpec.parse({
     name: 'own',
     system: 'program',

@@ -13,7 +13,7 @@ beforeAll(async () => {
 afterAll(() => rm(directory, { recursive: true }));
 afterEach(() => vi.useRealTimers());
 
-/** A shell that starts something and notes its number; then `rest`. */
+/** Runs an adapter that starts a background child and then runs `rest`. Asserts that the child is killed. */
 async function start(rest: string, timeoutMs: number) {
   const file = join(directory, `${timeoutMs}`);
   const args = ['-c', `sleep 300 >/dev/null & echo $! >"$1"; ${rest}`, 'adapter', file];
@@ -34,8 +34,8 @@ async function start(rest: string, timeoutMs: number) {
   return said;
 }
 
-it('R-TRUTH-3, R-OWN-1: an adapter that changes something ends in time, also when its worker is frozen', async () => {
-  // A process that is frozen has no timers.
+it('R-TRUTH-3, R-OWN-1: kills a mutating adapter at its deadline even if the worker is frozen', async () => {
+  // Timers do not fire in a frozen process.
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   expect(await start('wait', 100)).toEqual({
     kind: 'failed',
@@ -43,18 +43,18 @@ it('R-TRUTH-3, R-OWN-1: an adapter that changes something ends in time, also whe
   });
 });
 
-it('what it leaves behind ends with it', async () => {
+it("kills an adapter's background processes when it exits", async () => {
   expect(await start('echo done', 60_000)).toEqual({ kind: 'answered', output: 'done\n' });
 });
 
-it('R-TRUTH-1: the answer of a program is not lost where the worker stands still around its end', async () => {
+it("R-TRUTH-1: keeps an adapter's output if the worker stalls as the adapter exits", async () => {
   const standStill = (ms: number): void =>
     void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
   const go = join(directory, 'go');
   const args = ['-c', 'until [ -e "$1" ]; do sleep 0.01; done; echo done', 'adapter', go];
   const call = { program: 'sh', args, input: '', env: {}, timeoutMs: 60_000, maxOutputBytes: 100 };
   const said = runProgram(call, new AbortController().signal);
-  // The end of another child is learned with that of the program, whose output came too late for this turn of the loop.
+  // Node.js reaps the adapter along with this child, one event loop iteration before it reads the output.
   spawn('echo').stdout.once('data', () => {
     writeFileSync(go, '');
     standStill(500);

@@ -6,7 +6,7 @@ import { createProgramSystem } from '../../../../systems/program/system.js';
 const clients: ProbeClient[] = [];
 afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
 
-/** A client of an adapter whose session does `each` for each line. A read says the process and how many lines it has had. */
+/** Creates a probe client whose session runs `each` per write. A read returns its PID and request count. */
 function clientOf(each: string): ProbeClient {
   const script = `[ "$1" = describe ] && exec echo '{"protocol":1,"system":"own","verbs":["observe","write","read","session"]}'
     [ "$1" = session ] || exit 9
@@ -32,11 +32,11 @@ function clientOf(each: string): ProbeClient {
   return client;
 }
 
-const patience = 60_000;
-const write = (client: ProbeClient, seq = 1, ms = patience) =>
+const timeoutMs = 60_000;
+const write = (client: ProbeClient, seq = 1, ms = timeoutMs) =>
   client.write({ runId: 'r', writer: 0, seq }, ms);
 const sessionOf = async (client: ProbeClient) => {
-  const { writer: pid = 0, seq: lines } = (await client.read(patience, 0)) ?? {};
+  const { writer: pid = 0, seq: lines } = (await client.read(timeoutMs, 0)) ?? {};
   return { pid, lines };
 };
 const lives = (pid: number): boolean => {
@@ -47,36 +47,36 @@ const lives = (pid: number): boolean => {
   }
 };
 
-describe('R-OWN-1: a session of an adapter', () => {
-  it('is one process for all writes and reads of a client, and ends with it', async () => {
+describe('R-OWN-1: an adapter session', () => {
+  it('uses one process per client and exits when the client closes', async () => {
     const client = clientOf('ack');
     for (let seq = 1; seq <= 5; seq++) expect(await write(client, seq)).toEqual({ kind: 'acknowledged' });
     const { pid, lines } = await sessionOf(client);
     expect(lines).toBe(6);
     await client.close();
-    await expect.poll(() => lives(pid), { timeout: patience }).toBe(false);
+    await expect.poll(() => lives(pid), { timeout: timeoutMs }).toBe(false);
   });
 
   it.each([
     ['refused', `echo '{"refused":"a replica"}'`, 'a replica'],
     ['unknown', `echo '{"unknown":"cut off"}'`, 'cut off'],
-  ])('goes on after a write that is %s', async (kind, each, reason) => {
+  ])('continues after a write that is %s', async (kind, each, reason) => {
     const client = clientOf(each);
     expect(await write(client)).toEqual({ kind, reason: expect.stringContaining(reason) as string });
     expect((await sessionOf(client)).lines).toBe(2);
   });
 
   it.each([
-    ['dies', 'echo broken >&2; exit 3', 'exit code 3; stderr: broken', patience],
+    ['dies', 'echo broken >&2; exit 3', 'exit code 3; stderr: broken', timeoutMs],
     [
       'answers twice',
       `printf '{"acknowledged":true}\\n{"acknowledged":true}\\n'`,
       'more than one line',
-      patience,
+      timeoutMs,
     ],
-    ['talks before it answers', 'echo connecting; sleep 5; ack', '"connecting"', patience],
+    ['prints stray output', 'echo connecting; sleep 5; ack', '"connecting"', timeoutMs],
     ['answers too late', 'sleep 5; ack', 'did not respond', 200],
-  ])('that %s acknowledges nothing, and a new one answers the next question', async (_, each, reason, ms) => {
+  ])('that %s leaves the write unknown and is replaced', async (_, each, reason, ms) => {
     const client = clientOf(each);
     const first = await sessionOf(client);
     expect(await write(client, 1, ms)).toEqual({

@@ -3,8 +3,8 @@ import { ClusterSpec } from '../../../../../core/index.js';
 import type { Look } from '../../../../../systems/postgres/major/obstacles/look.js';
 import { oldSourceQuestions } from '../../../../../systems/postgres/major/obstacles/old-source.js';
 
-/** A server that finds nothing, whatever it is asked. */
-const look = (versionNumber: number, tls?: object): Look => ({
+/** Creates a fake server that returns no rows for any query. */
+const server = (versionNumber: number, tls?: object): Look => ({
   side: 'source',
   node: 'n',
   version: '',
@@ -25,7 +25,9 @@ it.each([
   [150_018, { rejectUnauthorized: false }, []],
   [150_018, undefined, []],
   [160_014, {}, []],
-])('R-MIG-4: a source of %i and a destination with tls %j: %j', async (version, tls, codes) => {
-  const found = await Promise.all(oldSourceQuestions(look(version), look(180_004, tls)).map((q) => q.run()));
+])('R-MIG-4: source version %i with target TLS settings %j reports %j', async (version, tls, codes) => {
+  const found = await Promise.all(
+    oldSourceQuestions(server(version), server(180_004, tls)).map((q) => q.run()),
+  );
   expect(found.flat().map((o) => o.code)).toEqual(codes);
 });

@@ -3,8 +3,8 @@ import { schemaStatements, withoutColumnVersion } from '../../../../../systems/p
 
 const sqlOf = (dump: string): string[] => schemaStatements(dump).map((s) => s.sql);
 
-describe('R-MIG-4: a schema dump is split where its statements end', () => {
-  test('commands of psql, comments and empty statements are none', () => {
+describe('R-MIG-4: splitting a schema dump into statements', () => {
+  test('skips psql meta-commands, comments and empty statements', () => {
     const dump = String.raw`--
 -- PostgreSQL database dump
 --
@@ -40,11 +40,11 @@ SET statement_timeout = 0;
     ['words beyond ASCII', "CREATE TABLE größe (e int DEFAULT 1, ä text DEFAULT 'ö;')"],
     ['a line that begins with a backslash in a literal', "COMMENT ON TABLE a IS 'x\n\\restrict;\n'"],
     ['a comment in between', 'CREATE TABLE a ( -- one;\n id int /* two; */ )'],
-  ])('%s does not end one', (_, sql) => {
+  ])('does not split inside %s', (_, sql) => {
     expect(sqlOf(`${sql};\nSELECT 1;`)).toEqual([sql, 'SELECT 1']);
   });
 
-  test('each has the entry that it belongs to, and what sets the session up is told apart', () => {
+  test("records each statement's dump entry and marks session settings", () => {
     const dump = `SET row_security = off;
 SELECT pg_catalog.set_config('search_path', '', false);
 --
@@ -78,12 +78,12 @@ CREATE EVENT TRIGGER e ON ddl_command_start EXECUTE FUNCTION public.f();
     ['identifier', 'SELECT "x;'],
     ['comment', '/* x; /* */'],
     ['body', 'CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT 1;'],
-  ])('a dump that ends inside of a %s is refused', (_, dump) => {
+  ])('rejects a dump with an unterminated %s', (_, dump) => {
     expect(() => schemaStatements(dump)).toThrow(SyntaxError);
   });
 });
 
-test('R-MIG-4: the version that a server keeps of a column is not carried, its other options are', () => {
+test('R-MIG-4: strips pg_attver but keeps other column options', () => {
   const alter = 'ALTER TABLE ONLY "public"."t" ALTER COLUMN "id" SET';
   const others = [`${alter} DEFAULT (1 + 1)`, `COMMENT ON TABLE t IS '${alter} (pg_attver=1)'`];
   const dump = [

@@ -12,8 +12,8 @@ afterEach(() => api?.close());
 const client = createPatroniClient({ resolve: (ref) => Promise.resolve(ref), redact: (text) => text });
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' };
 
-/** What stands against a switchover of this cluster, whose API asks for `user:secret`. */
-async function found(options: {
+/** Returns the switchover blockers for a cluster whose REST API requires basic authentication. */
+async function blockers(options: {
   readonly settings?: object;
   readonly says?: readonly [number, string];
   readonly tool?: { readonly code?: number; readonly stdout?: string; readonly stderr?: string };
@@ -37,9 +37,9 @@ async function found(options: {
 }
 const login = (user: string) => ({ login: { user, password: 'env:SECRET' } });
 
-describe('R-PLAN-2: what a switchover asks of Patroni is tried at the plan', () => {
-  it('by a change of nothing, on each node', async () => {
-    expect(await found({ settings: login('user') })).toEqual([]);
+describe('R-PLAN-2: the preflight check of Patroni access', () => {
+  it('sends a no-op change to each node', async () => {
+    expect(await blockers({ settings: login('user') })).toEqual([]);
     expect(api?.changes).toEqual(Array(3).fill('PATCH /config {"rollgateWakes":null}'));
   });
 
@@ -48,26 +48,26 @@ describe('R-PLAN-2: what a switchover asks of Patroni is tried at the plan', () 
     ['another login', { settings: login('other') }, 'Correct settings.patroni.login'],
     ['an allowlist', { says: [403, 'Access is denied'] }, 'restapi.allowlist'],
     ['a client certificate', { says: [403, 'client certificate required'] }, 'settings.patroni.tls.cert'],
-  ] as const)('%s: says what to write where', async (_why, options, remedy) => {
-    const obstacles = await found(options);
+  ] as const)('%s: names the setting to fix', async (_why, options, remedy) => {
+    const obstacles = await blockers(options);
     expect(obstacles.map((o) => [o.code, o.node])).toEqual(
       ['p1', 'p2', 'p3'].map((p) => ['SYSTEM_REFUSED', p]),
     );
     expect(obstacles[0]?.remedy).toContain(remedy);
   });
 
-  it('patronictl on each machine, but where Patroni moves the primary', async () => {
+  it('tests patronictl on each host unless Patroni performs the switchover', async () => {
     const broken = { tool: { code: 1, stderr: 'no Patroni of /data runs here' } };
-    expect((await found({ ...broken, settings: login('user') }))[0]?.message).toContain(
+    expect((await blockers({ ...broken, settings: login('user') }))[0]?.message).toContain(
       'no Patroni of /data',
     );
     api?.close();
-    expect(await found({ ...broken, settings: { ...login('user'), switchover: 'patroni' } })).toEqual([]);
+    expect(await blockers({ ...broken, settings: { ...login('user'), switchover: 'patroni' } })).toEqual([]);
   });
 
-  it('a callback that a stop by us leaves out is accepted by name', async () => {
+  it("requires acknowledging a callback that rollgate's stop would skip", async () => {
     const tool = { stdout: '    on_stop: /etc/patroni/address.sh\n' };
-    const late = await found({ tool, settings: login('user') });
+    const late = await blockers({ tool, settings: login('user') });
     expect(late).toMatchObject([{ code: 'CALLBACK_LATE', acceptAs: 'callback-late' }]);
     expect(late[0]?.message).toMatch(/on_stop: \/etc\/patroni\/address\.sh.* p1, p2, p3/);
   });
@@ -78,16 +78,16 @@ describe('R-PLAN-2: what a switchover asks of Patroni is tried at the plan', () 
     ['on_start: /up\non_stop: /down\non_restart: /up', ['CALLBACK_LATE']],
     ['on_start: /cb -x\non_stop: /cb -x\non_restart: /cb -x', ['CALLBACK_LATE']],
   ])('only a callback that rollgate cannot run must be acknowledged: %j', async (stdout, codes) => {
-    expect((await found({ tool: { stdout }, settings: login('user') })).map((o) => o.code)).toEqual(codes);
+    expect((await blockers({ tool: { stdout }, settings: login('user') })).map((o) => o.code)).toEqual(codes);
   });
 
-  it('R-SAFE-2: nothing is asked in maintenance mode, where that can cost a node the lock', async () => {
-    expect(await found({ state: { cluster: { pause: true } } })).toEqual([]);
+  it('R-SAFE-2: sends no change in maintenance mode, where it could cost the leader lock', async () => {
+    expect(await blockers({ state: { cluster: { pause: true } } })).toEqual([]);
     expect(api?.changes).toEqual([]);
   });
 });
 
-it('a Patroni whose store has no settings yet is asked again, and not taken for another program', async () => {
+it('treats a DCS without configuration as a temporary failure, not a format error', async () => {
   api = await restApi({ get: (node) => (node === 'p1' ? 502 : 404) });
   const { cluster } = api;
   const settingsOf = (node: string) => client.get(cluster, node, '/config', SharedSettings);

@@ -1,7 +1,11 @@
 import type { PatroniFacts } from '../../../../../systems/postgres/patroni/facts.js';
 import { ClusterStatus, NodeStatus, SharedSettings } from '../../../../../systems/postgres/patroni/status.js';
 
-/** As Patroni 4.1.5 gave them, of three nodes of which p3 confirms the commits of p1. */
+/*
+ * REST API responses recorded from Patroni 4.1.5. p1 is the leader, p2 is an asynchronous replica, and p3 is
+ * the synchronous standby.
+ */
+
 const leader = {
   state: 'running',
   postmaster_start_time: '2026-12-22 03:20:48.047862+00:00',
@@ -50,7 +54,7 @@ const replica = {
   patroni: { version: '4.1.5', scope: 'demo', name: 'p2' },
 };
 
-const following = (name: string, port: number, role: string) => ({
+const streamingMember = (name: string, port: number, role: string) => ({
   name,
   role,
   state: 'streaming',
@@ -76,8 +80,8 @@ const members = [
     port: 5601,
     timeline: 1,
   },
-  following('p2', 5602, 'replica'),
-  following('p3', 5603, 'sync_standby'),
+  streamingMember('p2', 5602, 'replica'),
+  streamingMember('p3', 5603, 'sync_standby'),
 ];
 
 const settings = {
@@ -88,7 +92,10 @@ const settings = {
   postgresql: { use_pg_rewind: true, use_slots: true, parameters: { max_connections: 30 } },
 };
 
-/** The cluster with parts of these answers changed. */
+/**
+ * Returns the recorded state with overrides. `p2` changes that node's status, or replaces it with an error
+ * message. `member` changes its entry in the member list.
+ */
 export function answersOf(change: {
   readonly p2?: object | string;
   readonly member?: object;

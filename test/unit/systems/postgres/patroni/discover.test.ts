@@ -3,9 +3,9 @@ import { discoverPatroni } from '../../../../../systems/postgres/patroni/discove
 import { restApi } from './rest-api.js';
 
 it.each([
-  ['wants a login for changes', 401, { user: 'patroni', password: 'env:PATRONI_RESTAPI_PASSWORD' }],
-  ['lets everybody change something', 400, undefined],
-])('R-SPEC-1: the file of a cluster whose Patroni %s says so', async (_, status, login) => {
+  ['requires a login for changes', 401, { user: 'patroni', password: 'env:PATRONI_RESTAPI_PASSWORD' }],
+  ['allows unauthenticated changes', 400, undefined],
+])('R-SPEC-1: discovers that Patroni %s', async (_, status, login) => {
   const patroni = { scope: 'orders', version: '4.1.4', name: 'p1' };
   const member = { state: 'running', role: 'replica', patroni };
   const api = await restApi({
@@ -17,7 +17,7 @@ it.each([
     const at = new URL(`http://${api.addresses['p1'] ?? ''}`);
     const { settings } = await discoverPatroni(at, {}, secrets);
     expect((settings['patroni'] as { login?: unknown }).login).toEqual(login);
-    // Patroni refuses a change without content, whoever asks for it.
+    // Patroni rejects an empty change from any caller, so this request is harmless.
     expect(api.changes).toEqual(['PATCH /config {}']);
   } finally {
     api.close();

@@ -18,7 +18,8 @@ const at = (path: string): string => join(desk.directory, path);
 beforeEach(() => {
   desk = createDesk();
   desk.stand('patroni', 'echo begun; read -r end');
-  // What it says is in files of the same name; of `list` a line each time, and then the last one again.
+  // The fake responds from files named after its subcommands. `list` consumes one line per call and then
+  // repeats the last line.
   desk.stand(
     'patronictl',
     `cd "$desk"; shift 2
@@ -51,28 +52,25 @@ const begin = async (
   running.stdin?.write(argv0 === undefined ? '' : 'begun');
   if (running.stdout) await once(running.stdout, 'data');
 };
-/** Of the data in this directory. */
+/** Starts a fake Patroni that manages `dataDir`. */
 const beginPatroni = (dataDir: string): Promise<void> =>
   begin(at('bin/patroni'), [desk.write('config.yml', `postgresql:\n  data_dir: ${dataDir}\n`)]);
 const run = async (script: string, args: readonly string[]): Promise<number> =>
   (await createScripts()(desk.machine).asLogin()(script, args, ctx)).code;
-const done = async (): Promise<string[]> => {
+const runWatchdog = async (): Promise<string[]> => {
   const { script, args } = endMaintenanceErrand('orders', 'p1', at('data'));
   await run(script, args);
   return desk.calls('patronictl').map((call) => call.split(' ').slice(2).join(' '));
 };
 
-onLinux(
-  'R-SAGA-1: the maintenance mode is ended by the Patroni of the same data, not by a neighbour of a similar name',
-  async () => {
-    desk.write('woken', '');
-    await beginPatroni(`'${at('orders-archive')}/' # theirs`);
-    expect(await run(tryTool, [at('orders-archive'), 'orders', 'p1'])).toBe(0);
-    expect(await run(tryTool, [at('orders'), 'orders', 'p1'])).toBe(1);
-  },
-);
+onLinux('R-SAGA-1: identifies Patroni by its exact data directory', async () => {
+  desk.write('woken', '');
+  await beginPatroni(`'${at('orders-archive')}/' # theirs`);
+  expect(await run(tryTool, [at('orders-archive'), 'orders', 'p1'])).toBe(0);
+  expect(await run(tryTool, [at('orders'), 'orders', 'p1'])).toBe(1);
+});
 
-onLinux('R-MIG-6: use_pg_rewind is found in the file of a Patroni, where it counts', async () => {
+onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async () => {
   const script = program(import.meta.url, '../../../../../systems/postgres/patroni/own-rewind.sh');
   const file = (more: string): string =>
     desk.write(
@@ -87,19 +85,19 @@ onLinux('R-MIG-6: use_pg_rewind is found in the file of a Patroni, where it coun
   expect(await found()).toBe(`${path}\n`);
 });
 
-onLinux('R-PLAN-2: a REST API that refuses patronictl shows before anything changes', async () => {
+onLinux('R-PLAN-2: detects a REST API that rejects patronictl', async () => {
   await beginPatroni(at('data'));
   desk.stand('patronictl', 'echo "p1: failed to get version: certificate verify failed"');
   expect(await run(tryTool, [at('data'), 'orders', 'p1'])).toBe(1);
 });
 
-onLinux('R-SAFE-2: what a client calls itself in the title of its process is not run', async () => {
+onLinux('R-SAFE-2: does not execute a path injected into a process title', async () => {
   const config = desk.write('config.yml', `postgresql:\n  data_dir: ${at('orders')}\n`);
   await begin('cat', [], { argv0: `postgres: x\n${at('bin/patroni')}\n${config}` });
   expect(await run(tryTool, [at('orders')])).toBe(1);
 });
 
-onLinux('R-SAGA-1: patronictl has the settings that the unit of Patroni gives it', async () => {
+onLinux("R-SAGA-1: patronictl inherits Patroni's environment", async () => {
   const password = String.raw`it's $HOME\n=`;
   const env = { PATRONI_POSTGRESQL_DATA_DIR: at('data'), PATRONI_RESTAPI_PASSWORD: password };
   await begin(at('bin/patroni'), [desk.write('config.yml', 'scope: orders\n')], { env });
@@ -108,30 +106,24 @@ onLinux('R-SAGA-1: patronictl has the settings that the unit of Patroni gives it
   expect(desk.read('password')).toBe(`${password}\n`);
 });
 
-onLinux(
-  'R-SAGA-1: a Patroni that hung begins the maintenance mode when it wakes: its machine ends it',
-  async () => {
-    await beginPatroni(at('data'));
-    expect(await done()).toEqual(
-      expect.arrayContaining(['resume', 'edit-config --quiet --force -s pause=null -s rollgate=null']),
-    );
-  },
-);
+onLinux('R-SAGA-1: ends a maintenance mode that a stalled Patroni enabled late', async () => {
+  await beginPatroni(at('data'));
+  expect(await runWatchdog()).toEqual(
+    expect.arrayContaining(['resume', 'edit-config --quiet --force -s pause=null -s rollgate=null']),
+  );
+});
 
 const stoppedByUs = '{"by":"rollgate","was":"primary"}\n';
-onLinux(
-  'R-TRUTH-2: a primary that we have stopped goes on first, once it is known that nobody leads',
-  async () => {
-    await beginPatroni(at('data'));
-    desk.write('show-config', 'rollgate:\n');
-    desk.write('data/standby.signal', stoppedByUs);
-    desk.write('list', 'silence\n"Role": "Replica"\n"Role": "Leader"\n');
-    expect(await done()).toContain('restart --force orders p1');
-    expect(existsSync(at('data/standby.signal'))).toBe(false);
-  },
-);
+onLinux('R-TRUTH-2: restarts a fenced primary after confirming there is no leader', async () => {
+  await beginPatroni(at('data'));
+  desk.write('show-config', 'rollgate:\n');
+  desk.write('data/standby.signal', stoppedByUs);
+  desk.write('list', 'silence\n"Role": "Replica"\n"Role": "Leader"\n');
+  expect(await runWatchdog()).toContain('restart --force orders p1');
+  expect(existsSync(at('data/standby.signal'))).toBe(false);
+});
 
-onLinux('R-TRUTH-2: the leader of another group of Citus is none of ours', async () => {
+onLinux('R-TRUTH-2: ignores the leader of another Citus group', async () => {
   await beginPatroni(at('data'));
   desk.write('show-config', 'rollgate:\n');
   desk.write('data/standby.signal', stoppedByUs);
@@ -150,14 +142,14 @@ onLinux('R-TRUTH-2: the leader of another group of Citus is none of ours', async
       .replaceAll(',"', ', "')
       .replaceAll('},{', '}, {');
   desk.write('list', `${list('Replica')}\n${list('Leader')}\n`);
-  expect(await done()).toContain('restart --force orders p1');
+  expect(await runWatchdog()).toContain('restart --force orders p1');
 });
 
-onLinux('R-TRUTH-2: where another one leads it stays a replica, whatever the next answer is', async () => {
+onLinux('R-TRUTH-2: keeps a node fenced once another leader has been seen', async () => {
   await beginPatroni(at('data'));
   desk.write('show-config', 'rollgate:\n');
   desk.write('data/standby.signal', stoppedByUs);
   desk.write('list', '"Role": "Leader"\nsilence\n"Role": "Leader"\n');
-  expect(await done()).not.toContain('restart --force orders p1');
+  expect(await runWatchdog()).not.toContain('restart --force orders p1');
   expect(desk.read('data/standby.signal')).toBe(stoppedByUs);
 });

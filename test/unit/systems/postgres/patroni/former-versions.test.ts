@@ -9,7 +9,7 @@ afterEach(() => api?.close());
 
 const client = createPatroniClient({ resolve: (ref) => Promise.resolve(ref), redact: (text) => text });
 
-/** As Patroni 3.0.2 gives it, of three nodes of which p2 confirms the commits of p1. */
+/** Returns a node status in the format of Patroni 3.0.2. p1 is the leader and p2 its synchronous standby. */
 const status = (node: string) => ({
   state: 'running',
   postmaster_start_time: '2026-12-24 04:20:29.272973+00:00',
@@ -66,11 +66,11 @@ const factsWhere = async (members: (addresses: Readonly<Record<string, string>>)
   return readPatroni(client, api.cluster);
 };
 
-it('R-PLAN-2: Patroni before 3.2 does not say its name, and is known by where its REST API is', async () => {
+it('R-PLAN-2: identifies Patroni before 3.2, which reports no name, by its API address', async () => {
   const facts = await factsWhere(cluster);
   expect(patroniObstacles(facts)).toEqual([]);
   const { shared } = facts;
-  // Nor does it say before 3.0.4 that a replica streams, but to its leader it shows.
+  // Before 3.0.4, the streaming state is available only from the leader's status.
   expect(typeof shared === 'string' ? shared : shared.cluster.members.map((m) => m.state)).toEqual([
     'running',
     'streaming',
@@ -78,7 +78,7 @@ it('R-PLAN-2: Patroni before 3.2 does not say its name, and is known by where it
   ]);
 });
 
-it('R-PLAN-2: one that is found under another name, or under none, is refused', async () => {
+it('R-PLAN-2: rejects a node whose API address maps to another name or to none', async () => {
   const swapped = await factsWhere(({ p1 = '', p2 = '', p3 = '' }) => cluster({ p1, p2: p3, p3: p2 }));
   expect(patroniObstacles(swapped).map((o) => [o.code, o.node])).toEqual([
     ['PATRONI_NAME', 'p2'],

@@ -14,7 +14,10 @@ const ctx: EffectContext = {
   runId: 'test',
 };
 
-/** p1 is the primary on a timeline, p2 has received so much; Patroni does what it is asked, and answers something. */
+/**
+ * Fakes Patroni with primary p1 on `timeline` and p2 at LSN `received`. The switchover takes effect unless
+ * `answer` is `refused`.
+ */
 function patroni({
   timeline = 1,
   received = '0/3000060',
@@ -58,7 +61,7 @@ function patroni({
 }
 
 test.each(['ok', 'unknown'] as const)(
-  'R-ROLL-7: Patroni is asked once, with the leader by name, and the servers say what it did; its answer: %s',
+  'R-ROLL-7: requests one switchover and verifies it on the servers (response: %s)',
   async (answer) => {
     const { asked, move } = patroni({ answer });
     await move();
@@ -69,14 +72,14 @@ test.each(['ok', 'unknown'] as const)(
 test.each([
   ['the candidate lacks writes', 'CANDIDATE_BEHIND', { received: '0/3000000' }],
   ['the primary has come back on a later timeline', 'PRIMARY_MOVED', { timeline: 3 }],
-  ['it hangs, and would do it later', 'SYSTEM_UNREACHABLE', { hangs: true }],
-] as const)('R-ROLL-7: it is not asked where %s', async (_when, code, state) => {
+  ['Patroni hangs and could act on it later', 'SYSTEM_UNREACHABLE', { hangs: true }],
+] as const)('R-ROLL-7: sends no request if %s', async (_when, code, state) => {
   const { asked, move } = patroni(state);
   await expect(move()).rejects.toMatchObject({ code });
   expect(asked).toEqual([]);
 });
 
-test('R-ROLL-7: a refusal is told', async () => {
+test('R-ROLL-7: reports a rejected request', async () => {
   await expect(patroni({ answer: 'refused' }).move()).rejects.toMatchObject({
     code: 'PROMOTION_UNVERIFIED',
     message: expect.stringContaining('503 refused') as string,

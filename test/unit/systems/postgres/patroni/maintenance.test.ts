@@ -26,7 +26,7 @@ const client: PatroniClient = {
   send: () => Promise.resolve(),
 };
 
-/** p1 was the primary. `ends`: its machine is starting it again; `gone`: the machine of p3 does not answer. */
+/** With `ends`, the watchdog is restarting the old primary p1. With `gone`, p3's host is unreachable. */
 function maintenanceWhere(state: { readonly ends: boolean; readonly gone?: boolean }) {
   const host = fakeHost(({ node }) => ({
     watchdog: {
@@ -42,7 +42,7 @@ function maintenanceWhere(state: { readonly ends: boolean; readonly gone?: boole
 afterEach(() => void vi.restoreAllMocks());
 
 test.each([false, true])(
-  'R-ROLL-7: whoever comes while a machine starts the old primary hears so each time; another one gone: %s',
+  'R-ROLL-7: every check detects a watchdog restarting the old primary (another host down: %s)',
   async (gone) => {
     const maintenance = maintenanceWhere({ ends: true, gone });
     await maintenance.renew(cluster, ctx);
@@ -52,7 +52,7 @@ test.each([false, true])(
   },
 );
 
-test('R-ROLL-7: a process that was frozen is not sure of the machines any more', async () => {
+test('R-ROLL-7: a stalled worker no longer assumes that the watchdogs are armed', async () => {
   const maintenance = maintenanceWhere({ ends: false });
   await maintenance.renew(cluster, ctx);
   expect(maintenance.isRecentlyArmed(cluster, 'p1')).toBe(true);
@@ -61,7 +61,7 @@ test('R-ROLL-7: a process that was frozen is not sure of the machines any more',
   expect(maintenance.isRecentlyArmed(cluster, 'p1')).toBe(false);
 });
 
-test('R-ROLL-7: it asks nobody to take over then', async () => {
+test('R-ROLL-7: requests no promotion while the watchdog restarts the old primary', async () => {
   const asked: string[] = [];
   const deps = {
     client: {
@@ -85,36 +85,33 @@ test('R-ROLL-7: it asks nobody to take over then', async () => {
 test.each([
   [2, ['running', 'running', 'stopped', 'woken']],
   [Infinity, ['running']],
-])(
-  'the Patroni of a fenced primary is not woken while its server has a process: for %d looks',
-  async (runs, last) => {
-    const seen: string[] = [];
-    const status = () => {
-      const kind = seen.length < runs ? 'running' : 'stopped';
-      seen.push(kind);
-      return Promise.resolve({ kind });
-    };
-    const deps = {
-      host: () => ({ lifecycle: { status } }),
-      launch: () => ({}),
-      maintenance: { wake: () => seen.push('woken') },
-    };
-    expect(await wakeWhenEnded(deps as never, cluster, 'p1', ctx)).toBe(last.includes('woken'));
-    expect(seen.slice(-last.length)).toEqual(last);
-  },
-);
+])("does not wake a fenced primary's Patroni while its server is running (%d polls)", async (runs, last) => {
+  const seen: string[] = [];
+  const status = () => {
+    const kind = seen.length < runs ? 'running' : 'stopped';
+    seen.push(kind);
+    return Promise.resolve({ kind });
+  };
+  const deps = {
+    host: () => ({ lifecycle: { status } }),
+    launch: () => ({}),
+    maintenance: { wake: () => seen.push('woken') },
+  };
+  expect(await wakeWhenEnded(deps as never, cluster, 'p1', ctx)).toBe(last.includes('woken'));
+  expect(seen.slice(-last.length)).toEqual(last);
+});
 
-/** p1 hangs: `send` would be done when it wakes. */
+/** Creates a client for which p1 hangs. A real Patroni would apply a pending request when it recovers. */
 function hanging(): {
   readonly changes: string[];
-  readonly errands: string[];
+  readonly canceled: string[];
   readonly client: PatroniClient;
 } {
-  const [changes, errands]: [string[], string[]] = [[], []];
+  const [changes, canceled]: [string[], string[]] = [[], []];
   const silent = new RollgateError('SYSTEM_UNREACHABLE', 'no answer', '');
   return {
     changes,
-    errands,
+    canceled,
     client: {
       get: (_cluster, node, _path, schema) =>
         node === 'p1'
@@ -128,17 +125,17 @@ function hanging(): {
   };
 }
 
-test('R-ROLL-7: a Patroni that hangs is asked for no change, and its machine stays ready to end the mode', async () => {
-  const { changes, errands, client: partly } = hanging();
+test('R-ROLL-7: sends no change to a hung Patroni and leaves its watchdog armed', async () => {
+  const { changes, canceled, client: partly } = hanging();
   const host = fakeHost(({ node }) => ({
-    watchdog: { cancel: () => Promise.resolve(errands.push(node.id) > 0) },
+    watchdog: { cancel: () => Promise.resolve(canceled.push(node.id) > 0) },
   }));
   await createMaintenance(partly, host).end(cluster, ctx);
   expect(changes).toEqual(['p2']);
-  expect(errands.sort()).toEqual(['p2', 'p3']);
+  expect(canceled.sort()).toEqual(['p2', 'p3']);
 });
 
-test('R-ROLL-7: one that was frozen, and begins the mode late, lets the machines end it, also when it is told to stop', async () => {
+test('R-ROLL-7: rearms the watchdogs after enabling maintenance mode late, even if canceled', async () => {
   const stop = new AbortController();
   const done: string[] = [];
   const late: PatroniClient = {

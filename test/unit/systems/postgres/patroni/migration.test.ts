@@ -27,7 +27,9 @@ const ours = ['rollgate_forward', 'rollgate_back', 'rollgate_look'].map((name) =
   type: 'logical',
 }));
 
-/** `patroniIs`: the role of its sessions. `left`: what of a migration is on the servers. */
+/**
+ * `patroniIs` is the role that Patroni connects as, and `left` lists major upgrade leftovers on the servers.
+ */
 function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as string[] } = {}) {
   const shared: Record<string, unknown> = { ...settings };
   const client: PatroniClient = {
@@ -76,7 +78,7 @@ function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as stri
   return { shared, facet: migrationUnderPatroni(own, { client, sessions }) };
 }
 
-test('R-MIG-5: Patroni keeps our slots as long as they are there, and its own list is as before at the end', async () => {
+test("R-MIG-5: adds rollgate's slots to ignore_slots and restores the list afterward", async () => {
   const { shared, facet } = underPatroni({ settings: { ignore_slots: [theirs] } });
   await facet.prepare(pair, ctx);
   await facet.prepare(pair, ctx);
@@ -86,14 +88,14 @@ test('R-MIG-5: Patroni keeps our slots as long as they are there, and its own li
   expect(shared['ignore_slots']).toEqual([theirs]);
 });
 
-test('R-MIG-5: where there was no list none is left', async () => {
+test('R-MIG-5: removes ignore_slots if it was originally unset', async () => {
   const { shared, facet } = underPatroni();
   await facet.prepare(pair, ctx);
   await facet.discard(pair, ctx);
   expect(shared).toEqual({});
 });
 
-test('R-MIG-5: a slot that could not be removed is kept from Patroni', async () => {
+test('R-MIG-5: keeps ignore_slots if a slot could not be dropped', async () => {
   const { shared, facet } = underPatroni({ left: ['slot rollgate_back'] });
   await facet.prepare(pair, ctx);
   await expect(facet.discard(pair, ctx)).rejects.toThrow('a side is silent');
@@ -102,19 +104,15 @@ test('R-MIG-5: a slot that could not be removed is kept from Patroni', async () 
 
 test.each([
   ['nothing', {}, []],
-  ['another superuser of Patroni, whom a fence would shut out', { patroniIs: 'admin' }, ['PATRONI_SHUT_OUT']],
-  [
-    'a Patroni that says for whom commits wait',
-    { settings: { synchronous_mode: true } },
-    ['PATRONI_SYNCHRONOUS'],
-  ],
-  ['a maintenance mode', { settings: { pause: true } }, ['PATRONI_PAUSED']],
-])('R-PLAN-2: %s is in the way of a migration', async (_what, state, codes) => {
+  ['a Patroni superuser that the fence would lock out', { patroniIs: 'admin' }, ['PATRONI_SHUT_OUT']],
+  ['synchronous_mode', { settings: { synchronous_mode: true } }, ['PATRONI_SYNCHRONOUS']],
+  ['maintenance mode', { settings: { pause: true } }, ['PATRONI_PAUSED']],
+])('R-PLAN-2: %s blocks a major upgrade', async (_what, state, codes) => {
   const { obstacles } = await underPatroni(state).facet.inspect(pair, ctx);
   expect(obstacles.map((o) => o.code)).toEqual(codes);
 });
 
-test('R-MIG-2: commits wait for the source as well only where Patroni does not say for whom', async () => {
+test('R-MIG-2: allows synchronous reverse replication only if synchronous_mode is off', async () => {
   const ask = (synchronous: boolean) =>
     underPatroni({ settings: { synchronous_mode: synchronous } }).facet.synchronousRequest(pair, 'back', ctx);
   await expect(ask(false)).resolves.toMatchObject({ node: 'p1' });

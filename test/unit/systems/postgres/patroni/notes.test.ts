@@ -6,7 +6,7 @@ test.each([
   { patroni: { quickAcknowledgements: true }, told: ['maintenance mode', 'network routes'] },
   { patroni: {}, told: ['maintenance mode'] },
   { patroni: { switchover: 'patroni' }, told: ['does not fence'] },
-])('with $patroni a plan tells of $told', ({ patroni, told }) => {
+])('with $patroni, the plan mentions $told', ({ patroni, told }) => {
   const cluster = ClusterSpec.parse({
     name: 'demo',
     system: 'postgres',

@@ -11,23 +11,23 @@ const cluster = ClusterSpec.parse({
 });
 
 const node = (id: string) => {
-  const dark = unknown('not asked');
+  const unread = unknown('not asked');
   return {
     id,
     group: 'default',
     address: '',
     reachable: known(true),
-    role: dark,
-    version: dark,
-    serving: dark,
-    position: dark,
-    lag: dark,
-    inSync: dark,
-    upstream: dark,
-    epoch: dark,
-    identity: dark,
-    inFlight: dark,
-    startedAt: dark,
+    role: unread,
+    version: unread,
+    serving: unread,
+    position: unread,
+    lag: unread,
+    inSync: unread,
+    upstream: unread,
+    epoch: unread,
+    identity: unread,
+    inFlight: unread,
+    startedAt: unread,
     stop: { verdict: 'unknown', evidence: '' } as const,
   };
 };
@@ -46,7 +46,7 @@ const view: ClusterView = {
       nodes: ['p1', 'p2', 'p3'].map(node),
     },
   ],
-  // Of settings that Patroni writes.
+  // These blockers concern settings that Patroni manages.
   obstacles: ['PG_ASYNCHRONOUS', 'PG_ALTER_SYSTEM', 'PG_STANDBY_SETTINGS'].map((code) => ({
     code,
     message: '',
@@ -57,14 +57,14 @@ const view: ClusterView = {
 const seen = (change: Parameters<typeof answersOf>[0]) => viewUnderPatroni(cluster, view, answersOf(change));
 const stopOf = (id: string, change: Parameters<typeof answersOf>[0]) => findNode(seen(change), id)?.stop;
 
-describe('R-ROLL-3: whether a node may go is judged by what Patroni does then', () => {
-  it('lets the synchronous standby go where another one can take its part', () => {
+describe('R-ROLL-3: stop safety under Patroni', () => {
+  it('allows stopping the synchronous standby if another replica can replace it', () => {
     expect(['p1', 'p2', 'p3'].map((id) => stopOf(id, {})?.verdict)).toEqual(['pass', 'pass', 'pass']);
     expect(seen({}).obstacles).toEqual([]);
     expect(seen({}).groups[0]?.durability).toEqual(known('quorum'));
   });
 
-  it('names the window where nobody else can', () => {
+  it('reports the durability risk if no replica can replace it', () => {
     const gone = { member: { state: 'stopped' } };
     expect(stopOf('p3', gone)?.window?.name).toBe('sole-synchronous-replica-down');
     expect(stopOf('p1', gone)?.verdict).toBe('hold');
@@ -73,7 +73,7 @@ describe('R-ROLL-3: whether a node may go is judged by what Patroni does then', 
     expect(stopOf('p3', strict)?.window).toBeUndefined();
   });
 
-  it('holds as long as Patroni has chosen nobody who confirms commits', () => {
+  it('blocks until Patroni has chosen a synchronous standby', () => {
     const members = [
       { name: 'p1', role: 'leader', state: 'running' },
       ...['p2', 'p3'].map((name) => ({ name, role: 'replica', state: 'streaming' })),
@@ -84,7 +84,7 @@ describe('R-ROLL-3: whether a node may go is judged by what Patroni does then', 
     );
   });
 
-  it('a slot that Patroni makes on each primary is not lost with the former one', () => {
+  it('does not report a permanent slot as lost in a switchover', () => {
     const found = (slots: object) => {
       const obstacles = [{ code: 'PG_ARCHIVE_SLOT', subject: 'barman', message: '', remedy: '' }];
       return viewUnderPatroni(cluster, { ...view, obstacles }, answersOf({ settings: { slots } })).obstacles;
@@ -100,24 +100,24 @@ describe('R-ROLL-3: whether a node may go is judged by what Patroni does then', 
       { failover_priority: 0 },
       { reason: expect.stringMatching(/nofailover/) as string },
     ],
-    ['a tag that counts more', { nofailover: false, failover_priority: 0, sync_priority: 1 }, undefined],
+    ['an overriding tag', { nofailover: false, failover_priority: 0, sync_priority: 1 }, undefined],
     ['nosync', { sync_priority: '0' }, { reason: expect.stringMatching(/nosync/) as string }],
     ['nostream', { nostream: true }, { reason: expect.stringMatching(/nostream/) as string, late: true }],
     ['replicatefrom', { replicatefrom: 'p3' }, undefined],
     ['clonefrom', { clonefrom: true }, undefined],
-  ])('R-ROLL-1: a tag forbids no run, and may keep a member from leading: %s', (_, tags, aside) => {
+  ])('R-ROLL-1: a tag is no blocker but can make a member non-promotable: %s', (_, tags, aside) => {
     const tagged = seen({ member: { tags } });
     expect(tagged.obstacles).toEqual([]);
     expect(findNode(tagged, 'p2')?.aside).toEqual(aside);
   });
 
-  it('wants addresses as Patroni has them, by which replicas are recognised', () => {
+  it('requires node addresses to match those in Patroni', () => {
     expect(seen({ member: { host: 'db-2.example' } }).obstacles).toMatchObject([
       { code: 'PATRONI_ADDRESS', node: 'p2' },
     ]);
   });
 
-  it('R-PLAN-2: where Patroni is to move the primary, what it may lose is accepted by name', () => {
+  it('R-PLAN-2: requires acknowledging an asynchronous switchover by Patroni', () => {
     const settings = { ...cluster.settings, patroni: { switchover: 'patroni' } };
     const codesOf = (mode: boolean) =>
       viewUnderPatroni(

@@ -4,8 +4,8 @@ import { answersOf } from './answers.js';
 
 type Change = Parameters<typeof answersOf>[0];
 
-describe('R-PLAN-2: what Patroni says forbids a run', () => {
-  it('does not where all is well', () => {
+describe("R-PLAN-2: blockers in Patroni's status", () => {
+  it('a healthy cluster has none', () => {
     expect(patroniObstacles(answersOf({}))).toEqual([]);
   });
 
@@ -39,12 +39,12 @@ describe('R-PLAN-2: what Patroni says forbids a run', () => {
     expect(found[0]?.remedy).toMatch(/\w+/);
   });
 
-  it('asynchronous replication is accepted by name', () => {
+  it('asynchronous replication can be acknowledged', () => {
     const [found] = patroniObstacles(answersOf({ settings: { synchronous_mode: false } }));
     expect(found?.acceptAs).toBe('asynchronous-replication');
   });
 
-  it('a restart that a member waits for again and again is accepted by name', () => {
+  it('a pending restart can be acknowledged', () => {
     const [found] = patroniObstacles(answersOf({ member: { pending_restart: true } }));
     expect(found).toMatchObject({
       acceptAs: 'pending-restart',
@@ -52,7 +52,7 @@ describe('R-PLAN-2: what Patroni says forbids a run', () => {
     });
   });
 
-  it('says whose maintenance mode it is', () => {
+  it('names the run that enabled maintenance mode', () => {
     const pause = { pause: true, rollgate: { run: 'upgrade-7' } };
     const [found] = patroniObstacles(answersOf({ settings: pause }));
     expect(found?.message).toContain('upgrade-7');

@@ -3,28 +3,30 @@ import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { ClusterSpec } from '../../../../../core/index.js';
 
+/* A fake Patroni REST API on loopback ports, with scripted responses and a log of change requests. */
+
 export interface RestApi {
   readonly cluster: ClusterSpec;
-  /** Node → `host:port`. */
+  /** The API's `host:port` for each node. */
   readonly addresses: Readonly<Record<string, string>>;
-  /** `METHOD path body`, in the order in which they came. */
+  /** The change requests received, in order, as `METHOD path body`. */
   readonly changes: string[];
   close(): void;
 }
 
-interface Answers {
-  /** By node and path; a number is a status without an answer. */
+interface Options {
+  /** Returns the JSON body for a GET request, or a number to send that HTTP status with no body. */
   readonly get: (node: string, path: string) => unknown;
-  /** To a change: status and text. */
+  /** Returns the HTTP status and body for a change request. */
   readonly change?: (authorization: string | undefined) => readonly [number, string];
   readonly tls?: { readonly cert: string; readonly key: string };
   readonly settings?: object;
-  /** Before each answer to a GET. */
+  /** The delay before each JSON response to a GET request. */
   readonly delayMs?: number;
 }
 
-/** A REST API for each of p1, p2 and p3, whose servers would be at 127.0.0.1:5601 to 5603. */
-export async function restApi({ get, change, tls, settings, delayMs }: Answers): Promise<RestApi> {
+/** Starts an API for each of p1, p2 and p3. Their PostgreSQL ports, 5601 to 5603, are placeholders. */
+export async function restApi({ get, change, tls, settings, delayMs }: Options): Promise<RestApi> {
   const changes: string[] = [];
   const servers: Server[] = [];
   const nodes = ['p1', 'p2', 'p3'];

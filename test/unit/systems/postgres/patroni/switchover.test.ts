@@ -24,7 +24,9 @@ const ctx: EffectContext = {
 };
 const limits = { timeoutMs: 300, pollMs: 10 };
 
-/** In our maintenance mode: `leader` has the lock of Patroni, `primary` takes writes. */
+/**
+ * Fakes a cluster in rollgate's maintenance mode. `leader` holds the leader lock; `primary` accepts writes.
+ */
 function switchoverWhere({ leader, primary }: { readonly leader?: string; readonly primary?: string }) {
   const changes: unknown[] = [];
   const members = cluster.nodes.map(({ id }) => ({
@@ -61,7 +63,7 @@ function switchoverWhere({ leader, primary }: { readonly leader?: string; readon
   return { changes, client, ...createPatroniSwitchover({ client, sessions, host, launch, maintenance }) };
 }
 
-test('R-ROLL-7: the old primary does not go on while another one has the lock of Patroni', async () => {
+test('R-ROLL-7: does not resume the old primary while another node holds the leader lock', async () => {
   const { resume, changes } = switchoverWhere({ leader: 'p2' });
   await expect(resume(cluster, 'p1', limits, ctx)).rejects.toMatchObject({
     code: 'NO_PRIMARY',
@@ -75,7 +77,7 @@ test.each([
   ['p2', 'unknown'],
   [undefined, 'primary'],
 ])(
-  'R-ROLL-7: nobody is sent to a primary while another one has the lock: %s has it',
+  'R-ROLL-7: reports a primary unless another node holds the leader lock (holder: %s)',
   async (leader, kind) => {
     const { look } = switchoverWhere({ ...(leader !== undefined && { leader }), primary: 'p1' });
     const [first] = await look(cluster, 'all', { quick: false }, ctx);
@@ -84,7 +86,7 @@ test.each([
 );
 
 test.each([undefined, 'p2'])(
-  'R-ROLL-7: the maintenance mode goes on until the primary has the lock: %s has it',
+  'R-ROLL-7: stays in maintenance mode until the primary holds the leader lock (holder: %s)',
   async (leader) => {
     const { tidy, rejoin, changes } = switchoverWhere({ ...(leader && { leader }), primary: 'p1' });
     await expect(tidy(cluster, 'p3', ctx)).rejects.toMatchObject({ code: 'NO_PRIMARY' });
@@ -94,7 +96,7 @@ test.each([undefined, 'p2'])(
   },
 );
 
-test('R-ROLL-7: and ends when it has', async () => {
+test('R-ROLL-7: ends maintenance mode once the primary holds the leader lock', async () => {
   const { tidy, changes } = switchoverWhere({ leader: 'p1', primary: 'p1' });
   await tidy(cluster, 'p3', ctx);
   expect(changes).toEqual(['/config', { pause: null, rollgate: null }]);

@@ -7,7 +7,7 @@ afterEach(() => api?.close());
 
 const client = createPatroniClient({ resolve: (ref) => Promise.resolve(ref), redact: (text) => text });
 
-/** Of 127.0.0.1, signed by itself, for this test alone. */
+/** A self-signed certificate for 127.0.0.1, used only in this test. */
 const cert = `-----BEGIN CERTIFICATE-----
 MIIBRjCB7aADAgECAgEBMAoGCCqGSM49BAMCMBIxEDAOBgNVBAMMB3BhdHJvbmkw
 IBcNMjAwMTAxMDAwMDAwWhgPMjEyMDAxMDEwMDAwMDBaMBIxEDAOBgNVBAMMB3Bh
@@ -23,7 +23,7 @@ z0KgS8scs0Pr+5ujKPqfS71zJUShRANCAAQm4pPtSnVC8xgjCxXkSGsrwEYdqJml
 KjYwD5+mzbVyGG+olAbtgaKLzxjV9Q28r+Htjh48AQ040UbBiBrRuCb9
 -----END PRIVATE KEY-----`;
 
-it('R-SAFE-1: a REST API whose certificate is signed by itself is named, and answers where that is set', async () => {
+it('R-SAFE-1: rejects a self-signed API certificate unless rejectUnauthorized is false', async () => {
   const change = async (tls?: object): Promise<void> => {
     api?.close();
     api = await restApi({ get: () => ({}), tls: { cert, key }, settings: { tls } });

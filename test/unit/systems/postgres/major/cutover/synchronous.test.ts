@@ -8,7 +8,7 @@ it.each([
   ['ANY 2 (a, "b c")', undefined, 'FIRST 3 (rollgate_back, a, "b c")'],
   ['ANY 1 ("new-1", "new-2")', 'new-1', 'FIRST 2 (rollgate_back, "new-2")'],
   ['FIRST 1 (rollgate_back)', undefined, 'FIRST 1 (rollgate_back)'],
-])('R-MIG-2: %j of %s becomes %j', (former, self, value) => {
+])('R-MIG-2: rewrites %j on node %s as %j', (former, self, value) => {
   expect(synchronousWith(former, self)).toEqual({ kind: 'rule', value });
 });
 
@@ -19,7 +19,7 @@ it.each([
   ['ANY 2 (a)', undefined, /2 standbys .* 1,/],
   ['ANY 1 ("new-1")', 'new-1', /1 standby .* 0,/],
   ['ANY 1 (a b)', undefined, /could not be parsed/],
-])('what cannot be said exactly is refused by name: %j of %s', (former, self, reason) => {
+])('rejects a setting that has no exact equivalent: %j on node %s', (former, self, reason) => {
   const rule = synchronousWith(former, self);
   expect(rule).toMatchObject({ kind: 'refused' });
   expect(rule.kind === 'refused' && rule.reason).toMatch(reason);
