@@ -18,11 +18,11 @@ const silent = 'unshare apt-get systemd-nspawn mmdebstrap nft psql dpkg-scanpack
 
 /** A host on which everything that with-machines.sh calls is a stub. */
 function hostWith(stubs: Record<string, string>) {
-  const desk = createDesk();
-  onTestFinished(() => desk.remove());
-  for (const name of silent) desk.stand(name);
-  for (const [name, script] of Object.entries({ ...working, ...stubs })) desk.stand(name, script);
-  const { directory } = desk;
+  const stub = createDesk();
+  onTestFinished(() => stub.remove());
+  for (const name of silent) stub.stand(name);
+  for (const [name, script] of Object.entries({ ...working, ...stubs })) stub.stand(name, script);
+  const { directory } = stub;
   return { PATH: `${directory}/bin:${process.env['PATH'] ?? ''}`, desk: directory, LAB: `${directory}/lab` };
 }
 

@@ -51,29 +51,29 @@ test('R-ROUTE-2: a stalled worker does not pause clients after the watchdog has 
 });
 
 test('R-ROUTE-2: pauses and resumes clients with the configured commands', async () => {
-  const desk = createDesk();
+  const stub = createDesk();
   try {
-    desk.stand('lb');
+    stub.stand('lb');
     const words = ['drain', 'restore', 'state', 'hold', 'release'].map((word) => [word, ['lb', word]]);
-    const settings = { kind: 'command', machine: desk.machine, ...Object.fromEntries(words) } as object;
+    const settings = { kind: 'command', machine: stub.machine, ...Object.fromEntries(words) } as object;
     const router = createCommandRouter(CommandRoutingSettings.parse(settings), createScripts());
     await router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx);
     await router.release?.(cluster, nodeSpec(cluster, 'n1'), ctx);
-    expect(desk.calls('lb')).toEqual(['hold n1 db-1:5432', 'release n1 db-1:5432']);
+    expect(stub.calls('lb')).toEqual(['hold n1 db-1:5432', 'release n1 db-1:5432']);
   } finally {
-    desk.remove();
+    stub.remove();
   }
 });
 
 test('R-PLAN-5: verifies that the commands are executable and runs the check command', async () => {
-  const desk = createDesk();
+  const stub = createDesk();
   try {
-    desk.stand('lb', 'case $1 in state) echo routed ;; check) echo "no rights for $2" >&2; exit 1 ;; esac');
+    stub.stand('lb', 'case $1 in state) echo routed ;; check) echo "no rights for $2" >&2; exit 1 ;; esac');
     const obstacles = async (more: object): Promise<unknown> => {
       const words = ['drain', 'restore', 'state', 'hold', 'release'].map((word) => [word, ['lb', word]]);
       const settings = {
         kind: 'command',
-        machine: desk.machine,
+        machine: stub.machine,
         ...Object.fromEntries(words),
         ...more,
       } as object;
@@ -83,12 +83,12 @@ test('R-PLAN-5: verifies that the commands are executable and runs the check com
       );
     };
     expect(await obstacles({})).toEqual([]);
-    expect(desk.calls('lb')).toEqual(['state n1 db-1:5432']);
+    expect(stub.calls('lb')).toEqual(['state n1 db-1:5432']);
     await expect(obstacles({ check: ['lb', 'check'] })).rejects.toThrow('no rights for n1');
     await expect(obstacles({ release: ['/opt/gone', 'primary'] })).rejects.toThrow(
       'not executable: /opt/gone',
     );
   } finally {
-    desk.remove();
+    stub.remove();
   }
 });

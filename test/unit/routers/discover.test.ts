@@ -10,12 +10,12 @@ import { installedNode } from '../../support/machines/installed-node.js';
 import { createDesk, type Desk } from '../../support/machines/desk.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };
-let desk: Desk;
+let stub: Desk;
 let ends: (() => Promise<unknown>)[];
 beforeEach(() => {
-  desk = createDesk();
+  stub = createDesk();
   // Discovery reads /proc, which also lists the poolers of other tests and of containers. Show only this test's processes.
-  desk.stand(
+  stub.stand(
     'cat',
     'case $1 in /proc/*/comm) grep -qF "$desk/" "${1%comm}cmdline" || exit 1 ;; esac; exec /bin/cat "$@"',
   );
@@ -23,12 +23,12 @@ beforeEach(() => {
 });
 afterEach(async () => {
   for (const end of ends) await end();
-  desk.remove();
+  stub.remove();
 });
 
 /** Starts an idle process with a router's executable name and the given arguments. */
 async function runs(program: string, ...args: string[]): Promise<void> {
-  const file = resolve(desk.directory, program);
+  const file = resolve(stub.directory, program);
   if (!existsSync(file)) symlinkSync('/bin/sh', file);
   const child = spawn(file, ['-c', 'echo begun; read x', ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
   ends.push(() => {
@@ -37,23 +37,23 @@ async function runs(program: string, ...args: string[]): Promise<void> {
   });
   await once(child.stdout, 'data');
 }
-const writeConfig = (databases: string) => desk.write('pgbouncer.ini', `[databases]\n${databases}\n`);
-const found = async () => (await routersBeside(desk.machine, 'db-1', ctx)).map(({ router }) => router);
+const writeConfig = (databases: string) => stub.write('pgbouncer.ini', `[databases]\n${databases}\n`);
+const found = async () => (await routersBeside(stub.machine, 'db-1', ctx)).map(({ router }) => router);
 
 test('R-HOST-2: discovers a colocated PgBouncer and its database entries', async () => {
   const file = writeConfig(
     'orders = host=/run/postgresql dbname=orders\n; old = host=x\n* = port=5433\n[pgbouncer]\nlisten_port = 6433\nunix_socket_dir = /tmp',
   );
   await runs('pgbouncer', file);
-  const settings = { kind: 'pgbouncer', machine: desk.machine, port: 6433, sockets: ['/tmp'] };
+  const settings = { kind: 'pgbouncer', machine: stub.machine, port: 6433, sockets: ['/tmp'] };
   expect(await found()).toEqual([{ ...settings, writes: ['orders', '*'], beside: 'db-1' }]);
   writeConfig('orders = host=10.0.0.1 port=5432\n[pgbouncer]\nlisten_port = 6432');
-  expect(await found()).toEqual([{ kind: 'pgbouncer', machine: desk.machine, writes: ['orders'] }]);
+  expect(await found()).toEqual([{ kind: 'pgbouncer', machine: stub.machine, writes: ['orders'] }]);
 });
 
 test('R-HOST-2: marks PgBouncer entries as guessed if the configuration is unreadable', async () => {
-  await runs('pgbouncer', join(desk.directory, 'nowhere.ini'));
-  expect(await routersBeside(desk.machine, 'db-1', ctx)).toMatchObject([
+  await runs('pgbouncer', join(stub.directory, 'nowhere.ini'));
+  expect(await routersBeside(stub.machine, 'db-1', ctx)).toMatchObject([
     { router: { writes: ['*'] }, isRead: false },
   ]);
 });
@@ -65,7 +65,7 @@ test('R-PLAN-5: rejects an undeclared PgBouncer that would keep pointing to the 
     settings: {},
     artifacts: {},
     routing: { kind: 'none' },
-    nodes: [{ ...installedNode(desk, 'data', 'db'), address: '10.0.0.1:5432' }],
+    nodes: [{ ...installedNode(stub, 'data', 'db'), address: '10.0.0.1:5432' }],
   };
   const codes = async () =>
     ((await createRouters()(cluster).obstacles?.(cluster, ctx)) ?? []).map((o) => o.code);
@@ -77,12 +77,12 @@ test('R-PLAN-5: rejects an undeclared PgBouncer that would keep pointing to the 
   writeConfig('orders = host=10.0.0.99');
   expect(await codes()).toEqual([]);
   // The check fails if the host cannot be inspected.
-  Object.assign(desk.machine, { command: ['/nowhere'] });
+  Object.assign(stub.machine, { command: ['/nowhere'] });
   await expect(codes()).rejects.toMatchObject({ code: /^ROUTER_(UNREACHABLE|REFUSED)$/ });
 });
 
 test('R-HOST-2: discovers a two-process HAProxy once, with its primary-only backends', async () => {
-  const file = desk.write(
+  const file = stub.write(
     'haproxy.cfg',
     `global
   stats socket /run/haproxy.sock mode 660 level admin
@@ -95,7 +95,7 @@ backend replicas
   );
   await runs('haproxy', '-f', file);
   await runs('haproxy', '-f', file);
-  const settings = { kind: 'haproxy', machine: desk.machine, socket: '/run/haproxy.sock' };
+  const settings = { kind: 'haproxy', machine: stub.machine, socket: '/run/haproxy.sock' };
   expect(await found()).toEqual([{ ...settings, writes: ['primary'] }]);
 });
 
@@ -109,15 +109,15 @@ test('control: the pooler of another test is not seen', async () => {
 test('R-HOST-2: the files that PgBouncer includes are read', async () => {
   await runs(
     'pgbouncer',
-    writeConfig(`%include ${desk.write('databases.txt', 'meta = host=/run/postgresql')}`),
+    writeConfig(`%include ${stub.write('databases.txt', 'meta = host=/run/postgresql')}`),
   );
   expect(await found()).toMatchObject([{ writes: ['meta'], beside: 'db-1' }]);
 });
 
 test('R-HOST-2: every -f of HAProxy is read, and a private socket is used as its owner', async () => {
-  const main = desk.write('haproxy.cfg', 'global\n stats socket /run/haproxy.sock mode 600 level admin\n');
-  desk.write('conf.d/db.cfg', 'listen primary\n option httpchk OPTIONS /primary\n');
-  desk.write('conf.d/db.cfg.old', 'listen unused\n option httpchk OPTIONS /primary\n');
-  await runs('haproxy', '-f', main, '-f', join(desk.directory, 'conf.d'));
+  const main = stub.write('haproxy.cfg', 'global\n stats socket /run/haproxy.sock mode 600 level admin\n');
+  stub.write('conf.d/db.cfg', 'listen primary\n option httpchk OPTIONS /primary\n');
+  stub.write('conf.d/db.cfg.old', 'listen unused\n option httpchk OPTIONS /primary\n');
+  await runs('haproxy', '-f', main, '-f', join(stub.directory, 'conf.d'));
   expect(await found()).toMatchObject([{ writes: ['primary'], user: 'root' }]);
 });

@@ -27,7 +27,7 @@ const usual = `1
 4 read 1 n1 127.0.0.1 2 0 1 1 2 6 3 4 6
 `;
 
-let desk: Desk;
+let stub: Desk;
 let haproxy: Server;
 let asked: string[];
 let state: string;
@@ -35,7 +35,7 @@ let stat: string;
 let denies: boolean;
 beforeEach(async () => {
   [state, stat, denies] = [usual, '', false];
-  desk = createDesk();
+  stub = createDesk();
   asked = [];
   haproxy = createServer({ allowHalfOpen: true }, (connection) =>
     connection.once('data', (said) => {
@@ -48,18 +48,18 @@ beforeEach(async () => {
       else connection.end(commands.includes('unchanged') ? `${trial}\n\n` : '\n');
     }),
   );
-  await once(haproxy.listen(join(desk.directory, 'socket')), 'listening');
+  await once(haproxy.listen(join(stub.directory, 'socket')), 'listening');
 });
 afterEach(() => {
   haproxy.close();
-  desk.remove();
+  stub.remove();
 });
 const router = (scripts = createScripts()) =>
   createHaproxy(
     HaproxySettings.parse({
       kind: 'haproxy',
-      machine: desk.machine,
-      socket: join(desk.directory, 'socket'),
+      machine: stub.machine,
+      socket: join(stub.directory, 'socket'),
       writes: ['write'],
     }),
     scripts,
@@ -83,7 +83,7 @@ test('R-ROUTE-2: overrides health checks for a new primary only while the watchd
       () =>
       (script, args, ...more) => {
         if (args[1]?.startsWith('disable health') === true)
-          rmSync(join(desk.directory, 'home'), { recursive: true });
+          rmSync(join(stub.directory, 'home'), { recursive: true });
         return scripts(at).asLogin()(script, args, ...more);
       },
   });
@@ -127,7 +127,7 @@ test('R-PLAN-5: checks admin permissions without changing any server', async () 
 });
 
 test('suggests a remedy if access to the socket is denied', async () => {
-  desk.stand('perl', 'echo "/run/haproxy/admin.sock: Permission denied" >&2; exit 13');
+  stub.stand('perl', 'echo "/run/haproxy/admin.sock: Permission denied" >&2; exit 13');
   await expect(router().drain(cluster, nodeSpec(cluster, 'n1'), ctx)).rejects.toMatchObject({
     code: 'ROUTER_REFUSED',
     remedy: expect.stringContaining('usermod -aG haproxy') as unknown,
@@ -135,12 +135,12 @@ test('suggests a remedy if access to the socket is denied', async () => {
 });
 
 test('falls back from perl to socat, and fails if both are missing', async () => {
-  desk.lacks('perl', 'socat');
+  stub.lacks('perl', 'socat');
   await expect(router().drain(cluster, nodeSpec(cluster, 'n1'), ctx)).rejects.toThrow('perl or socat');
-  desk.write('state', state);
-  desk.stand('socat', 'read -r line; case $line in show*) cat "$desk/state" ;; esac');
+  stub.write('state', state);
+  stub.stand('socat', 'read -r line; case $line in show*) cat "$desk/state" ;; esac');
   await router().drain(cluster, nodeSpec(cluster, 'n1'), ctx);
-  expect(desk.calls('socat')).toHaveLength(2);
+  expect(stub.calls('socat')).toHaveLength(2);
 });
 
 test('R-ROUTE-2: preparing a release changes nothing, and completing it takes one request', async () => {

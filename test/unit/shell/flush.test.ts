@@ -6,18 +6,18 @@ import { createScripts } from '../../../shell/scripts.js';
 import { createDesk, type Desk } from '../../support/machines/desk.js';
 
 const functions = program(import.meta.url, '../../../shell/flush.sh');
-let desk: Desk;
+let stub: Desk;
 beforeEach(() => {
-  desk = createDesk();
-  desk.write('data/a file', 'x');
+  stub = createDesk();
+  stub.write('data/a file', 'x');
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 async function run(implementation: string, command: string): Promise<{ code: number; syncs: string[] }> {
-  desk.stand('sync', `[ "$1" != --version ] || echo 'sync (${implementation} coreutils)'`);
+  stub.stand('sync', `[ "$1" != --version ] || echo 'sync (${implementation} coreutils)'`);
   const script = `${functions}\ncd "$desk" && ${command}`;
-  const { code } = await createScripts()(desk.machine).asLogin()(script, [], new AbortController());
-  return { code, syncs: desk.calls('sync').filter((call) => call !== '--version') };
+  const { code } = await createScripts()(stub.machine).asLogin()(script, [], new AbortController());
+  return { code, syncs: stub.calls('sync').filter((call) => call !== '--version') };
 }
 
 test('GNU sync flushes each listed path', async () => {
@@ -29,7 +29,7 @@ test('with uutils, files and directories are flushed without sync', async () => 
 });
 
 test('with uutils and no Perl, only the file system of the path is flushed', async () => {
-  desk.stand('perl', 'exit 127');
+  stub.stand('perl', 'exit 127');
   expect(await run('uutils', 'flush data')).toEqual({ code: 0, syncs: ['-f data'] });
 });
 

@@ -6,11 +6,11 @@ import { createScripts } from '../../../shell/scripts.js';
 import { createDesk, type Desk } from '../../support/machines/desk.js';
 
 const ctx = { signal: new AbortController().signal };
-let desk: Desk;
+let stub: Desk;
 beforeEach(() => {
-  desk = createDesk();
+  stub = createDesk();
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 test.each([
   { login: 'db', uid: 70, as: [], root: ['sudo -n true'], owner: [] },
@@ -25,12 +25,12 @@ test.each([
 ])(
   'R-HOST-4: login $login switches users with the appropriate command',
   async ({ login, uid, as, root, owner }) => {
-    desk.login(login, uid);
-    const scripts = createScripts()(desk.machine);
+    stub.login(login, uid);
+    const scripts = createScripts()(stub.machine);
     const asked = async (script: string, run = scripts.asLogin('db')): Promise<string[]> => {
-      const before = desk.calls().length;
+      const before = stub.calls().length;
       expect(await run(script, [], ctx)).toMatchObject({ code: 0 });
-      return desk
+      return stub
         .calls()
         .slice(before)
         .filter((call) => /^(?:sudo|runuser) /.test(call));
@@ -49,12 +49,12 @@ test.each([
 ])(
   'R-SAGA-1: arms a watchdog in $where only if it survives logout (KillUserProcesses: $killed)',
   async (login) => {
-    desk.stand(
+    stub.stand(
       'cat',
       `if [ "$1" = /proc/self/cgroup ]; then echo '${login.where}'; else exec /bin/cat "$@"; fi`,
     );
-    desk.stand('busctl', `echo 'b ${String(login.killed)}'`);
-    const run = createScripts()(desk.machine).asLogin();
+    stub.stand('busctl', `echo 'b ${String(login.killed)}'`);
+    const run = createScripts()(stub.machine).asLogin();
     const watchdog = { name: 'e', afterMs: 60_000, script: 'true', args: [] };
     const taken = setErrand(run, watchdog, ctx);
     if (login.lasts) expect(await taken).toBe(true);
@@ -63,7 +63,7 @@ test.each([
 );
 
 test('R-HOST-4: limits concurrent connections to a host and lets queued calls be canceled', async () => {
-  const scripts = createScripts()(desk.machine);
+  const scripts = createScripts()(stub.machine);
   const together = `touch "$desk/running-$$"; ls "$desk" | grep -c running; sleep 0.2; rm "$desk/running-$$"`;
   const all = Array.from({ length: 12 }, (_, i) =>
     (i % 2 === 0 ? scripts.asLogin() : scripts.as(userInfo().username))(together, [], ctx),
@@ -88,9 +88,9 @@ test.each([
   ['rollgate@db-1: Permission denied (publickey).', /: ssh-copy-id rollgate@db-1$/],
   ['ssh: connect to host db-1 port 22: No route to host', /No route to host \(.*code 255\)$/],
 ])('R-HOST-4: reports the ssh error "%s" with any applicable fix', async (said, message) => {
-  desk.stand('ssh', `echo '${said}' >&2; exit 255`);
-  vi.stubEnv('desk', desk.directory);
-  vi.stubEnv('PATH', `${join(desk.directory, 'bin')}:${process.env['PATH'] ?? ''}`);
+  stub.stand('ssh', `echo '${said}' >&2; exit 255`);
+  vi.stubEnv('desk', stub.directory);
+  vi.stubEnv('PATH', `${join(stub.directory, 'bin')}:${process.env['PATH'] ?? ''}`);
   try {
     const run = createScripts()({ kind: 'ssh', destination: 'rollgate@db-1' }).asLogin();
     await expect(run('true', [], ctx)).rejects.toThrow(message);

@@ -30,26 +30,26 @@ case $3 in
   *) echo "installed $version" ;;
 esac`;
 
-let desk: Desk;
+let stub: Desk;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  desk = createDesk();
-  desk.write('version', '17.5-1.pgdg12+1');
-  desk.stand('dpkg-query', dpkgQuery);
-  desk.stand('systemctl', 'echo 0');
-  desk.stand(
+  stub = createDesk();
+  stub.write('version', '17.5-1.pgdg12+1');
+  stub.stand('dpkg-query', dpkgQuery);
+  stub.stand('systemctl', 'echo 0');
+  stub.stand(
     'apt-cache',
     // Short versions are padded.
     `if [ "$1" = madison ]; then echo "$2 |   $(cat "$desk/version") | file:/x"; else echo 'SHA256: abc'; fi`,
   );
-  node = installedNode(desk, 'home', 'db');
+  node = installedNode(stub, 'home', 'db');
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 test('R-HOST-3: installs packages even after an interrupted dpkg run', async () => {
-  desk.stand('dpkg', 'touch "$desk/repaired"');
-  desk.stand(
+  stub.stand('dpkg', 'touch "$desk/repaired"');
+  stub.stand(
     'apt-get',
     `[ -e "$desk/repaired" ] || { echo "E: dpkg was interrupted, you must manually run 'dpkg --configure -a'" >&2; exit 100; }
      printf 17.10-1.pgdg12+1 >"$desk/version"`,
@@ -57,19 +57,19 @@ test('R-HOST-3: installs packages even after an interrupted dpkg run', async () 
   expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
   await host(node).software.install('17.10', artifact('postgresql-17', 'plperl-17'), launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
-  expect(desk.calls('dpkg')).toEqual(['--configure -a --force-confold']);
-  expect(desk.calls('apt-get')).toHaveLength(2);
+  expect(stub.calls('dpkg')).toEqual(['--configure -a --force-confold']);
+  expect(stub.calls('apt-get')).toHaveLength(2);
 });
 
 test("R-HOST-3: includes apt's output in an installation error", async () => {
-  desk.stand('apt-get', 'echo "E: no space left" >&2; exit 100');
+  stub.stand('apt-get', 'echo "E: no space left" >&2; exit 100');
   await expect(
     host(node).software.install('17.10', artifact('postgresql-17'), launch, ctx),
   ).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('E: no space left') as unknown,
   });
-  expect(desk.calls('apt-get')).toHaveLength(1);
+  expect(stub.calls('apt-get')).toHaveLength(1);
 });
 
 /**
@@ -104,16 +104,16 @@ for each in $(cat "$desk/$([ -n "$APT_CONFIG" ] && echo repository || echo lists
 
 /** Sets the versions in the repository and in apt's cached package lists. Version 17.5 is installed. */
 function setupApt(repository: string, lists = repository): void {
-  desk.login('rollgate', 1000);
-  desk.write('repository', repository);
-  desk.write('lists', lists);
-  desk.stand('apt-get', aptGet);
-  desk.stand('apt-cache', aptCache);
-  desk.stand('dpkg-query', dpkgQuery.replace(/ {2}\*Depends\*[^]*?;;/, '  *Depends*) ;;'));
-  desk.stand('dpkg-deb', 'case $2 in *postgresql-17=17.5-1*) test -e "$desk/kept" ;; *) exit 1 ;; esac');
-  desk.stand('mkdir', 'case $* in */var/cache/rollgate/*) ;; *) exec /bin/mkdir "$@" ;; esac');
+  stub.login('rollgate', 1000);
+  stub.write('repository', repository);
+  stub.write('lists', lists);
+  stub.stand('apt-get', aptGet);
+  stub.stand('apt-cache', aptCache);
+  stub.stand('dpkg-query', dpkgQuery.replace(/ {2}\*Depends\*[^]*?;;/, '  *Depends*) ;;'));
+  stub.stand('dpkg-deb', 'case $2 in *postgresql-17=17.5-1*) test -e "$desk/kept" ;; *) exit 1 ;; esac');
+  stub.stand('mkdir', 'case $* in */var/cache/rollgate/*) ;; *) exec /bin/mkdir "$@" ;; esac');
   const env = 'if [ "$1" = -C ]; then shift 2; fi; exec /usr/bin/env "$@"';
-  desk.stand('env', env);
+  stub.stand('env', env);
 }
 const [target, former] = [artifact('postgresql-17'), { packages: { 'postgresql-17': '17.5-1.pgdg12+1' } }];
 const keptAt = '/var/cache/rollgate/postgresql-17=17.5-1.pgdg12+1';
@@ -122,33 +122,33 @@ const stateOf = async (version: string, declared: ArtifactSpec | undefined) =>
 
 test('R-HOST-3: repacks installed packages that no repository provides before changing a node', async () => {
   setupApt('17.10-1.pgdg12+1');
-  desk.lacks('dpkg-repack');
+  stub.lacks('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({
     kind: 'missing',
     seen: expect.stringContaining('apt cannot install dpkg-repack') as unknown,
     remedy: expect.stringContaining(keptAt) as unknown,
   });
-  desk.stand('dpkg-repack', 'touch "$desk/kept"');
-  desk.stand('dpkg', 'printf 17.5-1.pgdg12+1 >"$desk/version"');
+  stub.stand('dpkg-repack', 'touch "$desk/kept"');
+  stub.stand('dpkg', 'printf 17.5-1.pgdg12+1 >"$desk/version"');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
   await host(node).software.fetch?.('17.5', former, ctx);
-  expect(desk.calls('mkdir')).toContain(`-p ${keptAt}`);
-  expect(desk.calls('env')).toContain(`-C ${keptAt} DPKG_DEB_COMPRESSOR_TYPE=none dpkg-repack postgresql-17`);
+  expect(stub.calls('mkdir')).toContain(`-p ${keptAt}`);
+  expect(stub.calls('env')).toContain(`-C ${keptAt} DPKG_DEB_COMPRESSOR_TYPE=none dpkg-repack postgresql-17`);
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
   await host(node).software.install('17.10', target, launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
   await host(node).software.install('17.5', former, launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
-  expect(desk.calls('dpkg')).toEqual([`--force-confold -i -R ${keptAt}`]);
+  expect(stub.calls('dpkg')).toEqual([`--force-confold -i -R ${keptAt}`]);
 });
 
 test('R-HOST-3: installs dpkg-repack from a repository that recently added it', async () => {
   setupApt('17.10-1.pgdg12+1');
-  desk.lacks('dpkg-repack');
-  desk.write('offers-repack', '');
+  stub.lacks('dpkg-repack');
+  stub.write('offers-repack', '');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
   await host(node).software.fetch?.('17.5', former, ctx);
-  expect(desk.calls('env')).toContain(installRepack.slice(1).join(' '));
+  expect(stub.calls('env')).toContain(installRepack.slice(1).join(' '));
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
 });
 
@@ -159,45 +159,45 @@ test('R-HOST-3: caches the target and current versions once, even with stale pac
     ['17.10', target],
   ] as const) {
     expect(await stateOf(version, declared)).toMatchObject({ kind: 'ok', fetch: true });
-    expect(desk.read('lists')).toBe('17.5-1.pgdg12+1');
+    expect(stub.read('lists')).toBe('17.5-1.pgdg12+1');
     await host(node).software.fetch?.(version, declared, ctx);
     expect(await stateOf(version, declared)).not.toHaveProperty('fetch');
   }
-  const calls = desk.calls().length;
+  const calls = stub.calls().length;
   await host(node).software.fetch?.('17.10', target, ctx);
-  expect(desk.calls().slice(calls).join()).not.toContain('--download-only');
-  expect(desk.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
+  expect(stub.calls().slice(calls).join()).not.toContain('--download-only');
+  expect(stub.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
 });
 
 test('R-HOST-3: requires dpkg-repack if only stale lists have the rollback version', async () => {
   setupApt('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
-  desk.lacks('dpkg-repack');
+  stub.lacks('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({
     kind: 'missing',
     seen: expect.stringMatching(/no longer provide .*postgresql-17=17\.5-1/) as unknown,
   });
-  desk.stand('dpkg-repack');
+  stub.stand('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
 });
 
 test('R-HOST-3: downloads a rollback version that is missing only from stale lists', async () => {
   setupApt('17.10-1.pgdg12+1 17.5-1.pgdg12+1', '');
-  desk.lacks('dpkg-repack');
+  stub.lacks('dpkg-repack');
   expect(await stateOf('17.5', former)).toMatchObject({ kind: 'ok', fetch: true });
   await host(node).software.fetch?.('17.5', former, ctx);
-  expect(desk.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
+  expect(stub.calls('env')).toContain(`-C ${keptAt} apt-get download postgresql-17=17.5-1.pgdg12+1`);
   expect(await stateOf('17.5', former)).not.toHaveProperty('fetch');
 });
 
 test('R-HOST-3: reports packages that cannot be downloaded', async () => {
   setupApt('17.10-1.pgdg12+1 17.5-1.pgdg12+1');
-  desk.stand('apt-get', `case $* in *--download-only*) echo 'E: 503' >&2; exit 100 ;; esac\n${aptGet}`);
+  stub.stand('apt-get', `case $* in *--download-only*) echo 'E: 503' >&2; exit 100 ;; esac\n${aptGet}`);
   await expect(host(node).software.fetch?.('17.10', target, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('E: 503') as unknown,
   });
-  desk.stand('sudo', 'exit 1');
+  stub.stand('sudo', 'exit 1');
   expect(await stateOf('17.10', target)).toMatchObject({
     kind: 'missing',
     seen: expect.stringContaining('must be downloaded') as unknown,
@@ -205,21 +205,21 @@ test('R-HOST-3: reports packages that cannot be downloaded', async () => {
 });
 
 test('R-HOST-2: preserves package holds', async () => {
-  desk.login('rollgate', 1000);
-  desk.stand('apt-mark', 'if [ "$1" = showhold ]; then cat "$desk/held"; else echo "$2" >>"$desk/held"; fi');
-  desk.stand('apt-get', 'printf 17.10-1.pgdg12+1 >"$desk/version"; : >"$desk/held"');
-  desk.write('held', 'postgresql-17\n');
+  stub.login('rollgate', 1000);
+  stub.stand('apt-mark', 'if [ "$1" = showhold ]; then cat "$desk/held"; else echo "$2" >>"$desk/held"; fi');
+  stub.stand('apt-get', 'printf 17.10-1.pgdg12+1 >"$desk/version"; : >"$desk/held"');
+  stub.write('held', 'postgresql-17\n');
   const artifacts = { '17.10': artifact('postgresql-17', 'plperl-17') };
   await host(node).software.install('17.10', artifacts['17.10'], launch, ctx);
-  expect(desk.read('held')).toBe('postgresql-17\n');
+  expect(stub.read('held')).toBe('postgresql-17\n');
 
   const found = async () =>
     (await host(node).lifecycle.preflight?.(launch, artifacts, ctx))?.filter(
       (o) => o.acceptAs === 'hold-lost',
     );
   expect(await found()).toEqual([]);
-  const sudo = desk.read('bin/sudo');
-  desk.stand(
+  const sudo = stub.read('bin/sudo');
+  stub.stand(
     'sudo',
     `case "$*" in *"-l apt-mark hold"*) exit 1 ;; esac; ${sudo.split('\n').slice(2).join('\n')}`,
   );
@@ -229,14 +229,14 @@ test('R-HOST-2: preserves package holds', async () => {
       message: expect.stringMatching(/hold on postgresql-17 .*apt-mark hold/) as unknown,
     },
   ]);
-  desk.write('held', 'other\n');
+  stub.write('held', 'other\n');
   expect(await found()).toEqual([]);
 });
 
 test("R-PLAN-2: resolves an undeclared version from the host's repositories", async () => {
   setupApt('17.10-1.pgdg12+1', '17.5-1.pgdg12+1');
-  desk.stand('dpkg-query', dpkgQuery);
-  desk.stand('dpkg-repack');
+  stub.stand('dpkg-query', dpkgQuery);
+  stub.stand('dpkg-repack');
   const packages = Object.fromEntries(
     ['postgresql-17', 'plperl-17', 'other-17'].map((name) => [name, '17.10-1.pgdg12+1']),
   );
@@ -246,10 +246,10 @@ test("R-PLAN-2: resolves an undeclared version from the host's repositories", as
     kind: 'missing',
     seen: expect.stringMatching(/no repository .* postgresql-17 17\.11/) as unknown,
   });
-  const sudo = desk.read('bin/sudo').split('\n').slice(2).join('\n');
-  desk.stand('sudo', `case "$*" in *"-l "*DPkg::Lock::Timeout=300*) exit 1 ;; esac; ${sudo}`);
-  desk.write('lists', '17.10-1.pgdg12+1');
-  desk.write('fetched', '');
+  const sudo = stub.read('bin/sudo').split('\n').slice(2).join('\n');
+  stub.stand('sudo', `case "$*" in *"-l "*DPkg::Lock::Timeout=300*) exit 1 ;; esac; ${sudo}`);
+  stub.write('lists', '17.10-1.pgdg12+1');
+  stub.write('fetched', '');
   expect(await stateOf('17.10', undefined)).toMatchObject({
     kind: 'undeclared',
     remedy: expect.stringContaining(
@@ -279,23 +279,23 @@ test.each([
     'apt cannot install other-17=',
   ],
 ])('R-PLAN-2: %s', async (_what, names, uris, said) => {
-  desk.stand('apt-get', `echo "${uris}"`);
+  stub.stand('apt-get', `echo "${uris}"`);
   const { state } = await host(node).software.verify('17.10', artifact(...names), ctx);
   expect(JSON.stringify(state)).toContain(said);
 });
 
 test('R-HOST-4: the sudo rules of 0.1.0 permit installing dpkg-repack, unless needrestart would restart services', async () => {
   setupApt('17.10-1.pgdg12+1');
-  desk.lacks('dpkg-repack');
-  desk.write('offers-repack', '');
+  stub.lacks('dpkg-repack');
+  stub.write('offers-repack', '');
   const legacy = 'apt-get install -y --no-install-recommends dpkg-repack';
   const repack = repackCommands({ packages: { 'postgresql-17': '17.5-1.pgdg12+1' } });
-  permitOnly(desk, [legacy, 'apt-get update', ...repack.map((command) => command.join(' '))]);
-  desk.stand('apt-config', 'echo DPkg::Post-Invoke:: /usr/lib/needrestart/apt-pinvoke');
+  permitOnly(stub, [legacy, 'apt-get update', ...repack.map((command) => command.join(' '))]);
+  stub.stand('apt-config', 'echo DPkg::Post-Invoke:: /usr/lib/needrestart/apt-pinvoke');
   expect(await stateOf('17.5', former)).toMatchObject({
     seen: expect.stringContaining('NEEDRESTART_SUSPEND') as unknown,
   });
-  desk.stand('apt-config');
+  stub.stand('apt-config');
   await host(node).software.fetch?.('17.5', former, ctx);
-  expect(desk.calls()).toContain(legacy);
+  expect(stub.calls()).toContain(legacy);
 });

@@ -21,10 +21,10 @@ const preparing: ModeRecord = {
   resumeHint: 'go on',
 };
 
-let desk: Desk;
+let stub: Desk;
 let host: HostLookup;
 let node: NodeSpec;
-const at = (path: string): string => join(desk.directory, path);
+const at = (path: string): string => join(stub.directory, path);
 const fill = (path: string): void => {
   mkdirSync(at(`${path}/base`), { recursive: true });
   writeFileSync(at(`${path}/VERSION`), 'x'.repeat(10_000));
@@ -32,12 +32,12 @@ const fill = (path: string): void => {
 const aside = (token?: number) => host(node).data.moveAside('old', launch, ctx(token));
 
 beforeEach(() => {
-  desk = createDesk();
-  desk.stand('systemctl', 'echo 0');
+  stub = createDesk();
+  stub.stand('systemctl', 'echo 0');
   host = createInstalledHost();
-  node = installedNode(desk, 'data', 'db');
+  node = installedNode(stub, 'data', 'db');
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 test('R-FORM-5: stores the mode file next to the data and does not start in preparing mode', async () => {
   expect(await host(node).data.readMode(ctx())).toBeUndefined();
@@ -59,12 +59,12 @@ test('R-FORM-5: a node without data is stopped, unless its service runs or its d
   expect(await kind()).toBe('stopped');
   const tool = { artifact: '', executable: 'true', args: [], timeoutMs: 5000 };
   expect(await host(node).exec.run(tool, ctx())).toMatchObject({ code: 0 });
-  expect(await kind(installedNode(desk, 'disk/data', 'db'))).toBe('unknown');
+  expect(await kind(installedNode(stub, 'disk/data', 'db'))).toBe('unknown');
   symlinkSync(at('disk/data'), at('data'));
   expect(await kind()).toBe('unknown');
   await expect(host(node).data.inspect(ctx())).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   rmSync(at('data'));
-  desk.stand('systemctl', `echo ${process.pid}`);
+  stub.stand('systemctl', `echo ${process.pid}`);
   expect(await kind()).toBe('unknown');
 });
 
@@ -89,7 +89,7 @@ test('R-FORM-5: preserves a symlink and keeps the data on the same disk', async 
 });
 
 test('R-FORM-5: keeps the records in a mount point and resumes an interrupted move', async () => {
-  desk.stand('mountpoint', 'true');
+  stub.stand('mountpoint', 'true');
   node = { ...node, host: { ...node.host, record: at('data/.rollgate') } };
   fill('data');
   mkdirSync(at('data/lost+found'));
@@ -107,12 +107,12 @@ test('R-FORM-5: keeps the records in a mount point and resumes an interrupted mo
 });
 
 test('R-FORM-5: stops a unit that is waiting to restart', async () => {
-  desk.login(String(node.host['user']), 0);
+  stub.login(String(node.host['user']), 0);
   const bare: LaunchSpec = { executable: 'sleep', args: [], env: {}, stopSignal: 'SIGTERM' };
   const stop = () => host(node).lifecycle.stop(bare, { timeoutMs: 5000, pollMs: 10 }, ctx());
   await stop();
-  expect(desk.calls('systemctl').join()).not.toContain('stop');
-  desk.stand('systemctl', 'case "$*" in *ActiveState*) echo activating ;; *) echo 0 ;; esac');
+  expect(stub.calls('systemctl').join()).not.toContain('stop');
+  stub.stand('systemctl', 'case "$*" in *ActiveState*) echo activating ;; *) echo 0 ;; esac');
   await stop();
-  expect(desk.calls('systemctl').join()).toContain('stop --no-block db');
+  expect(stub.calls('systemctl').join()).toContain('stop --no-block db');
 });

@@ -15,48 +15,48 @@ const ctx: EffectContext = {
   heartbeat: () => undefined,
   runId: 'r-1',
 };
-let desk: Desk;
+let stub: Desk;
 let server: ChildProcess;
-const data = (): string => join(desk.directory, 'data');
+const data = (): string => join(stub.directory, 'data');
 
 /** Starts a fake server that appears to belong to a systemd unit and holds a data file open. */
 beforeEach(async () => {
-  desk = createDesk();
-  desk.write('data/server.lock', '');
+  stub = createDesk();
+  stub.write('data/server.lock', '');
   const script = 'exec 5<"$1"; echo begun; exec cat';
   server = spawn('/bin/sh', ['-c', script, 'sh', join(data(), 'server.lock')], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   if (server.stdout) await once(server.stdout, 'data');
-  desk.login(userInfo().username, 0);
-  desk.stand('sed', `case "$*" in *"/proc/${server.pid}/cgroup") echo db ;; *) exec /bin/sed "$@" ;; esac`);
+  stub.login(userInfo().username, 0);
+  stub.stand('sed', `case "$*" in *"/proc/${server.pid}/cgroup") echo db ;; *) exec /bin/sed "$@" ;; esac`);
 });
 afterEach(() => {
   server.stdin?.end();
-  desk.remove();
+  stub.remove();
 });
 const found = (pid = server.pid) =>
   lookAtMachine(
-    desk.machine,
+    stub.machine,
     { id: 'n-1', version: '1.2.3', process: { program: 'cat', file: 'server.lock', ...(pid && { pid }) } },
     ctx,
   );
 
 test("R-HOST-2: discovers a node's unit, installation symlink and version directories", async () => {
-  for (const version of ['thing-1.2.3', 'thing-1.2.4']) desk.write(`${version}/cat`, '');
-  const programs = ['thing-1.2.3', 'thing-1.2.4'].map((name) => join(desk.directory, name, 'cat'));
-  desk.stand('test', 'exec /usr/bin/test "$@"');
+  for (const version of ['thing-1.2.3', 'thing-1.2.4']) stub.write(`${version}/cat`, '');
+  const programs = ['thing-1.2.3', 'thing-1.2.4'].map((name) => join(stub.directory, name, 'cat'));
+  stub.stand('test', 'exec /usr/bin/test "$@"');
   for (const program of programs) await once(spawn('chmod', ['+x', program]), 'exit');
-  symlinkSync('thing-1.2.3', join(desk.directory, 'thing'));
-  const execStart = `{ path=${desk.directory}/thing/cat ; argv[]=cat --wal-path=/elsewhere ; ignore_errors=no ; }`;
-  desk.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${execStart}' ;; esac`);
+  symlinkSync('thing-1.2.3', join(stub.directory, 'thing'));
+  const execStart = `{ path=${stub.directory}/thing/cat ; argv[]=cat --wal-path=/elsewhere ; ignore_errors=no ; }`;
+  stub.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${execStart}' ;; esac`);
   const { host, artifacts, decide } = await found();
   expect(decide).toEqual([]);
   expect(host).toMatchObject({
     dataDir: data(),
     user: userInfo().username,
     service: { kind: 'systemd', unit: 'db' },
-    package: { kind: 'directory', link: join(desk.directory, 'thing') },
+    package: { kind: 'directory', link: join(stub.directory, 'thing') },
   });
   expect(Object.keys(artifacts)).toEqual(['1.2.3', '1.2.4']);
 });
@@ -65,13 +65,13 @@ test("R-HOST-2: parses a unit's binary path regardless of its arguments", async 
   const seed = Number(process.env['ROLLGATE_SEED'] ?? 8);
   const { pick, next } = createRandom(seed);
   for (let round = 0; round < 8; round++) {
-    const link = join(desk.directory, `${pick(['thing', 'my thing', 'path=x'])}-${round}`);
+    const link = join(stub.directory, `${pick(['thing', 'my thing', 'path=x'])}-${round}`);
     symlinkSync('data', link);
     const words = ['--data-path=/x', 'path=/y', ';', '{', '}', 'a b', '$HOME'] as const;
     const args = Array.from({ length: Math.floor(next() * 5) }, () => pick(words)).join(' ');
     const shown = `{ path=${link}/cat ; argv[]=${link}/cat ${args} ; ignore_errors=no ; pid=0 ; status=0/0 }`;
-    desk.write('shown', `${shown}\n`);
-    desk.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) cat "$desk/shown" ;; esac`);
+    stub.write('shown', `${shown}\n`);
+    stub.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) cat "$desk/shown" ;; esac`);
     expect((await found()).host.package, `seed ${seed}, round ${round}: ${shown}`).toEqual({
       kind: 'directory',
       link,
@@ -80,13 +80,13 @@ test("R-HOST-2: parses a unit's binary path regardless of its arguments", async 
 });
 
 test('R-HOST-2: discovers an apt package with its installed and available versions', async () => {
-  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
-  desk.stand('dpkg', 'echo "thing-17: $2"');
-  desk.stand(
+  stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  stub.stand('dpkg', 'echo "thing-17: $2"');
+  stub.stand(
     'dpkg-query',
     `case $3 in *Depends*) echo 'installed plthing x, thing-17 (= 17.5-1)' ;; *) echo 17.5-1 ;; esac`,
   );
-  desk.stand('apt-cache', "printf 'thing-17 | %s | http://x\\n' 17.10-1 17.5-1");
+  stub.stand('apt-cache', "printf 'thing-17 | %s | http://x\\n' 17.10-1 17.5-1");
   const { host, artifacts } = await found();
   expect(host.package).toEqual({ kind: 'apt', name: 'thing-17' });
   expect(artifacts).toEqual({
@@ -96,14 +96,14 @@ test('R-HOST-2: discovers an apt package with its installed and available versio
 });
 
 test('R-HOST-2: queries the repositories for the target version', async () => {
-  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
-  desk.stand('dpkg', 'echo "thing-17: $2"');
-  desk.stand('dpkg-query', `case $3 in *Depends*) ;; *) echo 17.5-1 ;; esac`);
-  desk.stand('apt-get', 'touch "$desk/heard"');
-  desk.stand('apt-cache', `[ ! -e "$desk/heard" ] || echo 'thing-17 | 17.10-1 | http://x'`);
+  stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  stub.stand('dpkg', 'echo "thing-17: $2"');
+  stub.stand('dpkg-query', `case $3 in *Depends*) ;; *) echo 17.5-1 ;; esac`);
+  stub.stand('apt-get', 'touch "$desk/heard"');
+  stub.stand('apt-cache', `[ ! -e "$desk/heard" ] || echo 'thing-17 | 17.10-1 | http://x'`);
   const process = { program: 'cat', file: 'server.lock', ...(server.pid && { pid: server.pid }) };
   const offered = async (to?: string) => {
-    const found = await lookAtMachine(desk.machine, { id: 'n-1', process, to }, ctx);
+    const found = await lookAtMachine(stub.machine, { id: 'n-1', process, to }, ctx);
     return [Object.keys(found.artifacts), found.decide.length];
   };
   expect(await offered()).toEqual([['17.5'], 0]);
@@ -112,9 +112,9 @@ test('R-HOST-2: queries the repositories for the target version', async () => {
 });
 
 test('R-HOST-2: discovers an RPM package and its related packages', async () => {
-  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
-  desk.stand('dpkg', 'exit 1');
-  desk.stand(
+  stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  stub.stand('dpkg', 'exit 1');
+  stub.stand(
     'rpm',
     `case "$*" in
       -qf*) echo thing17-server ;;
@@ -122,7 +122,7 @@ test('R-HOST-2: discovers an RPM package and its related packages', async () => 
       *) printf 1:17.5-1.el9 ;;
     esac`,
   );
-  desk.stand('dnf', "printf 'thing17-server-%s\\n\\n' 1:17.5-1.el9 1:17.10-1.el9 1:17.10-2.el9");
+  stub.stand('dnf', "printf 'thing17-server-%s\\n\\n' 1:17.5-1.el9 1:17.10-1.el9 1:17.10-2.el9");
   const { host, artifacts } = await found();
   expect(host.package).toEqual({ kind: 'dnf', name: 'thing17-server' });
   const both = (version: string) => ({ packages: { 'thing17-server': version, thing17: version } });
@@ -130,20 +130,20 @@ test('R-HOST-2: discovers an RPM package and its related packages', async () => 
 });
 
 test('R-HOST-2: discovers a standalone binary only if it is statically linked', async () => {
-  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
-  for (const name of ['dpkg', 'rpm']) desk.stand(name, 'exit 1');
-  desk.stand('ldd', 'exit 1');
+  stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  for (const name of ['dpkg', 'rpm']) stub.stand(name, 'exit 1');
+  stub.stand('ldd', 'exit 1');
   const { host, artifacts } = await found();
   expect(host.package).toMatchObject({ kind: 'file', path: expect.stringMatching(/\/bin\/cat$/) as unknown });
   expect(artifacts).toMatchObject({ '1.2.3': { path: '/var/cache/rollgate/cat-1.2.3' } });
-  desk.stand('ldd');
+  stub.stand('ldd');
   expect((await found()).decide).toEqual([expect.stringContaining('host.package') as unknown]);
 });
 
 test('R-HOST-2: a binary that its unit starts through /bin/bash is found from the process', async () => {
   const shown = '{ path=/bin/bash ; argv[]=/bin/bash -c cat ; ignore_errors=no ; }';
-  desk.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${shown}' ;; esac`);
-  for (const name of ['dpkg', 'rpm', 'ldd']) desk.stand(name, 'exit 1');
+  stub.stand('systemctl', `case "$3" in MainPID) echo ${server.pid} ;; *) echo '${shown}' ;; esac`);
+  for (const name of ['dpkg', 'rpm', 'ldd']) stub.stand(name, 'exit 1');
   const { host } = await found();
   expect(host.package).toMatchObject({ kind: 'file', path: expect.stringMatching(/\/bin\/cat$/) as unknown });
   const replacesBin = { ...host, package: { kind: 'directory', link: '/bin' } };
@@ -151,15 +151,15 @@ test('R-HOST-2: a binary that its unit starts through /bin/bash is found from th
 });
 
 test('R-HOST-2: without sudo, discovers public details and reports what needs permissions', async () => {
-  desk.login('rollgate', 1000);
-  desk.stand('sudo', 'exit 1');
-  desk.stand('dpkg', 'echo "thing-17: $2"');
-  desk.stand('dpkg-query', `case $3 in *Depends*) ;; *) echo 17.5-1 ;; esac`);
-  desk.stand('apt-cache', "printf 'thing-17 | %s | http://x\\n' 17.5-1");
-  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
+  stub.login('rollgate', 1000);
+  stub.stand('sudo', 'exit 1');
+  stub.stand('dpkg', 'echo "thing-17: $2"');
+  stub.stand('dpkg-query', `case $3 in *Depends*) ;; *) echo 17.5-1 ;; esac`);
+  stub.stand('apt-cache', "printf 'thing-17 | %s | http://x\\n' 17.5-1");
+  stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
   const process = { program: 'cat', file: 'server.lock', ...(server.pid && { pid: server.pid }) };
   const at = (more: object) =>
-    lookAtMachine(desk.machine, { id: 'n-1', process: { ...process, ...more } }, ctx);
+    lookAtMachine(stub.machine, { id: 'n-1', process: { ...process, ...more } }, ctx);
   const { host, decide } = await at({ dataDir: data() });
   expect(decide).toEqual([]);
   expect(host).toMatchObject({ dataDir: data(), package: { kind: 'apt', name: 'thing-17' } });
@@ -168,30 +168,30 @@ test('R-HOST-2: without sudo, discovers public details and reports what needs pe
 });
 
 test('R-HOST-2: without sudo, finds the data directory in a flag, variable or configuration file', async () => {
-  desk.login('rollgate', 1000);
-  desk.stand('sudo', 'exit 1');
+  stub.login('rollgate', 1000);
+  stub.stand('sudo', 'exit 1');
   const dataDirBy = ['data-dir', 'THING_DATA_DIR'] as const;
-  const file = desk.write('thing.yml', 'name: x\ndata-dir: "/data/by-file"\n');
+  const file = stub.write('thing.yml', 'name: x\ndata-dir: "/data/by-file"\n');
   const dataDirOf = async (...args: string[]): Promise<unknown> => {
     const thing = spawn('/bin/sh', ['-c', 'echo begun; read x', 'thing', ...args]);
     await once(thing.stdout, 'data');
     const process = { program: 'sh', file: 'server.lock', dataDirBy, ...(thing.pid && { pid: thing.pid }) };
-    const seen = await lookAtMachine(desk.machine, { id: 'n-1', process }, ctx);
+    const seen = await lookAtMachine(stub.machine, { id: 'n-1', process }, ctx);
     thing.stdin.end();
     return seen.host.dataDir;
   };
-  desk.stand('systemctl', 'echo');
+  stub.stand('systemctl', 'echo');
   expect(await dataDirOf('--data-dir', '/data/apart')).toBe('/data/apart');
   expect(await dataDirOf('--name=x', '--data-dir=/data/at-once')).toBe('/data/at-once');
   expect(await dataDirOf(`--config-file=${file}`)).toBe('/data/by-file');
   expect(await dataDirOf('--data-dir=elsewhere')).toBeUndefined();
-  desk.stand('systemctl', `[ "$3" != Environment ] || echo 'A=b THING_DATA_DIR=/data/by-unit'`);
+  stub.stand('systemctl', `[ "$3" != Environment ] || echo 'A=b THING_DATA_DIR=/data/by-unit'`);
   expect(await dataDirOf()).toBe('/data/by-unit');
 });
 
 test('R-HOST-2: points to Patroni discovery for a server that Patroni manages', async () => {
   const patroni = spawn('sh', ['-c', 'read x', '/usr/bin/patroni']);
-  desk.stand('systemctl', `[ "$3" != MainPID ] || echo ${patroni.pid}`);
+  stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${patroni.pid}`);
   try {
     expect((await found()).decide[0]).toMatch(/Patroni .*\(db\)/);
   } finally {
@@ -201,19 +201,19 @@ test('R-HOST-2: points to Patroni discovery for a server that Patroni manages', 
 
 test('leaves undiscoverable settings for the operator to fill in', async () => {
   const gone = { id: 'n-1', process: { program: 'no-such-program', file: 'x' } };
-  const { decide } = await lookAtMachine(desk.machine, gone, ctx);
+  const { decide } = await lookAtMachine(stub.machine, gone, ctx);
   expect(decide).toEqual(expect.arrayContaining([expect.stringMatching(/^(?!.*sudo).*host\.dataDir/)]));
 });
 
 test('R-HOST-2: without sudo, the package of a binary is found through a symbolic link', async () => {
-  desk.write('versions/17/cat', '');
-  symlinkSync('versions/17', join(desk.directory, 'current'));
-  desk.login('rollgate', 1000);
-  desk.stand('sudo', 'exit 1');
-  desk.stand('head', 'echo "$desk/current/cat"');
-  desk.stand('dpkg', 'case $2 in */versions/17/cat) echo "thing-17: $2" ;; *) exit 1 ;; esac');
-  for (const name of ['systemctl', 'dpkg-query', 'apt-cache']) desk.stand(name);
+  stub.write('versions/17/cat', '');
+  symlinkSync('versions/17', join(stub.directory, 'current'));
+  stub.login('rollgate', 1000);
+  stub.stand('sudo', 'exit 1');
+  stub.stand('head', 'echo "$desk/current/cat"');
+  stub.stand('dpkg', 'case $2 in */versions/17/cat) echo "thing-17: $2" ;; *) exit 1 ;; esac');
+  for (const name of ['systemctl', 'dpkg-query', 'apt-cache']) stub.stand(name);
   const process = { program: 'cat', file: 'server.lock', pid: server.pid ?? 0, supervised: true } as const;
-  const { host } = await lookAtMachine(desk.machine, { id: 'n-1', process }, ctx);
+  const { host } = await lookAtMachine(stub.machine, { id: 'n-1', process }, ctx);
   expect(host.package).toEqual({ kind: 'apt', name: 'thing-17' });
 });

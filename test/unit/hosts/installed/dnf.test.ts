@@ -42,51 +42,51 @@ case "$*" in
   *) [ ! -e "$desk/kept" ] || echo kept.rpm ;;
 esac`;
 
-let desk: Desk;
+let stub: Desk;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  desk = createDesk();
-  desk.write('versions', '17.5-1PGDG.rhel9\n');
-  desk.write('locks', '# Added lock on Thu Dec 24 11:08:50 2026\npostgresql17-0:17.5-1PGDG.rhel9.*\n');
-  desk.stand('rpm', rpm);
-  desk.stand('find', find);
-  desk.stand('mkdir');
-  desk.stand('systemctl', 'echo 0');
-  desk.stand('sed', 'case "$*" in */versionlock.conf) echo "$desk/locks" ;; *) exec /bin/sed "$@" ;; esac');
-  const installed = installedNode(desk, 'home', 'postgresql-17');
+  stub = createDesk();
+  stub.write('versions', '17.5-1PGDG.rhel9\n');
+  stub.write('locks', '# Added lock on Thu Dec 24 11:08:50 2026\npostgresql17-0:17.5-1PGDG.rhel9.*\n');
+  stub.stand('rpm', rpm);
+  stub.stand('find', find);
+  stub.stand('mkdir');
+  stub.stand('systemctl', 'echo 0');
+  stub.stand('sed', 'case "$*" in */versionlock.conf) echo "$desk/locks" ;; *) exec /bin/sed "$@" ;; esac');
+  const installed = installedNode(stub, 'home', 'postgresql-17');
   node = { ...installed, host: { ...installed.host, package: { kind: 'dnf', name: 'postgresql17-server' } } };
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 /** Simulates a non-root login for which sudo denies commands that contain `words`. */
 const refuse = (words: string): void => {
-  desk.login('rollgate', 1000);
-  const permitted = desk.read('bin/sudo').split('\n').slice(2).join('\n');
-  desk.stand('sudo', `case "$*" in *"-l "*"${words}"*) exit 1 ;; esac; ${permitted}`);
+  stub.login('rollgate', 1000);
+  const permitted = stub.read('bin/sudo').split('\n').slice(2).join('\n');
+  stub.stand('sudo', `case "$*" in *"-l "*"${words}"*) exit 1 ;; esac; ${permitted}`);
 };
 
 test('R-HOST-3: installs cached packages and moves the version lock', async () => {
-  desk.stand('dnf');
-  desk.write('kept', '');
+  stub.stand('dnf');
+  stub.write('kept', '');
   expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
   await host(node).software.install('17.10', artifact, launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
-  expect(desk.calls('dnf').map((call) => call.split(' ')[0])).toEqual(['versionlock', 'versionlock']);
-  expect(desk.calls('dnf').at(-1)).toBe('versionlock --setopt=reposdir=/dev/null add postgresql17');
+  expect(stub.calls('dnf').map((call) => call.split(' ')[0])).toEqual(['versionlock', 'versionlock']);
+  expect(stub.calls('dnf').at(-1)).toBe('versionlock --setopt=reposdir=/dev/null add postgresql17');
 });
 
 test('R-HOST-3: repeats an interrupted installation', async () => {
-  desk.stand('dnf');
-  desk.write('versions', '17.5-1PGDG.rhel9\n17.10-1PGDG.rhel9\n');
+  stub.stand('dnf');
+  stub.write('versions', '17.5-1PGDG.rhel9\n17.10-1PGDG.rhel9\n');
   expect(await host(node).software.installedVersion(ctx)).toBeUndefined();
   await host(node).software.install('17.10', artifact, launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.10');
 });
 
 test("R-HOST-3: includes rpm's output in an installation error", async () => {
-  desk.stand('dnf');
-  desk.write('kept', '');
-  desk.write('lacking', '');
+  stub.stand('dnf');
+  stub.write('kept', '');
+  stub.write('lacking', '');
   await expect(host(node).software.install('17.10', artifact, launch, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('Failed dependencies') as unknown,
@@ -124,7 +124,7 @@ test.each([
     { kind: 'unknown' },
   ],
 ])('R-PLAN-2: %s', async (_what, dnf, state) => {
-  desk.stand('dnf', dnf);
+  stub.stand('dnf', dnf);
   expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject(state);
 });
 
@@ -141,7 +141,7 @@ test('R-PLAN-2: requires related packages to be declared together', async () => 
 });
 
 test('R-PLAN-2: resolves an undeclared version and related packages from the repositories', async () => {
-  desk.stand('dnf', '[ "$1" != repoquery ] || echo postgresql17-server-17.10-1PGDG.rhel9');
+  stub.stand('dnf', '[ "$1" != repoquery ] || echo postgresql17-server-17.10-1PGDG.rhel9');
   const stateOf = async (version: string) =>
     (await host(node).software.verify(version, undefined, ctx)).state;
   expect(await stateOf('17.10')).toMatchObject({ kind: 'ok', packages: artifact.packages });
@@ -159,14 +159,14 @@ test('R-PLAN-2: resolves an undeclared version and related packages from the rep
 });
 
 test('R-HOST-3: downloads packages in advance or reports why it cannot', async () => {
-  desk.stand(
+  stub.stand(
     'dnf',
     `case "$*" in
       *--downloadonly*) [ ! -e "$desk/away" ] || { echo 'Error: Failed to download metadata' >&2; exit 1; }; touch "$desk/fetched" ;;
       *) [ -e "$desk/fetched" ] || { echo 'due to "--cacheonly" option' >&2; exit 1; } ;;
     esac`,
   );
-  desk.write('away', '');
+  stub.write('away', '');
   await expect(host(node).software.fetch?.('17.10', artifact, ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('Failed to download') as unknown,
@@ -176,15 +176,15 @@ test('R-HOST-3: downloads packages in advance or reports why it cannot', async (
     kind: 'missing',
     seen: expect.stringMatching(/downloaded.*--downloadonly/s) as unknown,
   });
-  desk.login('rollgate', 0);
-  rmSync(join(desk.directory, 'away'));
+  stub.login('rollgate', 0);
+  rmSync(join(stub.directory, 'away'));
   await host(node).software.fetch?.('17.10', artifact, ctx);
   await host(node).software.fetch?.('17.10', artifact, ctx);
-  expect(desk.calls('dnf').filter((call) => call.includes('--downloadonly'))).toHaveLength(2);
+  expect(stub.calls('dnf').filter((call) => call.includes('--downloadonly'))).toHaveLength(2);
   // Once the packages are cached, the repositories no longer matter.
-  desk.stand('dnf', 'exit 1');
+  stub.stand('dnf', 'exit 1');
   expect((await host(node).software.verify('17.10', artifact, ctx)).state).not.toHaveProperty('fetch');
-  desk.write('lacking', '');
+  stub.write('lacking', '');
   expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
     seen: expect.stringContaining('Failed dependencies') as unknown,
@@ -197,7 +197,7 @@ test('R-HOST-3: rebuilds installed packages that no repository provides before c
   };
   const stateOf = async () => (await host(node).software.verify('17.5', former, ctx)).state;
   const dnf = (offered: string): void => {
-    desk.stand(
+    stub.stand(
       'dnf',
       `case "$*" in
         *repoquery*rpmrebuild) ${offered} ;; *repoquery*) echo postgresql17-server-17.10-1PGDG.rhel9 ;;
@@ -206,7 +206,7 @@ test('R-HOST-3: rebuilds installed packages that no repository provides before c
     );
   };
   dnf('');
-  desk.lacks('rpmrebuild');
+  stub.lacks('rpmrebuild');
   expect(await stateOf()).toMatchObject({
     kind: 'missing',
     remedy: expect.stringContaining('dnf install epel-release') as unknown,
@@ -221,11 +221,11 @@ test('R-HOST-3: rebuilds installed packages that no repository provides before c
     kind: 'missing',
     seen: expect.stringMatching(/rebuilt.*rpmrebuild/s) as unknown,
   });
-  desk.login('rollgate', 0);
+  stub.login('rollgate', 0);
   expect(await stateOf()).toMatchObject({ kind: 'ok', fetch: true });
-  desk.stand('rpmrebuild', 'touch "$desk/kept"');
+  stub.stand('rpmrebuild', 'touch "$desk/kept"');
   await host(node).software.fetch?.('17.5', former, ctx);
-  expect(desk.calls('rpmrebuild').map((call) => call.split(' ').at(-1))).toEqual(
+  expect(stub.calls('rpmrebuild').map((call) => call.split(' ').at(-1))).toEqual(
     Object.keys(former.packages),
   );
   expect(await stateOf()).not.toHaveProperty('fetch');
@@ -257,8 +257,8 @@ test('R-HOST-4: generates sudo rules for dnf and reports a missing versionlock p
 });
 
 test('R-PLAN-2: dnf 5 is rejected by name', async () => {
-  desk.stand('dnf5');
-  symlinkSync('dnf5', join(desk.directory, 'bin/dnf'));
+  stub.stand('dnf5');
+  symlinkSync('dnf5', join(stub.directory, 'bin/dnf'));
   expect((await host(node).software.verify('17.10', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
     seen: expect.stringContaining('dnf 5') as unknown,
@@ -266,14 +266,14 @@ test('R-PLAN-2: dnf 5 is rejected by name', async () => {
 });
 
 test('R-HOST-4: the sudo rules of 0.1.0 still permit an installation', async () => {
-  desk.stand('dnf');
-  desk.write('kept', '');
+  stub.stand('dnf');
+  stub.write('kept', '');
   const restore =
     'find /var/cache/rollgate/postgresql17-17.10-1PGDG.rhel9 -name *.rpm -exec rpm -U --oldpackage --replacepkgs --replacefiles {} +';
   const locks = ['postgresql17', 'postgresql17-server'].flatMap((name) =>
     ['delete', 'add'].map((change) => `dnf versionlock --disablerepo=* ${change} ${name}`),
   );
-  permitOnly(desk, [restore, ...locks]);
+  permitOnly(stub, [restore, ...locks]);
   await host(node).software.install('17.10', artifact, launch, ctx);
-  expect(desk.calls('dnf').at(-1)).toBe('versionlock --disablerepo=* add postgresql17');
+  expect(stub.calls('dnf').at(-1)).toBe('versionlock --disablerepo=* add postgresql17');
 });

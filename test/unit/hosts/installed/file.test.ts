@@ -19,36 +19,36 @@ const ctx: EffectContext = {
 };
 const launch: LaunchSpec = { executable: 'thing', args: [], env: {}, stopSignal: 'SIGTERM' };
 
-let desk: Desk;
+let stub: Desk;
 let node: NodeSpec;
 const host = createInstalledHost();
 /** Writes a fake binary that prints its version. */
 const put = (path: string, version: string): void => {
-  mkdirSync(dirname(join(desk.directory, path)), { recursive: true });
+  mkdirSync(dirname(join(stub.directory, path)), { recursive: true });
   chmodSync(
-    desk.write(path, `#!/bin/sh\necho "thing Version: ${version}"\necho "Go Version: go1.24.0"\n`),
+    stub.write(path, `#!/bin/sh\necho "thing Version: ${version}"\necho "Go Version: go1.24.0"\n`),
     0o755,
   );
 };
-const at = (version: string): DirectoryArtifact => ({ path: join(desk.directory, `thing-${version}`) });
+const at = (version: string): DirectoryArtifact => ({ path: join(stub.directory, `thing-${version}`) });
 const stateOf = async (version: string, artifact?: DirectoryArtifact) =>
   (await host(node).software.verify(version, artifact, ctx, launch)).state;
-const inPlace = (): string[] => readdirSync(join(desk.directory, 'local'));
+const inPlace = (): string[] => readdirSync(join(stub.directory, 'local'));
 
 beforeEach(() => {
-  desk = createDesk();
-  desk.stand('systemctl', 'echo 0');
+  stub = createDesk();
+  stub.stand('systemctl', 'echo 0');
   for (const name of ['thing', 'thingctl', 'other', 'thing.old']) put(`local/${name}`, '1.2.3');
   for (const name of ['thing', 'thingctl', 'thingutl']) put(`thing-1.2.4/${name}`, '1.2.4');
-  chmodSync(join(desk.directory, 'local/thing'), 0o700);
-  const installed = installedNode(desk, 'home', 'thing');
-  const path = join(desk.directory, 'local/thing');
+  chmodSync(join(stub.directory, 'local/thing'), 0o700);
+  const installed = installedNode(stub, 'home', 'thing');
+  const path = join(stub.directory, 'local/thing');
   node = {
     ...installed,
     host: { ...installed.host, user: userInfo().username, package: { kind: 'file', path } },
   };
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 test('R-HOST-3: replaces a standalone binary and its companions, keeping a rollback copy', async () => {
   expect(await host(node).software.installedVersion(ctx)).toBe('1.2.3');
@@ -63,11 +63,11 @@ test('R-HOST-3: replaces a standalone binary and its companions, keeping a rollb
   for (const version of ['1.2.4', '1.2.3']) {
     await host(node).software.install(version, at(version), launch, ctx);
     expect(await host(node).software.installedVersion(ctx)).toBe(version);
-    expect(desk.read('local/thingctl')).toContain(version);
-    expect(desk.read('local/other')).toContain('1.2.3');
-    expect(desk.read('local/thing.old')).toContain('1.2.3');
+    expect(stub.read('local/thingctl')).toContain(version);
+    expect(stub.read('local/other')).toContain('1.2.3');
+    expect(stub.read('local/thing.old')).toContain('1.2.3');
     expect(inPlace().sort()).toEqual(['other', 'thing', 'thing.old', 'thingctl']);
-    expect(statSync(join(desk.directory, 'local/thing')).mode & 0o777).toBe(0o700);
+    expect(statSync(join(stub.directory, 'local/thing')).mode & 0o777).toBe(0o700);
   }
 });
 
@@ -75,12 +75,12 @@ test('R-HOST-3: verifies a downloadable release during planning, then fetches an
   put('made/thing-1.2.7/thing', '1.2.7');
   execFileSync('tar', [
     '-czf',
-    join(desk.directory, 'release'),
+    join(stub.directory, 'release'),
     '-C',
-    join(desk.directory, 'made'),
+    join(stub.directory, 'made'),
     'thing-1.2.7',
   ]);
-  desk.stand(
+  stub.stand(
     'curl',
     `[ "$4" = https://x/v1.2.7/thing.tar.gz ] || { echo "curl: (22) 404" >&2; exit 22; }; cp "$desk/release" "$3"`,
   );
@@ -90,15 +90,15 @@ test('R-HOST-3: verifies a downloadable release during planning, then fetches an
   expect(state).toMatchObject({ kind: 'ok', fetch: true });
   // Later plans reuse the download.
   expect(await stateOf('1.2.7', at('1.2.7'))).toEqual(state);
-  expect(desk.calls('curl')).toHaveLength(1);
+  expect(stub.calls('curl')).toHaveLength(1);
   const declared = { ...at('1.2.7'), ...(state.kind === 'ok' && { sha256: state.sha256 }) };
   await host(node).scratch.fetchBinaries(
     '1.2.7',
     declared,
-    { names: ['thing'], directory: join(desk.directory, 'copy') },
+    { names: ['thing'], directory: join(stub.directory, 'copy') },
     ctx,
   );
-  expect(desk.read('copy/thing')).toContain('1.2.7');
+  expect(stub.read('copy/thing')).toContain('1.2.7');
   await host(node).software.fetch?.('1.2.7', declared, ctx);
   expect(await stateOf('1.2.7', declared)).toEqual({ kind: 'ok', sha256: declared.sha256 });
   await host(node).software.install('1.2.7', declared, launch, ctx);
@@ -107,17 +107,17 @@ test('R-HOST-3: verifies a downloadable release during planning, then fetches an
   // The cache is deleted, and the URL now serves a different release.
   await host(node).software.install('1.2.4', at('1.2.4'), launch, ctx);
   for (const place of ['thing-1.2.7', 'home/.cache'])
-    rmSync(join(desk.directory, place), { recursive: true });
-  execFileSync('tar', ['-czf', join(desk.directory, 'release'), '-C', desk.directory, 'thing-1.2.4']);
+    rmSync(join(stub.directory, place), { recursive: true });
+  execFileSync('tar', ['-czf', join(stub.directory, 'release'), '-C', stub.directory, 'thing-1.2.4']);
   expect(await stateOf('1.2.7', declared)).toMatchObject({
     kind: 'missing',
     seen: /thing\.tar\.gz .*thing 1\.2\.4/,
   });
   execFileSync('tar', [
     '-czf',
-    join(desk.directory, 'release'),
+    join(stub.directory, 'release'),
     '-C',
-    join(desk.directory, 'made'),
+    join(stub.directory, 'made'),
     'thing-1.2.7',
   ]);
   await host(node).software.install('1.2.7', declared, launch, ctx);
@@ -134,15 +134,15 @@ test('runs and copies the installed version before it has been cached', async ()
   expect((await host(node).exec.run(tool, ctx)).stdout).toContain('1.2.3');
   const before = await stateOf('1.2.3', at('1.2.3'));
   const declared = { ...at('1.2.3'), ...(before.kind === 'ok' && { sha256: before.sha256 }) };
-  const copy = { names: ['thingctl'], directory: join(desk.directory, 'copy') };
+  const copy = { names: ['thingctl'], directory: join(stub.directory, 'copy') };
   await host(node).scratch.fetchBinaries('1.2.3', declared, copy, ctx);
-  expect(desk.read('copy/thingctl')).toContain('1.2.3');
+  expect(stub.read('copy/thingctl')).toContain('1.2.3');
 });
 
 test('R-HOST-3: replaces companion binaries after an interrupted installation', async () => {
   put('local/thing', '1.2.4');
   await host(node).software.install('1.2.4', at('1.2.4'), launch, ctx);
-  expect(desk.read('local/thingctl')).toContain('1.2.4');
+  expect(stub.read('local/thingctl')).toContain('1.2.4');
 });
 
 test('R-PLAN-2: reports a missing or mismatched release during planning', async () => {
@@ -150,7 +150,7 @@ test('R-PLAN-2: reports a missing or mismatched release during planning', async 
   expect(await stateOf('1.2.5', at('1.2.4'))).toMatchObject({
     reason: expect.stringContaining('thing 1.2.4') as unknown,
   });
-  desk.write('thing-1.2.6/README', '');
+  stub.write('thing-1.2.6/README', '');
   expect(await stateOf('1.2.6', at('1.2.6'))).toMatchObject({
     reason: expect.stringContaining('no thing binary') as unknown,
   });
@@ -165,7 +165,7 @@ test('R-PLAN-2: reports a missing or mismatched release during planning', async 
 });
 
 test('R-HOST-3: reports a full disk and keeps the installed version', async () => {
-  desk.stand('cp', 'echo "cp: No space left on device" >&2; exit 1');
+  stub.stand('cp', 'echo "cp: No space left on device" >&2; exit 1');
   const says = { code: 'HOST_INSTALL_FAILED', message: expect.stringContaining('No space left') as unknown };
   await expect(host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx)).rejects.toMatchObject(says);
   await expect(host(node).software.install('1.2.4', at('1.2.4'), launch, ctx)).rejects.toMatchObject(says);
@@ -176,10 +176,10 @@ test('R-HOST-4: generates and checks sudo rules for the declared releases', asyn
   const artifacts = { '1.2.3': at('1.2.3'), '1.2.4': at('1.2.4') };
   const rights = sudoers('rollgate', InstalledHostSettings.parse(node.host), artifacts);
   expect(rights).toContain(`/usr/bin/find -L ${at('1.2.4').path} -maxdepth 1`);
-  desk.login('rollgate', 1000);
-  desk.stand(
+  stub.login('rollgate', 1000);
+  stub.stand(
     'sudo',
-    `case "$*" in *mkdir*) exit 1 ;; esac; ${desk.read('bin/sudo').split('\n').slice(2).join('\n')}`,
+    `case "$*" in *mkdir*) exit 1 ;; esac; ${stub.read('bin/sudo').split('\n').slice(2).join('\n')}`,
   );
   const found = await host(node).lifecycle.preflight?.(launch, artifacts, ctx);
   expect(found?.find((o) => o.code === 'HOST_RIGHTS')?.message).toMatch(
@@ -196,9 +196,9 @@ test('R-HOST-4: generates and checks sudo rules for the declared releases', asyn
 
 test('R-HOST-4: the sudo rules of 0.1.0 still permit keeping the installed version', async () => {
   const { path } = at('1.2.3');
-  permitOnly(desk, [
+  permitOnly(stub, [
     `mkdir -p ${path}.rollgate-new`,
-    `find -L ${desk.directory}/local -maxdepth 1 -type f -regex .*/thing[a-z]* -exec cp -p -t ${path}.rollgate-new {} +`,
+    `find -L ${stub.directory}/local -maxdepth 1 -type f -regex .*/thing[a-z]* -exec cp -p -t ${path}.rollgate-new {} +`,
     `mv -T ${path}.rollgate-new ${path}`,
   ]);
   await host(node).software.fetch?.('1.2.3', at('1.2.3'), ctx);

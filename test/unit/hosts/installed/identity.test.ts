@@ -9,17 +9,17 @@ import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };
-let desk: Desk;
+let stub: Desk;
 let node: NodeSpec;
 beforeEach(() => {
-  desk = createDesk();
-  node = installedNode(desk, 'data', 'db');
+  stub = createDesk();
+  node = installedNode(stub, 'data', 'db');
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 test('R-SAFE-4: only the pinned host is changed, even if another has the same machine ID', async () => {
   const host = createInstalledHost();
-  desk.write('data/file', 'before');
+  stub.write('data/file', 'before');
   const [machineId, mac] = (await host(node).lifecycle.identify?.(ctx))?.split(' ') ?? [];
   const write = (pinned: string) =>
     host(node).files.write('file', 'after', {
@@ -28,11 +28,11 @@ test('R-SAFE-4: only the pinned host is changed, even if another has the same ma
     });
   for (const other of [`${machineId} 02:ff:ff:ff:ff:01`, `another ${mac}`]) {
     await expect(write(other)).rejects.toMatchObject({ code: 'IDENTITY_CHANGED' });
-    expect(desk.read('data/file')).toBe('before');
+    expect(stub.read('data/file')).toBe('before');
   }
   // One of its interfaces has been removed.
   await write(`${machineId} 02:ff:ff:ff:ff:01 ${mac}`);
-  expect(desk.read('data/file')).toBe('after');
+  expect(stub.read('data/file')).toBe('after');
 });
 
 test.each([
@@ -58,14 +58,14 @@ test.each([
 ])(
   'R-PLAN-5: $what counts as floating: $floats',
   async ({ address, network = '', keepalived = '', floats }) => {
-    desk.stand(
+    stub.stand(
       'ip',
       `printf '2: %s scope global\\n' 'eth0 inet 192.0.2.1/24' 'eth0 inet 192.0.2.100/32' 'eth1 inet 198.51.100.1/24'`,
     );
-    desk.stand('grep', `case "$*" in */etc/network/*) echo '${network}' ;; esac`);
-    desk.stand('uname', 'echo pg-master');
-    desk.stand('getent', 'case $2 in [a-z]*) echo 192.0.2.1 STREAM ;; esac');
-    desk.stand('cat', `echo '${keepalived}'`);
+    stub.stand('grep', `case "$*" in */etc/network/*) echo '${network}' ;; esac`);
+    stub.stand('uname', 'echo pg-master');
+    stub.stand('getent', 'case $2 in [a-z]*) echo 192.0.2.1 STREAM ;; esac');
+    stub.stand('cat', `echo '${keepalived}'`);
     expect(await floatingObstacles(createMachines()(node, ctx), `${address}:5432`)).toMatchObject(
       floats ? [{ code: 'FLOATING_ADDRESS', remedy: /192\.0\.2\.1\b/ }] : [],
     );
@@ -79,8 +79,8 @@ test.each([
   ['is in maintenance mode', `echo '${database}<nvpair name="maintenance-mode" value="true"/>'`, false],
   ['manages only a virtual IP', `echo '<primitive id="ip" class="ocf" type="IPaddr2"/>'`, false],
 ])('R-PLAN-5: a Pacemaker that %s', async (_, cibadmin, isRejected) => {
-  desk.stand('systemctl');
-  desk.stand('cibadmin', cibadmin);
+  stub.stand('systemctl');
+  stub.stand('cibadmin', cibadmin);
   const found = await pacemakerObstacles(createMachines()(node, ctx));
   expect(found.map((o) => [o.code, o.acceptAs])).toEqual(isRejected ? [['RESOURCE_MANAGER', undefined]] : []);
 });

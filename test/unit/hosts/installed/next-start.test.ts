@@ -11,17 +11,17 @@ const ctx: EffectContext = {
   runId: 'r-1',
 };
 
-let desk: Desk;
+let stub: Desk;
 beforeEach(() => {
-  desk = createDesk();
-  desk.write('data/member', '');
+  stub = createDesk();
+  stub.write('data/member', '');
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 const startOf = (shown: readonly string[]): Promise<NextStart | undefined> => {
-  desk.stand('systemctl', `cat <<'X'\n${shown.join('\n')}\nX`);
+  stub.stand('systemctl', `cat <<'X'\n${shown.join('\n')}\nX`);
   return (
-    createInstalledHost()(installedNode(desk, 'data', 'etcd')).lifecycle.nextStart?.(ctx) ??
+    createInstalledHost()(installedNode(stub, 'data', 'etcd')).lifecycle.nextStart?.(ctx) ??
     Promise.resolve(undefined)
   );
 };
@@ -29,16 +29,16 @@ const command = (argv: string): string =>
   `ExecStart={ path=/usr/bin/etcd ; argv[]=${argv} ; ignore_errors=no ; start_time=[n/a] ; pid=0 }`;
 
 test("resolves a unit's command and environment as systemd does", async () => {
-  desk.write('conf/1.env', 'ETCD_NAME=first\n; ETCD_X=1\n # ETCD_X=1\nETCD_QUOTA_BACKEND_BYTES=8GB  \n');
-  desk.write(
+  stub.write('conf/1.env', 'ETCD_NAME=first\n; ETCD_X=1\n # ETCD_X=1\nETCD_QUOTA_BACKEND_BYTES=8GB  \n');
+  stub.write(
     'conf/2.env',
     `ETCD_NAME='a "b" '"c\\$"\nARGS="--debug --name='x y'"\nJSON={"a": \\\\ "b"}\nEMPTY=\nLONG=a\\\nb\n`,
   );
   const found = await startOf([
     command('/usr/bin/etcd $ARGS --x=${ETCD_QUOTA_BACKEND_BYTES} $$1 $NONE'),
     'Environment=ETCD_NAME=unit "ETCD_TOKEN=with \\"space\\""',
-    `EnvironmentFiles=${join(desk.directory, 'conf/*.env')} (ignore_errors=no)`,
-    `EnvironmentFiles=${join(desk.directory, 'conf/absent')} (ignore_errors=yes)`,
+    `EnvironmentFiles=${join(stub.directory, 'conf/*.env')} (ignore_errors=no)`,
+    `EnvironmentFiles=${join(stub.directory, 'conf/absent')} (ignore_errors=yes)`,
   ]);
   expect(found).toEqual({
     command: ['/usr/bin/etcd', '--debug', '--name=x y', '--x=8GB', '$1'],
@@ -61,8 +61,8 @@ test('reports that an enabled unit starts at boot', async () => {
 });
 
 test('reports an unreadable environment file with its modification time', async () => {
-  const path = desk.write('secret.env', 'ETCD_NAME=x');
-  desk.stand('cat', `case $1 in *.env) exit 1 ;; *) exec /bin/cat "$@" ;; esac`);
+  const path = stub.write('secret.env', 'ETCD_NAME=x');
+  stub.stand('cat', `case $1 in *.env) exit 1 ;; *) exec /bin/cat "$@" ;; esac`);
   const found = await startOf([command('/usr/bin/etcd'), `EnvironmentFiles=${path} (ignore_errors=no)`]);
   expect(found).toEqual({
     command: ['/usr/bin/etcd'],

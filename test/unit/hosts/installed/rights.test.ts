@@ -16,17 +16,17 @@ const ctx: EffectContext = {
 const launch: LaunchSpec = { executable: 'postgres', args: [], env: {}, stopSignal: 'SIGINT' };
 const artifacts = { '17.10': { packages: { 'postgresql-17': '1:17.10-1.pgdg12+1' } } };
 
-let desk: Desk;
+let stub: Desk;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  desk = createDesk();
-  desk.stand('systemctl', 'echo 0');
-  const installed = installedNode(desk, 'home', 'db');
+  stub = createDesk();
+  stub.stand('systemctl', 'echo 0');
+  const installed = installedNode(stub, 'home', 'db');
   node = { ...installed, host: { ...installed.host, user: 'postgres' } };
-  desk.login('rollgate', 1000);
+  stub.login('rollgate', 1000);
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 const entry = (users: string, option: string, ...commands: string[]): string =>
   [
@@ -51,8 +51,8 @@ const generatedRules = (): string =>
 
 /** Returns the HOST_RIGHTS message, if any, for a fake sudo that lists `rules` and permits every command. */
 async function sudoProblem(rules: string, validates = 'exit 1'): Promise<string | undefined> {
-  desk.write('rules', `User rollgate may run the following commands on db-1:\n${rules}\n`);
-  desk.stand(
+  stub.write('rules', `User rollgate may run the following commands on db-1:\n${rules}\n`);
+  stub.stand(
     'sudo',
     `case "$*" in *-ll*) cat "$desk/rules" ;; *' -l '*) ;; *-v) ${validates} ;; *) [ ! -e "$desk/asks" ] || { echo 'sudo: a password is required'; exit 1; }; shift 4; exec "$@" ;; esac`,
   );
@@ -63,11 +63,11 @@ async function sudoProblem(rules: string, validates = 'exit 1'): Promise<string 
 test('R-HOST-4: detects a password prompt from the last matching sudo rule', async () => {
   const admins = entry('ALL', '', 'ALL');
   expect(await sudoProblem(`${admins}\n${generatedRules()}`)).toBeUndefined();
-  desk.write('asks', '');
+  stub.write('asks', '');
   expect(await sudoProblem(`${generatedRules()}\n${admins}`)).toMatch(
     /rollgate for a password.*apt-get install.*rule "ALL"/,
   );
-  rmSync(join(desk.directory, 'asks'));
+  rmSync(join(stub.directory, 'asks'));
   const older = generatedRules().replaceAll('17.10', '17.5');
   expect(await sudoProblem(`${admins}\n${older}`)).toMatch(/password[^:]*: env [^;]*17\.10[^;]*$/);
 });
@@ -101,7 +101,7 @@ test('R-HOST-4: does not require NOPASSWD if sudo authenticates without a passwo
 });
 
 test('R-HOST-4: reports requiretty with a remedy', async () => {
-  desk.stand('sudo', 'echo "sudo: sorry, you must have a tty to run sudo" >&2; exit 1');
+  stub.stand('sudo', 'echo "sudo: sorry, you must have a tty to run sudo" >&2; exit 1');
   const [found] = (await host(node).lifecycle.preflight?.(launch, artifacts, ctx)) ?? [];
   expect(found).toMatchObject({
     code: 'HOST_RIGHTS',
@@ -110,7 +110,7 @@ test('R-HOST-4: reports requiretty with a remedy', async () => {
 });
 
 test('R-HOST-4: reports missing permissions even if no other check can run', async () => {
-  desk.stand('sudo', 'echo "sudo: a password is required" >&2; exit 1');
+  stub.stand('sudo', 'echo "sudo: a password is required" >&2; exit 1');
   const found = await host(node).lifecycle.preflight?.(
     { ...launch, pidFile: 'postmaster.pid' },
     artifacts,
@@ -120,7 +120,7 @@ test('R-HOST-4: reports missing permissions even if no other check can run', asy
 });
 
 test('R-HOST-4: suggests creating a missing data directory that must hold the records', async () => {
-  const dataDir = join(desk.directory, 'absent');
+  const dataDir = join(stub.directory, 'absent');
   node = { ...node, host: { ...node.host, dataDir, record: `${dataDir}/.rollgate` } };
   await sudoProblem(generatedRules());
   const found = (await host(node).lifecycle.preflight?.(launch, artifacts, ctx))?.find(
@@ -131,7 +131,7 @@ test('R-HOST-4: suggests creating a missing data directory that must hold the re
 
 test('R-HOST-4: reports a missing home directory, which the installation lock needs', async () => {
   expect(await sudoProblem(generatedRules())).toBeUndefined();
-  rmSync(join(desk.directory, 'home'), { recursive: true });
+  rmSync(join(stub.directory, 'home'), { recursive: true });
   expect(await sudoProblem(generatedRules())).toMatch(/\/home is not writable/);
 });
 

@@ -14,13 +14,13 @@ const ctx: EffectContext = {
 const usual = '10.0.0.0/24 dev eth0 proto kernel scope link src 10.0.0.1';
 const running = readFileSync('/proc/self/comm', 'utf8').trim();
 
-let desk: Desk;
+let stub: Desk;
 beforeEach(() => {
-  desk = createDesk();
-  desk.login('rollgate', 1000);
-  desk.write('route', `${usual} \n`);
+  stub = createDesk();
+  stub.login('rollgate', 1000);
+  stub.write('route', `${usual} \n`);
   // Simulate a host with one route. Like the kernel, the fake omits settings whose value is 0.
-  desk.stand(
+  stub.stand(
     'ip',
     `if [ "$3" = get ]; then cat "$desk/route"; exit; fi
      shift 2; echo "$*" | sed 's/ quickack 0//' >"$desk/route"`,
@@ -29,17 +29,17 @@ beforeEach(() => {
 afterEach(async () => {
   // The watchdog writes to the home directory until it exits.
   await until('the watchdog has exited', () =>
-    Promise.resolve(readdirSync(`${desk.directory}/home`).length === 0),
+    Promise.resolve(readdirSync(`${stub.directory}/home`).length === 0),
   );
-  desk.remove();
+  stub.remove();
 });
 
 const enableQuickack = (program = running) =>
-  createInstalledHost()(installedNode(desk, 'data', 'etcd')).network.enableQuickack(
+  createInstalledHost()(installedNode(stub, 'data', 'etcd')).network.enableQuickack(
     { program, peers: ['10.0.0.2', '10.0.0.3'], forMs: 2000 },
     ctx,
   );
-const changes = (): string[] => desk.calls('ip').filter((call) => call.startsWith('route change'));
+const changes = (): string[] => stub.calls('ip').filter((call) => call.startsWith('route change'));
 
 test('sets quickack once per route, and the host restores the route automatically', async () => {
   expect(await enableQuickack()).toBe('borrowed');
@@ -49,16 +49,16 @@ test('sets quickack once per route, and the host restores the route automaticall
 
 test('preserves concurrent changes to the route', async () => {
   await enableQuickack();
-  desk.write('route', `${usual} metric 50 quickack 1\n`);
-  await until('it is given back', () => Promise.resolve(desk.read('route') === `${usual} metric 50\n`));
+  stub.write('route', `${usual} metric 50 quickack 1\n`);
+  await until('it is given back', () => Promise.resolve(stub.read('route') === `${usual} metric 50\n`));
 });
 
 test('retries a failed restore and then logs it to syslog', async () => {
-  desk.stand('logger', ':');
+  stub.stand('logger', ':');
   await enableQuickack();
-  desk.stand('ip', `[ "$3" = get ] || { echo 'busy' >&2; exit 2; }; cat "$desk/route"`);
-  await until('it is logged', () => Promise.resolve(desk.calls('logger').length > 0));
-  expect(desk.calls('logger').join()).toContain(`${usual} quickack 1: busy`);
+  stub.stand('ip', `[ "$3" = get ] || { echo 'busy' >&2; exit 2; }; cat "$desk/route"`);
+  await until('it is logged', () => Promise.resolve(stub.calls('logger').length > 0));
+  expect(stub.calls('logger').join()).toContain(`${usual} quickack 1: busy`);
   expect(changes()).toHaveLength(4);
 });
 
@@ -68,15 +68,15 @@ test.each([
   ['uses a nexthop object', 'default nhid 10 via 10.0.0.9 dev eth0'],
   ['has unsupported settings', `${usual} mtu lock 1400`],
 ])('skips a route that %s', async (_, route) => {
-  desk.write('route', `${route}\n`);
+  stub.write('route', `${route}\n`);
   expect(await enableQuickack()).toBe('not-needed');
   expect(changes()).toEqual([]);
 });
 
 test('changes nothing if the process is not running or sudo denies the command', async () => {
   expect(await enableQuickack('no-such-program')).toBe('not-needed');
-  desk.stand('sudo', 'exit 1');
+  stub.stand('sudo', 'exit 1');
   expect(await enableQuickack()).toBe('not-permitted');
-  expect(desk.calls('sudo')).toEqual([`-n -l ip route change ${usual} quickack 1`]);
+  expect(stub.calls('sudo')).toEqual([`-n -l ip route change ${usual} quickack 1`]);
   expect(changes()).toEqual([]);
 });

@@ -42,26 +42,26 @@ case "$*" in
   list-units*) printf '%s.service loaded active running\\n' postgresql@17-main postgresql@17-other ;;
 esac`;
 
-let desk: Desk;
+let stub: Desk;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  desk = createDesk();
-  desk.stand('systemctl', systemctl);
-  desk.write('active', 'apt-daily.timer\n');
-  desk.write('data/PG_VERSION', '17\n');
-  node = installedNode(desk, 'data', unit);
+  stub = createDesk();
+  stub.stand('systemctl', systemctl);
+  stub.write('active', 'apt-daily.timer\n');
+  stub.write('data/PG_VERSION', '17\n');
+  node = installedNode(stub, 'data', unit);
 });
 afterEach(async () => {
   await host(node).lifecycle.stop(launch, { timeoutMs: 10_000, pollMs: 10 }, ctx());
-  desk.remove();
+  stub.remove();
 });
-const changes = (): string[] => desk.calls('systemctl').filter((call) => /^(?:start|stop|reset)/.test(call));
+const changes = (): string[] => stub.calls('systemctl').filter((call) => /^(?:start|stop|reset)/.test(call));
 
 test.each(['failed', 'activating'])(
   'R-HOST-3: a unit that is %s is reset and started, and stopped before systemd can restart it',
   async (state) => {
-    desk.write('state', state);
+    stub.write('state', state);
     await host(node).lifecycle.start(launch, ctx(1));
     expect(await host(node).lifecycle.status(launch, ctx())).toMatchObject({ kind: 'running' });
     await host(node).lifecycle.stop(launch, { timeoutMs: 10_000, pollMs: 10 }, ctx(2));
@@ -78,9 +78,9 @@ test('R-HOST-2: stops active update timers during a run and restarts them afterw
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
   await host(node).lock.acquire(holder, ctx(1));
   await host(node).lock.acquire(holder, ctx(1));
-  expect(desk.read('active')).toBe('');
+  expect(stub.read('active')).toBe('');
   await host(node).lock.release('r-1', ctx(2));
-  expect(desk.read('active')).toBe('apt-daily.timer\n');
+  expect(stub.read('active')).toBe('apt-daily.timer\n');
   expect(changes()).toEqual(['stop apt-daily.timer', 'start apt-daily.timer']);
 });
 
@@ -88,22 +88,22 @@ test('R-TRAIN-2: restarts the timers while a run waits, but keeps the lock', asy
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
   await host(node).lock.acquire(holder, ctx(1));
   await host(node).lock.releaseTimers?.('another run', ctx(2));
-  expect(desk.read('active')).toBe('');
+  expect(stub.read('active')).toBe('');
   await host(node).lock.releaseTimers?.('r-1', ctx(2));
-  expect([desk.read('active'), await host(node).lock.holder(ctx())]).toEqual(['apt-daily.timer\n', holder]);
+  expect([stub.read('active'), await host(node).lock.holder(ctx())]).toEqual(['apt-daily.timer\n', holder]);
   await host(node).lock.acquire(holder, ctx(3));
-  expect(desk.read('active')).toBe('');
+  expect(stub.read('active')).toBe('');
   await host(node).lock.release('r-1', ctx(4));
-  expect(desk.read('active')).toBe('apt-daily.timer\n');
+  expect(stub.read('active')).toBe('apt-daily.timer\n');
 });
 
 test('R-PLAN-5: reports missing permissions and other tools that can restart the server', async () => {
   await host(node).lifecycle.start(launch, ctx(1));
-  desk.write('active', 'puppet\npacemaker\napt-daily-upgrade.service\n');
-  desk.stand('cibadmin');
-  desk.stand('grep', 'case "$*" in *crontab*) echo /etc/cron.d/team ;; *) exec /bin/grep "$@" ;; esac');
-  desk.login('rollgate', 1000);
-  desk.stand(
+  stub.write('active', 'puppet\npacemaker\napt-daily-upgrade.service\n');
+  stub.stand('cibadmin');
+  stub.stand('grep', 'case "$*" in *crontab*) echo /etc/cron.d/team ;; *) exec /bin/grep "$@" ;; esac');
+  stub.login('rollgate', 1000);
+  stub.stand(
     'sudo',
     'shift; case "$*" in *"-l "*reset-failed*) exit 1 ;; "-k -l"*) exit ;; -u*) shift 3 ;; esac; exec "$@"',
   );
@@ -118,8 +118,8 @@ test('R-PLAN-5: reports missing permissions and other tools that can restart the
 });
 
 test("R-PLAN-5: reports leftover package units that could start on the node's data", async () => {
-  desk.stand('dpkg-query', 'printf "/usr/lib/systemd/system/%s.service\\n" db thing@ old-db');
-  desk.stand('pg_lsclusters', 'printf "17 %s 5432 down postgres $desk/%s /x.log\\n" left data other other');
+  stub.stand('dpkg-query', 'printf "/usr/lib/systemd/system/%s.service\\n" db thing@ old-db');
+  stub.stand('pg_lsclusters', 'printf "17 %s 5432 down postgres $desk/%s /x.log\\n" left data other other');
   const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'db.service' } } };
   const found = async () =>
     (await host(patroni).lifecycle.preflight?.(launch, {}, ctx()))?.filter(
@@ -135,16 +135,16 @@ test("R-PLAN-5: reports leftover package units that could start on the node's da
       remedy: /echo manual >\/etc\/postgresql\/17\/left\/start.conf/,
     },
   ]);
-  desk.stand('sed', 'case "$*" in *start.conf) echo manual ;; *) exec /bin/sed "$@" ;; esac');
+  stub.stand('sed', 'case "$*" in *start.conf) echo manual ;; *) exec /bin/sed "$@" ;; esac');
   expect(await found()).toHaveLength(1);
 });
 
 test('R-PLAN-5: under Patroni, another running cluster of the same major version shares the package', async () => {
-  desk.stand(
+  stub.stand(
     'pg_lsclusters',
     'printf "%s %s 5432 online postgres $desk/%s /x.log\\n" 17 main data 17 wiki wiki 17 idle idle 16 old old',
   );
-  desk.write('active', 'postgresql@17-main\npostgresql@17-wiki\npostgresql@16-old\n');
+  stub.write('active', 'postgresql@17-main\npostgresql@17-wiki\npostgresql@16-old\n');
   const patroni = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'patroni' } } };
   const found = await host(patroni).lifecycle.preflight?.(launch, {}, ctx());
   expect(found?.filter((o) => o.code === 'PACKAGE_SHARED')).toMatchObject([
@@ -155,14 +155,14 @@ test('R-PLAN-5: under Patroni, another running cluster of the same major version
 test('R-SAGA-2: a lock alone leaves the update timers running', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
   await host(node).lock.acquire(holder, ctx(1), { lockOnly: true });
-  expect([desk.read('active'), await host(node).lock.holder(ctx())]).toEqual(['apt-daily.timer\n', holder]);
+  expect([stub.read('active'), await host(node).lock.holder(ctx())]).toEqual(['apt-daily.timer\n', holder]);
 });
 
 test('R-PLAN-5: reports other services that an RPM upgrade would restart', async () => {
   const { host: settings } = node;
   const own = { service: { kind: 'systemd', unit }, package: { kind: 'dnf', name: 'postgresql17-server' } };
-  desk.write('active', 'postgresql-17\n');
-  desk.stand('rpm', 'echo /usr/lib/systemd/system/postgresql-17.service');
+  stub.write('active', 'postgresql-17\n');
+  stub.stand('rpm', 'echo /usr/lib/systemd/system/postgresql-17.service');
   const found = await host({ ...node, host: { ...settings, ...own } }).lifecycle.preflight?.(
     launch,
     {},
@@ -175,8 +175,8 @@ test('R-PLAN-5: reports other services that an RPM upgrade would restart', async
 
 test('R-PLAN-2: reports a server that runs as a user other than host.user', async () => {
   await host(node).lifecycle.start(launch, ctx(1));
-  desk.login('rollgate', 1000);
-  desk.stand('stat', 'case "$*" in *%U*) echo ubuntu ;; *) exec /usr/bin/stat "$@" ;; esac');
+  stub.login('rollgate', 1000);
+  stub.stand('stat', 'case "$*" in *%U*) echo ubuntu ;; *) exec /usr/bin/stat "$@" ;; esac');
   const other = { ...node, host: { ...node.host, user: 'postgres' } };
   const found = await createInstalledHost()(other).lifecycle.preflight?.(launch, {}, ctx());
   expect(found).toContainEqual({
@@ -189,17 +189,17 @@ test('R-PLAN-2: reports a server that runs as a user other than host.user', asyn
 
 test('R-HOST-2: recognizes a running server whose unit is still starting', async () => {
   await host(node).lifecycle.start(launch, ctx(1));
-  desk.stand(
+  stub.stand(
     'systemctl',
     'case "$*" in *MainPID*) echo 0 ;; *"Job "*) echo 7; echo start ;; *) exit 1 ;; esac',
   );
   const found = async () =>
     (await host(node).lifecycle.preflight?.(launch, {}, ctx()))?.map(({ code }) => code);
   expect(await found()).toContain('HOST_SERVICE');
-  desk.stand('sed', `case "$*" in */cgroup) echo ${unit}.service ;; *) exec /bin/sed "$@" ;; esac`);
+  stub.stand('sed', `case "$*" in */cgroup) echo ${unit}.service ;; *) exec /bin/sed "$@" ;; esac`);
   expect(await found()).not.toContain('HOST_SERVICE');
   // The unit finishes starting between the MainPID query and the job query.
-  desk.stand(
+  stub.stand(
     'systemctl',
     `case "$*" in
       *MainPID*) if [ -e "$desk/started" ]; then head -n 1 "$desk/data/${String(launch.pidFile)}"; else echo 0; fi ;;
@@ -208,7 +208,7 @@ test('R-HOST-2: recognizes a running server whose unit is still starting', async
     esac`,
   );
   expect(await found()).not.toContain('HOST_SERVICE');
-  desk.stand('systemctl', systemctl);
+  stub.stand('systemctl', systemctl);
 });
 
 test('R-HOST-3: rejects a supervised node that was started outside its service', async () => {
@@ -219,16 +219,16 @@ test('R-HOST-3: rejects a supervised node that was started outside its service',
   );
   const found = await host(node).lifecycle.preflight?.(supervised, {}, ctx());
   expect(found?.map(({ code }) => code)).toContain('HOST_SERVICE');
-  desk.stand('systemctl', `case "$*" in *MainPID*) echo ${process.pid} ;; *) exit 1 ;; esac`);
+  stub.stand('systemctl', `case "$*" in *MainPID*) echo ${process.pid} ;; *) exit 1 ;; esac`);
   await host(node).lifecycle.start(supervised, ctx(3));
-  desk.stand(
+  stub.stand(
     'sed',
     `case "$*" in */proc/${process.pid}/cgroup) echo patroni.service ;; */cgroup) echo db.service ;; *) exec /bin/sed "$@" ;; esac`,
   );
   await expect(host(node).lifecycle.start(supervised, ctx(4))).rejects.toThrow(
     /server is process \d+ \(sleep\) .* db.service/,
   );
-  desk.stand('systemctl', systemctl);
+  stub.stand('systemctl', systemctl);
 });
 
 test('runs a command with input and environment, and inspects a directory', async () => {
@@ -240,19 +240,19 @@ test('runs a command with input and environment, and inspects a directory', asyn
   });
   expect(await host(node).data.inspect(ctx())).toMatchObject({
     empty: false,
-    path: join(desk.directory, 'data'),
+    path: join(stub.directory, 'data'),
   });
   expect(await host(node).data.inspect(ctx(), 'gone')).toBeUndefined();
 });
 
 test('R-SAGA-2: fails with DATA_HELD if another run wins the race for the lock', async () => {
   const holder = { cluster: 'a', temporal: 't', runId: 'r-1', since: '2026-01-01T00:00:00Z' };
-  desk.write('other', JSON.stringify({ ...holder, cluster: 'b', runId: 'r-2' }));
-  desk.stand('ln', 'cat "$desk/other" >"$2"; exec /bin/ln "$@"');
+  stub.write('other', JSON.stringify({ ...holder, cluster: 'b', runId: 'r-2' }));
+  stub.stand('ln', 'cat "$desk/other" >"$2"; exec /bin/ln "$@"');
   await expect(host(node).lock.acquire(holder, ctx(1))).rejects.toMatchObject({ code: 'DATA_HELD' });
 });
 
 test('reports a missing data directory', async () => {
-  const other = { ...node, host: { ...node.host, dataDir: join(desk.directory, 'gone') } };
-  await expect(host(other).files.read('f', ctx())).rejects.toThrow(`${desk.directory}/gone does not exist`);
+  const other = { ...node, host: { ...node.host, dataDir: join(stub.directory, 'gone') } };
+  await expect(host(other).files.read('f', ctx())).rejects.toThrow(`${stub.directory}/gone does not exist`);
 });

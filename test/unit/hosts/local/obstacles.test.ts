@@ -66,9 +66,9 @@ test.each(Object.entries(programs))(
     await chmod(join(path, 'bin', 'server'), mode);
     const artifact = { path, sha256: await digestDirectory(path) };
     const launch = { ...f.launch(), versionArgs: ['--version'] };
-    const desk = createDesk();
+    const stub = createDesk();
     try {
-      const installed = installedNode(desk, 'home', 'db');
+      const installed = installedNode(stub, 'home', 'db');
       const linked = {
         ...installed,
         host: { ...installed.host, package: { kind: 'directory', link: join(f.directory, 'server') } },
@@ -84,7 +84,7 @@ test.each(Object.entries(programs))(
         });
       }
     } finally {
-      desk.remove();
+      stub.remove();
     }
   },
 );

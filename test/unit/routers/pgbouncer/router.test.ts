@@ -22,25 +22,25 @@ const cluster = ClusterSpec.parse({
 });
 const psql = readFileSync(inCheckout('test/support/machines/pgbouncer.sh'), 'utf8');
 
-let desk: Desk;
+let stub: Desk;
 beforeEach(() => {
-  desk = createDesk();
-  desk.stand('psql', psql);
-  desk.stand('sleep', 'case $1 in 10) exec /bin/sleep 10 ;; *) exec /bin/sleep 0.05 ;; esac');
+  stub = createDesk();
+  stub.stand('psql', psql);
+  stub.stand('sleep', 'case $1 in 10) exec /bin/sleep 10 ;; *) exec /bin/sleep 0.05 ;; esac');
   for (const process of ['p1', 'p2'])
     serve(process, 'app = host=db-1 port=5432\nother = host=db-1 port=5432');
   primaryIs('db-1');
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 /** Sets up a fake PgBouncer process with `entries` as its `[databases]` section. */
 function serve(name: string, entries: string): void {
-  desk.write(`${name}/conf.ini`, `[databases]\n${entries}\n[pgbouncer]\n`);
-  desk.write(`${name}/pid`, String(process.pid));
-  const config = { conffile: desk.directory + `/${name}/conf.ini`, pidfile: desk.directory + `/${name}/pid` };
+  stub.write(`${name}/conf.ini`, `[databases]\n${entries}\n[pgbouncer]\n`);
+  stub.write(`${name}/pid`, String(process.pid));
+  const config = { conffile: stub.directory + `/${name}/conf.ini`, pidfile: stub.directory + `/${name}/pid` };
   const times = { server_lifetime: 3600, server_idle_timeout: 600, server_login_retry: 15 };
   const all = { ...config, ...times, pool_mode: 'transaction' };
-  desk.write(
+  stub.write(
     `${name}/config`,
     Object.entries(all)
       .map(([key, value]) => `${key}|${value}\n`)
@@ -48,23 +48,23 @@ function serve(name: string, entries: string): void {
   );
 }
 function primaryIs(node: string | undefined): void {
-  for (const id of ['db-1', 'db-2']) desk.write(`nodes/${id}`, id === node ? 'f\n' : 't\n');
+  for (const id of ['db-1', 'db-2']) stub.write(`nodes/${id}`, id === node ? 'f\n' : 't\n');
 }
 const router = (more: object = {}) =>
   createPgbouncer(
     PgbouncerSettings.parse({
       kind: 'pgbouncer',
-      machine: desk.machine,
+      machine: stub.machine,
       user: userInfo().username,
       writes: ['app', 'other'],
-      sockets: ['p1', 'p2'].map((name) => join(desk.directory, name)),
+      sockets: ['p1', 'p2'].map((name) => join(stub.directory, name)),
       hold: { within: '10s', limit: '1m' },
       ...more,
     }),
     createScripts(),
   );
 const [old, next] = [nodeSpec(cluster, 'db-1'), nodeSpec(cluster, 'db-2')];
-const entriesOf = (name: string): string => desk.read(`${name}/conf.ini`);
+const entriesOf = (name: string): string => stub.read(`${name}/conf.ini`);
 
 test('R-ROUTE-2: pauses the clients of every process and resumes them on the new primary', async () => {
   const { hold, waiting, release, prolong } = router();
@@ -86,7 +86,7 @@ test('R-ROUTE-2: pauses the clients of every process and resumes them on the new
 });
 
 test('R-ROUTE-2: cancels the pause if a transaction runs too long', async () => {
-  desk.write('p1/busy.app', '');
+  stub.write('p1/busy.app', '');
   const hurried = router({ hold: { within: '300ms', limit: '1m' } });
   await expect(hurried.hold?.(cluster, old, ctx)).rejects.toMatchObject({
     code: 'CLIENTS_NOT_HELD',
@@ -96,14 +96,14 @@ test('R-ROUTE-2: cancels the pause if a transaction runs too long', async () => 
 });
 
 test('R-ROUTE-2: a session-pooled client does not prevent the pause', async () => {
-  desk.write('p1/session.other', '');
+  stub.write('p1/session.other', '');
   const { hold, waiting, release } = router();
   await hold?.(cluster, old, ctx);
   expect(await waiting?.(cluster, ctx)).toMatchObject([
     { what: expect.stringContaining('app, other') as unknown },
   ]);
   await release?.(cluster, old, ctx);
-  desk.write('p1/busy.app', '');
+  stub.write('p1/busy.app', '');
   const hurried = router({ hold: { within: '300ms', limit: '1m' } });
   await expect(hurried.hold?.(cluster, old, ctx)).rejects.toThrow('300 ms');
   expect(await waiting?.(cluster, ctx)).toEqual([]);
@@ -111,7 +111,7 @@ test('R-ROUTE-2: a session-pooled client does not prevent the pause', async () =
 
 test('R-ROUTE-2: does not pause clients if an entry cannot be repointed', async () => {
   serve('p2', 'app = host=db-1 port=5432\nother = dbname=x');
-  desk.write('p2/loaded', 'app|db-1|5432\nother|db-1|5432\n');
+  stub.write('p2/loaded', 'app|db-1|5432\nother|db-1|5432\n');
   await expect(router().hold?.(cluster, old, ctx)).rejects.toMatchObject({
     code: 'ROUTER_REFUSED',
     message: expect.stringMatching(/new primary: other has no host= in .*p2/) as unknown,
@@ -119,7 +119,7 @@ test('R-ROUTE-2: does not pause clients if an entry cannot be repointed', async 
 });
 
 test('R-ROUTE-2: a stalled worker leaves no clients paused after the watchdog has fired', async () => {
-  desk.write('p1/on-pause', 'rm "$desk"/home/.rollgate-*/clients-*');
+  stub.write('p1/on-pause', 'rm "$desk"/home/.rollgate-*/clients-*');
   await expect(router().hold?.(cluster, old, ctx)).rejects.toMatchObject({
     message: expect.stringContaining('watchdog') as unknown,
   });
@@ -131,20 +131,20 @@ test('R-ROUTE-2: the watchdog resumes clients as soon as a node accepts writes',
   const { hold, waiting } = router();
   await hold?.(cluster, old, ctx);
   // Expire the watchdog's deadline.
-  const watchdog = readdirSync(join(desk.directory, 'home'), { recursive: true, encoding: 'utf8' }).find(
+  const watchdog = readdirSync(join(stub.directory, 'home'), { recursive: true, encoding: 'utf8' }).find(
     (path) => /clients-[^.]*$/.test(path),
   );
-  desk.write(`home/${watchdog ?? ''}`, '0\n');
+  stub.write(`home/${watchdog ?? ''}`, '0\n');
   primaryIs('db-2');
   await until('nobody waits', async () => (await waiting?.(cluster, ctx))?.length === 0);
   expect(entriesOf('p1')).toContain('app = host=db-2 port=5432');
   // The watchdog keeps polling for a few seconds.
-  await until('it is done', () => Promise.resolve(readdirSync(join(desk.directory, 'home')).length === 0));
+  await until('it is done', () => Promise.resolve(readdirSync(join(stub.directory, 'home')).length === 0));
 });
 
 test('R-ROUTE-2: pauses all databases that share the fallback entry with a write entry', async () => {
   for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432\nown = host=db-9 port=5432');
-  desk.write('p1/auto', 'visitor\n');
+  stub.write('p1/auto', 'visitor\n');
   const { hold, waiting, release } = router({ writes: ['app'] });
   await hold?.(cluster, old, ctx);
   expect(await waiting?.(cluster, ctx)).toMatchObject([
@@ -157,7 +157,7 @@ test('R-ROUTE-2: pauses all databases that share the fallback entry with a write
 
 test('R-ROUTE-2: reports paused clients as * if writes lists the fallback entry', async () => {
   for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
-  desk.write('p1/auto', 'visitor\n');
+  stub.write('p1/auto', 'visitor\n');
   const { hold, waiting, release } = router({ writes: ['*'] });
   await hold?.(cluster, old, ctx);
   expect((await waiting?.(cluster, ctx))?.[0]?.what).toMatch(/^clients of (\*, visitor|visitor, \*) are/);
@@ -172,11 +172,11 @@ test('R-ROUTE-2: suggests RESUME only for a pause that rollgate did not start', 
   await hold?.(cluster, old, ctx);
   expect(await remedies()).toEqual([expect.stringMatching(/^Wait /)]);
   await release?.(cluster, old, ctx);
-  for (const process of ['p1', 'p2']) desk.write(`${process}/paused.app`, '');
+  for (const process of ['p1', 'p2']) stub.write(`${process}/paused.app`, '');
   expect(await remedies()).toEqual([expect.stringContaining('RESUME app')]);
 });
 
-const callsWith = (command: string): string[] => desk.calls('psql').filter((call) => call.includes(command));
+const callsWith = (command: string): string[] => stub.calls('psql').filter((call) => call.includes(command));
 
 test('R-ROUTE-2: does not disconnect an idle auto-database or leave it paused', async () => {
   for (const process of ['p1', 'p2']) serve(process, '* = host=db-1 port=5432');
@@ -187,19 +187,19 @@ test('R-ROUTE-2: does not disconnect an idle auto-database or leave it paused', 
   await hold?.(cluster, old, ctx);
   expect(callsWith('RECONNECT "app"')).toEqual([]);
   // Simulate the expiry of the idle auto-database.
-  for (const process of ['p1', 'p2']) desk.write(`${process}/auto`, '');
+  for (const process of ['p1', 'p2']) stub.write(`${process}/auto`, '');
   await release?.(cluster, old, ctx);
   for (const process of ['p1', 'p2'])
-    expect(readdirSync(join(desk.directory, process))).not.toContain('paused.app');
+    expect(readdirSync(join(stub.directory, process))).not.toContain('paused.app');
 });
 
 test('R-ROUTE-2: restores server_login_retry, using RELOAD only if the original value is lost', async () => {
-  desk.write('p2/config', desk.read('p2/config').replace('retry|15', 'retry|0'));
+  stub.write('p2/config', stub.read('p2/config').replace('retry|15', 'retry|0'));
   const { hold, release } = router();
   await hold?.(cluster, old, ctx);
   await release?.(cluster, old, ctx);
   expect(callsWith('SET server_login_retry = 0 -c RESUME')).toHaveLength(2);
-  expect(desk.read('p1/config')).toContain('server_login_retry|15\n');
+  expect(stub.read('p1/config')).toContain('server_login_retry|15\n');
   expect(callsWith('RELOAD')).toEqual([expect.stringContaining('/p2 ')]);
 });
 
@@ -211,18 +211,18 @@ test('R-ROUTE-2: reports a failure to restore server_login_retry on every resume
     serve('p2', 'app = host=db-1 port=5432\nother = host=db-1 port=5432');
     await expect(lettingGo()).rejects.toThrow(/admin console at \S*p2/);
   };
-  desk.write('p2/stuck', '');
+  stub.write('p2/stuck', '');
   await hold?.(cluster, old, ctx);
   await named(() => release?.(cluster, old, ctx));
   await named(() => drain(cluster, old, ctx));
-  desk.write('p1/busy.app', '');
+  stub.write('p1/busy.app', '');
   await named(() => hurried.hold?.(cluster, old, ctx));
 });
 
 test('R-ROUTE-2: resumes the other processes if one has exited', async () => {
   const { hold, waiting, release } = router();
   await hold?.(cluster, old, ctx);
-  desk.write('p2/down', 'connection to server on socket failed: Connection refused\n');
+  stub.write('p2/down', 'connection to server on socket failed: Connection refused\n');
   primaryIs('db-2');
   await expect(release?.(cluster, next, ctx)).rejects.toThrow(/admin console at .*p2/);
   expect(await waiting?.(cluster, ctx)).toEqual([]);
@@ -234,7 +234,7 @@ test('R-ROUTE-2: keeps clients paused until the new primary accepts writes', asy
   await hold?.(cluster, old, ctx);
   primaryIs(undefined);
   const released = release?.(cluster, next, ctx);
-  const asked = (): number => desk.calls('psql').filter((call) => call.includes('host=db-2 ')).length;
+  const asked = (): number => stub.calls('psql').filter((call) => call.includes('host=db-2 ')).length;
   await until('it has asked twice', () => Promise.resolve(asked() > 1));
   expect(entriesOf('p1')).toContain('app = host=db-1 port=5432');
   primaryIs('db-2');
@@ -245,7 +245,7 @@ test('R-ROUTE-2: keeps clients paused until the new primary accepts writes', asy
 test('R-ROUTE-2: fails and keeps clients paused if RELOAD has no effect', async () => {
   const { hold, waiting, release } = router();
   await hold?.(cluster, old, ctx);
-  desk.write('p2/deaf', '');
+  stub.write('p2/deaf', '');
   primaryIs('db-2');
   await expect(release?.(cluster, next, ctx)).rejects.toThrow(/RELOAD.* db-1:5432/);
   expect(await waiting?.(cluster, ctx)).toHaveLength(1);
@@ -255,7 +255,7 @@ test('R-ROUTE-2: a colocated pooler pauses clients on the primary and disconnect
   const text = '[databases]\napp = host=127.0.0.1 port=5432\nother = host=db-1 port=5432\n[pgbouncer]\n';
   for (const process of ['p1', 'p2']) serve(process, text.split('\n').slice(1, 3).join('\n'));
   const { hold, waiting, release, drain } = router({ beside: 'db-1' });
-  const killed = (): number => desk.calls('psql').filter((call) => call.includes('KILL "app"')).length;
+  const killed = (): number => stub.calls('psql').filter((call) => call.includes('KILL "app"')).length;
   await hold?.(cluster, next, ctx);
   expect(await waiting?.(cluster, ctx)).toEqual([]);
   await hold?.(cluster, old, ctx);
@@ -275,19 +275,19 @@ test('R-ROUTE-2: a colocated pooler pauses clients on the primary and disconnect
   expect(killed()).toBe(4);
   expect(await waiting?.(cluster, ctx)).toEqual([]);
   // A running transaction is not killed. It finishes, or ends when the node stops.
-  desk.write('p1/busy.app', '');
+  stub.write('p1/busy.app', '');
   await router({ beside: 'db-1', hold: { within: '300ms', limit: '1m' } }).drain(cluster, old, ctx);
   expect(killed()).toBe(4);
 });
 
 const connections = 'database|connect_time|ptr';
 test('R-ROUTE-1: recycles read connections and restores the settings', async () => {
-  for (const process of ['p1', 'p2']) desk.write(`${process}/servers`, `${connections}\nread|12:00|1\n`);
-  desk.write('p2/busy.servers', '');
+  for (const process of ['p1', 'p2']) stub.write(`${process}/servers`, `${connections}\nread|12:00|1\n`);
+  stub.write('p2/busy.servers', '');
   const { drain } = router({ reads: ['read'] });
   await drain(cluster, next, ctx);
   const asked = (process: string): string =>
-    desk
+    stub
       .calls('psql')
       .filter((call) => call.includes(`/${process} `))
       .join('\n');
@@ -301,10 +301,10 @@ test('R-ROUTE-1: recycles read connections and restores the settings', async () 
 test('R-PLAN-5: reports what would prevent pausing or redirecting clients', async () => {
   for (const process of ['p1', 'p2']) {
     serve(process, 'app = host=127.0.0.1 port=5432\nother = host=db-2 port=5432\n* = host=db-1 port=5432');
-    desk.write(`${process}/auto`, `stranger\nwith blank\n`);
+    stub.write(`${process}/auto`, `stranger\nwith blank\n`);
   }
-  rmSync(join(desk.directory, 'nodes', 'db-1'));
-  desk.stand('hostname', 'echo 10.0.0.9');
+  rmSync(join(stub.directory, 'nodes', 'db-1'));
+  stub.stand('hostname', 'echo 10.0.0.9');
   const own = { ...cluster, nodes: [...cluster.nodes, { ...old, id: 'db-3', address: 'localhost:5432' }] };
   const found = await router().obstacles?.(own, ctx);
   expect(
@@ -319,9 +319,9 @@ test('R-PLAN-5: reports what would prevent pausing or redirecting clients', asyn
 
 test('R-ROUTE-2: a colocated pooler needs only a Unix socket login', async () => {
   for (const process of ['p1', 'p2']) serve(process, 'app = host=/run/db port=5432');
-  rmSync(join(desk.directory, 'nodes'), { recursive: true });
-  desk.stand('psql', `case "$*" in *host=/run/db*) exec cat "$desk/local" ;; esac\n${psql}`);
-  desk.stand('pg_isready');
+  rmSync(join(stub.directory, 'nodes'), { recursive: true });
+  stub.stand('psql', `case "$*" in *host=/run/db*) exec cat "$desk/local" ;; esac\n${psql}`);
+  stub.stand('pg_isready');
   const { hold, waiting, release, obstacles } = router({ beside: 'db-1', writes: ['app'] });
   const codes = async () => (await obstacles?.(cluster, ctx))?.map((o) => o.code);
   expect(await codes()).toContain('ROUTER_NO_LOGIN');
@@ -329,11 +329,11 @@ test('R-ROUTE-2: a colocated pooler needs only a Unix socket login', async () =>
     [old, 'f'],
     [next, 't'],
   ] as const) {
-    desk.write('local', isStandby);
+    stub.write('local', isStandby);
     await hold?.(cluster, old, ctx);
     await release?.(cluster, primary, ctx);
     expect(await waiting?.(cluster, ctx)).toEqual([]);
-    expect(desk.calls('psql').some((call) => call.includes('KILL'))).toBe(primary === next);
+    expect(stub.calls('psql').some((call) => call.includes('KILL'))).toBe(primary === next);
   }
   expect(await codes()).not.toContain('ROUTER_NO_LOGIN');
 });
@@ -343,8 +343,8 @@ test('R-ROUTE-2: a colocated pooler stays paused while both clusters are fenced'
   const { hold, waiting, release } = router({ beside: 'db-1', writes: ['app'] });
   await hold?.(cluster, old, ctx);
   const rejection = 'FATAL: could not access file "$libdir/plugins/database is fenced by rollgate"';
-  desk.stand('psql', `case "$*" in *pg_is_in_recovery*) echo '${rejection}' >&2; exit 2 ;; esac\n${psql}`);
-  desk.stand('pg_isready');
+  stub.stand('psql', `case "$*" in *pg_is_in_recovery*) echo '${rejection}' >&2; exit 2 ;; esac\n${psql}`);
+  stub.stand('pg_isready');
   await expect(release?.(cluster, next, ctx)).rejects.toThrow();
   expect(await waiting?.(cluster, ctx)).toHaveLength(1);
 });

@@ -21,29 +21,29 @@ const unit = {
   env: { ETCD_INITIAL_CLUSTER_STATE: 'new', ETCD_DISCOVERY_SRV: 'example.org', ETCD_SNAPSHOT_COUNT: '5' },
 };
 
-let desk: Desk;
+let stub: Desk;
 let host: HostLookup;
-const first = (token = 5) => firstStartOn(host(installedNode(desk, 'data', 'etcd')), ctx(token));
-const at = (path: string): string => join(desk.directory, 'data', path);
+const first = (token = 5) => firstStartOn(host(installedNode(stub, 'data', 'etcd')), ctx(token));
+const at = (path: string): string => join(stub.directory, 'data', path);
 const begun = async (): Promise<void> => {
   await first().begin('7', unit, 'e1=a,e2=b');
   await expect.poll(() => existsSync(at('rollgate-joining-7/data/member')), { timeout: 30_000 }).toBe(true);
 };
 
 beforeEach(() => {
-  desk = createDesk();
+  stub = createDesk();
   host = createInstalledHost();
-  desk.write('data/proxy', '');
-  desk.stand('etcd', 'env | grep ^ETCD_; mkdir -p "${2#*=}/member"; exec sleep 120');
+  stub.write('data/proxy', '');
+  stub.stand('etcd', 'env | grep ^ETCD_; mkdir -p "${2#*=}/member"; exec sleep 120');
 });
 afterEach(async () => {
   await first().dropAll();
-  desk.remove();
+  stub.remove();
 });
 
 test("R-FORM-5: starts with the unit's settings and current members, and commits idempotently", async () => {
   await begun();
-  expect(desk.calls('etcd')[0]).toMatch(
+  expect(stub.calls('etcd')[0]).toMatch(
     /^--name=e2 --data-dir=\S+ --initial-cluster=e1=a,e2=b --initial-cluster-state=existing /,
   );
   expect(await first().status('7')).toEqual({ state: 'works', logTail: 'ETCD_SNAPSHOT_COUNT=5' });
@@ -68,7 +68,7 @@ test("R-FORM-5: parses a unit's settings as etcd does, or fails if they are unkn
   const of = (command: string, unread: NextStart['unread'] = []) => {
     const nextStart = () => Promise.resolve({ command: command.split(' '), env: { ETCD_NAME: 'v' }, unread });
     return unitStartOf(
-      overrideHost(host, () => ({ lifecycle: { nextStart } }))(installedNode(desk, 'data', 'etcd')),
+      overrideHost(host, () => ({ lifecycle: { nextStart } }))(installedNode(stub, 'data', 'etcd')),
       ctx(5),
     );
   };

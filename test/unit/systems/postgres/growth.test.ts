@@ -30,15 +30,15 @@ const launch: LaunchSpec = {
   stopSignal: 'SIGINT',
   pidFile: 'postmaster.pid',
 };
-let desk: Desk;
+let stub: Desk;
 let machine: Machine;
-const at = (path: string): string => join(desk.directory, path);
+const at = (path: string): string => join(stub.directory, path);
 
 beforeEach(() => {
-  desk = createDesk();
-  machine = machineOf(createInstalledHost()(installedNode(desk, 'data', 'unit')), ctx);
-  desk.stand('systemctl', 'echo 0');
-  desk.stand(
+  stub = createDesk();
+  machine = machineOf(createInstalledHost()(installedNode(stub, 'data', 'unit')), ctx);
+  stub.stand('systemctl', 'echo 0');
+  stub.stand(
     'pg_basebackup',
     `mkdir -p "$2/pg_tblspc" "$2/conf.d" && cd "$2" && touch PG_VERSION postgresql.conf conf.d/primary.conf backup_manifest
     for word; do
@@ -47,14 +47,14 @@ beforeEach(() => {
     done`,
   );
 });
-afterEach(() => desk.remove());
+afterEach(() => stub.remove());
 
 async function copy(): Promise<void> {
   const tablespaces = [{ link: 'pg_tblspc/7', location: at('theirs') }];
   const { places } = await lookAtDisks(machine, tablespaces);
   await makeCopy(machine, { bin: at('bin'), options: [], env: {}, tablespaces, places });
 }
-const leftOver = (): string[] => readdirSync(desk.directory).filter((name) => name.endsWith('-growth'));
+const leftOver = (): string[] => readdirSync(stub.directory).filter((name) => name.endsWith('-growth'));
 
 it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old data", async () => {
   for (const file of [
@@ -64,10 +64,10 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
     'wal/file',
     'space/file',
   ])
-    desk.write(file, 'old');
+    stub.write(file, 'old');
   // This file is left over from an abandoned run.
-  desk.write('data.rollgate-growth/own/postgresql.conf', 'stale');
-  desk.write('data/PG_VERSION', '17');
+  stub.write('data.rollgate-growth/own/postgresql.conf', 'stale');
+  stub.write('data/PG_VERSION', '17');
   mkdirSync(at('data/pg_tblspc'));
   symlinkSync('../wal', at('data/pg_wal'));
   symlinkSync(at('space'), at('data/pg_tblspc/7'));
@@ -76,7 +76,7 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
     expect(await setAside(() => machine.host, machine, 'was', launch)).toEqual({ kept: at('data.was') });
     await copy();
   }
-  expect(desk.calls('pg_basebackup')).toHaveLength(1);
+  expect(stub.calls('pg_basebackup')).toHaveLength(1);
   expect(readdirSync(at('data'))).toEqual([]);
   await putInPlace(machine, 'follow');
   await endWork(machine);
@@ -84,16 +84,16 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
     'PG_VERSION conf.d pg_tblspc pg_wal postgresql.auto.conf postgresql.conf standby.signal',
   );
   expect(readdirSync(at('data/conf.d'))).toEqual(['own.conf']);
-  expect(desk.read('data/postgresql.conf')).toBe('old');
+  expect(stub.read('data/postgresql.conf')).toBe('old');
   for (const [link, place] of Object.entries({ pg_wal: 'wal', 'pg_tblspc/7': 'space' })) {
     expect(readlinkSync(at(`data/${link}`))).toBe(at(place));
-    expect([desk.read(`data.was/${link}/file`), desk.read(`${place}/file`)]).toEqual(['old', 'new\n']);
+    expect([stub.read(`data.was/${link}/file`), stub.read(`${place}/file`)]).toEqual(['old', 'new\n']);
   }
   expect(leftOver()).toEqual([]);
 });
 
 it('R-FORM-5: a copy that fails verification is not installed and is removed from all disks', async () => {
-  desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
+  stub.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
   await expect(copy()).rejects.toThrow('checksum mismatch');
   await expect(putInPlace(machine, '')).rejects.toThrow('complete base backup');
   expect(existsSync(at('data'))).toBe(false);
@@ -105,9 +105,9 @@ it('R-FORM-5: a copy that fails verification is not installed and is removed fro
 
 it('R-FORM-5: a copy does not overwrite data that appeared in the meantime', async () => {
   await copy();
-  desk.write('data/PG_VERSION', 'of somebody');
+  stub.write('data/PG_VERSION', 'of somebody');
   await expect(putInPlace(machine, '')).rejects.toThrow(/into place.*not empty/);
-  expect(desk.read('data/PG_VERSION')).toBe('of somebody');
+  expect(stub.read('data/PG_VERSION')).toBe('of somebody');
 });
 
 it('R-FORM-5: rejects a location that is too small, has no parent or is a mount point', async () => {
@@ -120,13 +120,13 @@ it('R-FORM-5: rejects a location that is too small, has no parent or is a mount 
   expect(await refusals(1)).toBe('');
   expect(await refusals(2 ** 52)).toMatch(/[MGT]iB of free disk space/);
   expect(await refusals(1, at('no/disk'))).toContain(`write permission on ${at('no')}`);
-  desk.stand('mountpoint');
+  stub.stand('mountpoint');
   expect(await refusals(1)).toContain('is a mount point');
 });
 
 it("R-FORM-5: reads settings from the Debian unit's configuration and postgresql.auto.conf", async () => {
-  desk.write('data/postgresql.auto.conf', "port = '1'\n");
-  desk.stand(
+  stub.write('data/postgresql.auto.conf', "port = '1'\n");
+  stub.stand(
     'postgres',
     'case $2 in port) cut -c 9 "${6#*=}/postgresql.auto.conf" ;; *) echo "$5$6" ;; esac',
   );
@@ -144,9 +144,9 @@ it("R-FORM-5: reads settings from the Debian unit's configuration and postgresql
 });
 
 it('R-FORM-5: kills only the pg_basebackup that writes to the data directory', async () => {
-  desk.stand('pg_basebackup', 'read -r _');
+  stub.stand('pg_basebackup', 'read -r _');
   const backups = ['data/', 'data2'].map((into) =>
-    spawn(at('bin/pg_basebackup'), [`--pgdata=${at(into)}`], { env: { desk: desk.directory } }),
+    spawn(at('bin/pg_basebackup'), [`--pgdata=${at(into)}`], { env: { desk: stub.directory } }),
   );
   const signals = backups.map((backup) => once(backup, 'exit').then(() => backup.signalCode));
   await endBackups(machine);

@@ -18,16 +18,16 @@ const attempt = (token: number, signal = new AbortController().signal): EffectCo
 
 describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (kind) => {
   const host = kind === 'local' ? createLocalHost() : createInstalledHost();
-  let desk: Desk;
+  let stub: Desk;
   let node: NodeSpec;
   let job: Job;
   beforeEach(() => {
-    desk = createDesk();
-    const { directory } = desk;
+    stub = createDesk();
+    const { directory } = stub;
     mkdirSync(join(directory, 'data'));
-    node = installedNode(desk, 'data', 'unit');
+    node = installedNode(stub, 'data', 'unit');
     if (kind === 'local') node = { ...node, host: { kind, directory } };
-    desk.write('begun', '');
+    stub.write('begun', '');
     job = {
       directory: join(directory, 'job'),
       args: [directory],
@@ -38,10 +38,10 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
   });
   afterEach(async () => {
     await endJob(host(node), job.directory, attempt(9));
-    desk.remove();
+    stub.remove();
   });
 
-  const begun = (): number[] => desk.read('begun').split('\n').slice(0, -1).map(Number);
+  const begun = (): number[] => stub.read('begun').split('\n').slice(0, -1).map(Number);
   const untilBegun = () => expect.poll(begun, { timeout: 20_000 }).toHaveLength(1);
   const lives = async () => (await processFacts(Number(begun()[0]))) !== undefined;
   async function leave(reason: string): Promise<void> {
@@ -54,7 +54,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
 
   it('survives a worker shutdown and returns its result to the next attempt', async () => {
     await leave('WORKER_SHUTDOWN');
-    const next = { ...attempt(2), heartbeat: () => void desk.write('go', '') };
+    const next = { ...attempt(2), heartbeat: () => void stub.write('go', '') };
     expect(await runJob(host(node), job, next)).toEqual({ code: 3, stdout: 'said\n', stderr: 'bad' });
     expect(begun()).toHaveLength(1);
     expect(existsSync(job.directory)).toBe(false);
@@ -83,7 +83,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
   ])('that is identified by its arguments %s', async (_, runId, more, code) => {
     await leave('WORKER_SHUTDOWN');
     const edited = { ...job, script: 'true', args: [...job.args, ...more], isIdentifiedByArgs: true };
-    const next = { ...attempt(2), runId, heartbeat: () => void desk.write('go', '') };
+    const next = { ...attempt(2), runId, heartbeat: () => void stub.write('go', '') };
     expect(await runJob(host(node), edited, next)).toMatchObject({ code });
     expect(await lives()).toBe(false);
   });

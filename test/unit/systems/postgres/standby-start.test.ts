@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { program } from '../../../../shell/load-script.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 
-let desk: Desk;
-const at = (path: string): string => join(desk.directory, path);
+let stub: Desk;
+const at = (path: string): string => join(stub.directory, path);
 const work = (path: string): string => `data.rollgate-major/${path}`;
 
 const given = {
@@ -30,7 +30,7 @@ function run(
   more: Readonly<Record<string, string>> = {},
 ): string {
   const script = program(import.meta.url, `../../../../systems/postgres/standby/${name}.sh`);
-  const env = { ...given, ...more, desk: desk.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
+  const env = { ...given, ...more, desk: stub.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
   const { status, stdout, stderr } = spawnSync('sh', ['-c', script, 'sh', at('data'), ...args], {
     env,
     encoding: 'utf8',
@@ -53,30 +53,30 @@ describe.runIf(process.platform === 'linux')(
   'R-MIG-8: the scripts for a major upgrade from a standby',
   () => {
     beforeEach(() => {
-      desk = createDesk();
-      desk.write(
+      stub = createDesk();
+      stub.write(
         'source/global/pg_control',
         'Database system identifier: 1\nDatabase cluster state: in production\n',
       );
-      desk.write('source/postgresql.conf', 'of Patroni');
-      desk.write('source/postgresql.base.conf', 'archive_mode = on\n  Gone=1\nwork_mem = 5MB\n');
-      desk.write('source/pg_wal/00000002.history', '1\t0/5\tbefore LSN\n\n');
+      stub.write('source/postgresql.conf', 'of Patroni');
+      stub.write('source/postgresql.base.conf', 'archive_mode = on\n  Gone=1\nwork_mem = 5MB\n');
+      stub.write('source/pg_wal/00000002.history', '1\t0/5\tbefore LSN\n\n');
       mkdirSync(at('place'));
-      desk.stand('sync');
-      desk.stand('pg_controldata', 'cat "$1/global/pg_control"');
-      desk.stand('pg_basebackup', 'cp -a "$desk/source" "$2" && mkdir "$desk/place/PG_14_1"');
-      desk.stand(
+      stub.stand('sync');
+      stub.stand('pg_controldata', 'cat "$1/global/pg_control"');
+      stub.stand('pg_basebackup', 'cp -a "$desk/source" "$2" && mkdir "$desk/place/PG_14_1"');
+      stub.stand(
         'initdb',
         'mkdir -p "$2/global" && cd "$2" && touch postgresql.conf pg_ident.conf && echo "Database system identifier: 2" >global/pg_control',
       );
-      desk.stand(
+      stub.stand(
         'pg_upgrade',
         `[ ! -e "$desk/refuses" ] || { mkdir "$8/pg_upgrade_output.d"; echo 'a table' >"$8/pg_upgrade_output.d/found.txt"; echo 'Checking  fatal'; exit 1; }
        case $* in *--check) ;; *) mv "$6/global/pg_control" "$6/global/pg_control.old" && [ ! -e "$desk/is-cut-off" ] ;; esac`,
       );
       const server = `process.on('SIGINT', () => { fs.rmSync('postmaster.pid'); process.exit(); });
       fs.writeFileSync('postmaster.pid', String(process.pid)); setTimeout(() => {}, 30000)`;
-      desk.stand(
+      stub.stand(
         'postgres',
         `case $1 in
          --version) exec echo 'postgres (PostgreSQL) 14.2' ;;
@@ -85,7 +85,7 @@ describe.runIf(process.platform === 'linux')(
        [ ! -e "$desk/says" ] || exec cat "$desk/says"
        ulimit -c 0; cd "$2" && exec ${process.execPath} -e "${server}"`,
       );
-      desk.stand(
+      stub.stand(
         'psql',
         `case $* in
          *pg_last_wal_replay_lsn*) cat "$desk"/data.rollgate-major/*/postmaster.pid 2>/dev/null | grep -q . && echo 't|0/5' ;;
@@ -97,11 +97,11 @@ describe.runIf(process.platform === 'linux')(
     });
     afterEach(() => {
       run('wipe', ['a to b']);
-      desk.remove();
+      stub.remove();
     });
 
     it('neither claim nor wipe a host that has existing data', () => {
-      desk.write('place/theirs', '');
+      stub.write('place/theirs', '');
       expect(claim()).toMatch(/place is not empty/);
       expect(run('status', ['whole', 'yes'])).toBe('data none\n');
       expect(run('wipe', ['a to b'])).toMatch(/does not belong/);
@@ -114,26 +114,26 @@ describe.runIf(process.platform === 'linux')(
         '',
         expect.stringContaining('different major upgrade: a to b'),
       ]);
-      desk.write('data/theirs', '');
+      stub.write('data/theirs', '');
       expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
       expect(run('status', ['identity', '2'])).toBe('data ours\nmark a to b\nidentity 2\n');
-      desk.write('data/global/pg_control', 'Database system identifier: 1\n');
+      stub.write('data/global/pg_control', 'Database system identifier: 1\n');
       expect(run('wipe', ['a to b'])).toMatch(/rollgate did not create/);
       expect(readdirSync(at('data'))).toEqual(['global', 'theirs']);
     });
 
     it('do not record a base backup that fails verification', () => {
-      desk.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
+      stub.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
       expect([claim(), run('copy')]).toEqual(['', 'failed with 1: checksum mismatch\n']);
       expect(run('status')).not.toContain('copied');
     });
 
     it('distinguish temporary from permanent replication failures', () => {
       expect([claim(), run('copy'), run('copy')]).toEqual(['', '', '']);
-      expect(desk.calls('pg_basebackup')).toHaveLength(1);
-      desk.write('says', 'FATAL:  no space left');
+      expect(stub.calls('pg_basebackup')).toHaveLength(1);
+      stub.write('says', 'FATAL:  no space left');
       expect(run('follow', ['0/4', ''])).toMatch(/^failed with 75: .* exited: FATAL: {2}no space left/);
-      desk.write('says', 'FATAL:  requested WAL segment 1 has already been removed');
+      stub.write('says', 'FATAL:  requested WAL segment 1 has already been removed');
       expect(run('follow', ['0/4', ''])).toMatch(/^failed with 76/);
     });
 
@@ -145,31 +145,31 @@ describe.runIf(process.platform === 'linux')(
       expect(run('follow', ['0/4', ''])).toMatch(/^failed with 76/);
       expect([run('wipe', ['a to b']), readdirSync(at('place'))]).toEqual(['', []]);
       promoted();
-      expect([run('promote', ['0/5']), desk.read('sql')]).toEqual(['', 'forget\n']);
+      expect([run('promote', ['0/5']), stub.read('sql')]).toEqual(['', 'forget\n']);
     });
 
     it('report pg_upgrade --check findings and clean up', () => {
       expect([claim(), run('copy'), run('check', ['owner'], { FILES: 'elsewhere' })]).toEqual(['', '', '']);
       expect(existsSync(at(work('new')))).toBe(false);
-      desk.write('refuses', '');
+      stub.write('refuses', '');
       expect(run('check', ['owner'])).toMatch(/^failed with 1: Checking {2}fatal\na table\n/);
     });
 
     it('resume an interrupted pg_upgrade and install the fenced data with its configuration', () => {
       promoted();
-      desk.write('is-cut-off', '');
+      stub.write('is-cut-off', '');
       expect(run('upgrade', ['owner'])).toMatch(/^failed/);
       rmSync(at('is-cut-off'));
       expect([run('upgrade', ['owner']), run('upgrade', ['owner'])].map((said) => said.trim())).toEqual([
         'gone',
         'gone',
       ]);
-      expect(desk.read('data/postgresql.conf')).toBe('# archive_mode = on\n#   Gone=1\nwork_mem = 5MB\n');
-      expect([desk.read('data/postgresql.auto.conf'), desk.read('data/pg_hba.conf')]).toEqual([
+      expect(stub.read('data/postgresql.conf')).toBe('# archive_mode = on\n#   Gone=1\nwork_mem = 5MB\n');
+      expect([stub.read('data/postgresql.auto.conf'), stub.read('data/pg_hba.conf')]).toEqual([
         'port = 1\n',
         'rules',
       ]);
-      expect([desk.read('sql'), readdirSync(at('place'))]).toEqual(['forget\nclose\n', []]);
+      expect([stub.read('sql'), readdirSync(at('place'))]).toEqual(['forget\nclose\n', []]);
       expect(run('status')).toMatch(/^data ours\n(.*\n)*identity 2\nlogins \["app"\]\n$/);
       expect([run('wipe', ['a to b']), readdirSync(at('data'))]).toEqual(['', []]);
     });

@@ -13,13 +13,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { program } from '../../../../shell/load-script.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 
-let desk: Desk;
-const at = (path: string): string => join(desk.directory, path);
+let stub: Desk;
+const at = (path: string): string => join(stub.directory, path);
 
 /** Runs a storage script. Returns its stdout, or `failed: ` and its stderr. */
 function run(name: string, ...args: string[]): string {
   const script = program(import.meta.url, `../../../../systems/postgres/storage/${name}.sh`);
-  const env = { desk: desk.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
+  const env = { desk: stub.directory, PATH: `${at('bin')}:${process.env['PATH'] ?? ''}` };
   const options = { env, encoding: 'utf8', input: 'a\t2\t7\nb\t3\t8\n' } as const;
   const { status, stdout, stderr } = spawnSync('sh', ['-c', script, 'sh', at('data'), ...args], options);
   return status === 0 ? stdout : `failed: ${stderr}`;
@@ -49,28 +49,28 @@ function buildStorage(): void {
 
 describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change scripts', () => {
   beforeEach(() => {
-    desk = createDesk();
+    stub = createDesk();
     for (const name of ['base', 'pg_tblspc', 'pg_replslot', 'pg_wal/archive_status', 'pg_logical/mappings'])
       mkdirSync(at(`data/${name}`), { recursive: true });
-    desk.write('data/standby.signal', '');
-    desk.write('data/postmaster.opts', `${at('bin/postgres')} "-D" "data"\n`);
-    desk.write(
+    stub.write('data/standby.signal', '');
+    stub.write('data/postmaster.opts', `${at('bin/postgres')} "-D" "data"\n`);
+    stub.write(
       'data/global/pg_control',
       `Data page checksum version: 0\nBytes per WAL segment: ${2 ** 24}\nMinimum recovery ending location: 0/4\nLatest checkpoint's REDO WAL file: ${wal(1).slice(7)}\n`,
     );
     segment('data', 1, 1);
-    for (const name of ['sync', 'pg_verifybackup']) desk.stand(name);
-    desk.stand('pg_controldata', 'cat "$1/global/pg_control"');
-    desk.stand('pg_waldump', 'tail -c +17 "$1"');
-    desk.stand('pg_basebackup', 'cp -a "$desk/data/." "$2" && touch "$2/backup_manifest"');
-    desk.stand('pg_checksums', `sed -i 's/version: 0/version: 1/' "$3/global/pg_control"`);
+    for (const name of ['sync', 'pg_verifybackup']) stub.stand(name);
+    stub.stand('pg_controldata', 'cat "$1/global/pg_control"');
+    stub.stand('pg_waldump', 'tail -c +17 "$1"');
+    stub.stand('pg_basebackup', 'cp -a "$desk/data/." "$2" && touch "$2/backup_manifest"');
+    stub.stand('pg_checksums', `sed -i 's/version: 0/version: 1/' "$3/global/pg_control"`);
     const server = `process.on('SIGINT', () => { fs.rmSync('postmaster.pid'); process.exit(); });
       fs.writeFileSync('postmaster.pid', String(process.pid)); setTimeout(() => {}, 30000)`;
-    desk.stand(
+    stub.stand(
       'postgres',
       `[ "$4" != -C ] || exit 0; ulimit -c 0; cd "$2" && exec ${process.execPath} -e "${server}"`,
     );
-    desk.stand(
+    stub.stand(
       'psql',
       `case $* in
          *host=good*) grep -qxF '*:*:*:me:secret' "$PGPASSFILE" && echo '42|1' ;;
@@ -80,40 +80,40 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
        esac`,
     );
   });
-  afterEach(() => desk.remove());
+  afterEach(() => stub.remove());
 
   it('report blockers and leave nonempty directories unchanged', () => {
     expect(run('inspect', at('new/below'))).toBe('');
-    desk.write('data.rollgate-other/theirs', '');
+    stub.write('data.rollgate-other/theirs', '');
     expect(run('inspect', at('new'))).toBe(`taken ${at('data.rollgate-other')}\n`);
     rmSync(at('data.rollgate-other'), { recursive: true });
-    desk.write('new/theirs', '');
+    stub.write('new/theirs', '');
     expect(run('begin', at('new'))).toMatch(/is not empty/);
     expect(run('drop', 'new')).toBe('');
     expect(readdirSync(at('new'))).toEqual(['theirs']);
-    for (const name of ['mv', 'perl', 'python3']) desk.stand(name, 'exit 1');
-    desk.stand('df', 'echo 1024');
+    for (const name of ['mv', 'perl', 'python3']) stub.stand(name, 'exit 1');
+    stub.stand('df', 'echo 1024');
     expect(run('inspect', at('new'))).toMatch(/^exchange .*\ntaken .*\nroom 1 MiB free/);
-    desk.stand('mktemp', 'exit 1');
+    stub.stand('mktemp', 'exit 1');
     expect(run('inspect', '')).toMatch(/^closed /);
   });
 
   it('log in to the node with its replication password and leave no copy of it', () => {
-    const file = desk.write('pgpass', 'leader:5432:*:me:secret');
+    const file = stub.write('pgpass', 'leader:5432:*:me:secret');
     expect(run('log-in', 'try', '42', file, 'leader', 'host=bad', 'host=good')).toBe('1\n');
     expect(run('log-in', 'try', '43', file, 'leader', 'host=good')).toMatch(/^failed/);
-    expect(readdirSync(desk.directory).filter((name) => name.startsWith('data.'))).toEqual([]);
+    expect(readdirSync(stub.directory).filter((name) => name.startsWith('data.'))).toEqual([]);
   });
 
   it('compare only at the LSN of the recorded checksums, and report a server exit', () => {
     buildStorage();
     expect(run('keep-sums', '0', '0/5')).toBe('');
-    desk.write('sums', 'b\t3\t9\na\t2\t7\nc\t0\n');
+    stub.write('sums', 'b\t3\t9\na\t2\t7\nc\t0\n');
     expect(run('compare', '0/5', 'databases', 'sums')).toBe('2 5\n\n2\nb\nc\n');
     expect(run('compare', '0/4', 'databases', 'sums')).toMatch(/recorded at LSN 0\/4/);
     expect(run('feed', '0/5')).toBe('');
     expect(run('rest')).toBe('0/4\n');
-    desk.stand('postgres', 'echo "FATAL:  no memory"');
+    stub.stand('postgres', 'echo "FATAL:  no memory"');
     expect(run('feed', '0/5')).toMatch(/exited: FATAL: {2}no memory/);
   });
 
@@ -122,9 +122,9 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     ['stalls', 'f|t|0/4', /no progress toward LSN 0\/5 .* 0\/4/],
   ])('fail if the temporary standby %s', (_, row, error) => {
     buildStorage();
-    desk.stand('psql', `until [ -s "$desk/new/postmaster.pid" ]; do sleep 0.05; done; echo '${row}'`);
+    stub.stand('psql', `until [ -s "$desk/new/postmaster.pid" ]; do sleep 0.05; done; echo '${row}'`);
     // Each call advances the clock by 100 seconds.
-    desk.stand('date', 'echo "$(grep -c ^date "$desk/calls")00"');
+    stub.stand('date', 'echo "$(grep -c ^date "$desk/calls")00"');
     expect(run('feed', '0/5')).toMatch(error);
     expect(run('rest')).toBe('0/4\n');
   });
@@ -134,8 +134,8 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
     segment('data', 1, 5);
     segment('data', 3, 2);
     segment('data', 4, 9, 0);
-    desk.write('data/postgresql.conf', 'good');
-    desk.write('data/pg_wal/archive_status/x.ready', '');
+    stub.write('data/postgresql.conf', 'good');
+    stub.write('data/pg_wal/archive_status/x.ready', '');
     expect(run('cut-over', 'new')).toMatch(/WAL segment 0+2 /);
     expect(realpathSync(at('data'))).toBe(at('data'));
     segment('data', 2, 1);
@@ -147,11 +147,11 @@ describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change script
 
     segment('new', 1, 2);
     segment('new', 3, 4);
-    desk.write('new/global/pg_control', '');
-    desk.write('new/postgresql.conf', 'broken');
+    stub.write('new/global/pg_control', '');
+    stub.write('new/postgresql.conf', 'broken');
     expect(run('cut-over', 'old')).toBe('');
-    expect([records(1), records(3), desk.read('data/postgresql.conf')]).toEqual([5, 4, 'good']);
+    expect([records(1), records(3), stub.read('data/postgresql.conf')]).toEqual([5, 4, 'good']);
     expect([run('drop', 'new'), run('drop', 'new'), run('forget')]).toEqual(['', '', '']);
-    expect(readdirSync(desk.directory).sort()).toEqual(['bin', 'calls', 'data', 'home']);
+    expect(readdirSync(stub.directory).sort()).toEqual(['bin', 'calls', 'data', 'home']);
   });
 });

@@ -11,16 +11,16 @@ import { createDesk, type Desk } from '../../../../support/machines/desk.js';
 
 const onLinux = test.runIf(process.platform === 'linux');
 const ctx = { signal: new AbortController().signal };
-let desk: Desk;
+let stub: Desk;
 let running: ChildProcess | undefined;
-const at = (path: string): string => join(desk.directory, path);
+const at = (path: string): string => join(stub.directory, path);
 
 beforeEach(() => {
-  desk = createDesk();
-  desk.stand('patroni', 'echo begun; read -r end');
+  stub = createDesk();
+  stub.stand('patroni', 'echo begun; read -r end');
   // The fake responds from files named after its subcommands. `list` consumes one line per call and then
   // repeats the last line.
-  desk.stand(
+  stub.stand(
     'patronictl',
     `cd "$desk"; shift 2
      case $1 in
@@ -30,13 +30,13 @@ beforeEach(() => {
        edit-config) : >show-config ;;
      esac`,
   );
-  desk.stand('sleep', 'exec /bin/sleep 0.02');
-  desk.write('show-config', '');
-  desk.write('list', '"Role": "Leader"\n');
+  stub.stand('sleep', 'exec /bin/sleep 0.02');
+  stub.write('show-config', '');
+  stub.write('list', '"Role": "Leader"\n');
 });
 afterEach(() => {
   running?.stdin?.end();
-  desk.remove();
+  stub.remove();
 });
 
 const begin = async (
@@ -47,24 +47,24 @@ const begin = async (
   running = spawn(program, args, {
     ...(argv0 !== undefined && { argv0 }),
     stdio: ['pipe', 'pipe', 'inherit'],
-    env: { ...process.env, ...env, desk: desk.directory },
+    env: { ...process.env, ...env, desk: stub.directory },
   });
   running.stdin?.write(argv0 === undefined ? '' : 'begun');
   if (running.stdout) await once(running.stdout, 'data');
 };
 /** Starts a fake Patroni that manages `dataDir`. */
 const beginPatroni = (dataDir: string): Promise<void> =>
-  begin(at('bin/patroni'), [desk.write('config.yml', `postgresql:\n  data_dir: ${dataDir}\n`)]);
+  begin(at('bin/patroni'), [stub.write('config.yml', `postgresql:\n  data_dir: ${dataDir}\n`)]);
 const run = async (script: string, args: readonly string[]): Promise<number> =>
-  (await createScripts()(desk.machine).asLogin()(script, args, ctx)).code;
+  (await createScripts()(stub.machine).asLogin()(script, args, ctx)).code;
 const runWatchdog = async (): Promise<string[]> => {
   const { script, args } = endMaintenanceErrand('orders', 'p1', at('data'));
   await run(script, args);
-  return desk.calls('patronictl').map((call) => call.split(' ').slice(2).join(' '));
+  return stub.calls('patronictl').map((call) => call.split(' ').slice(2).join(' '));
 };
 
 onLinux('R-SAGA-1: identifies Patroni by its exact data directory', async () => {
-  desk.write('woken', '');
+  stub.write('woken', '');
   await beginPatroni(`'${at('orders-archive')}/' # theirs`);
   expect(await run(tryTool, [at('orders-archive'), 'orders', 'p1'])).toBe(0);
   expect(await run(tryTool, [at('orders'), 'orders', 'p1'])).toBe(1);
@@ -73,12 +73,12 @@ onLinux('R-SAGA-1: identifies Patroni by its exact data directory', async () => 
 onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async () => {
   const script = program(import.meta.url, '../../../../../systems/postgres/patroni/own-rewind.sh');
   const file = (more: string): string =>
-    desk.write(
+    stub.write(
       'config.yml',
       `bootstrap:\n  use_pg_rewind: true\npostgresql:\n  data_dir: ${at('data')}\n  ${more}\n`,
     );
   const found = async (): Promise<string> =>
-    (await createScripts()(desk.machine).asLogin()(script, [at('data')], ctx)).stdout.toString();
+    (await createScripts()(stub.machine).asLogin()(script, [at('data')], ctx)).stdout.toString();
   await begin(at('bin/patroni'), [file('use_pg_rewind: false # use_pg_rewind: true')]);
   expect(await found()).toBe('');
   const path = file('use_pg_rewind: True');
@@ -87,12 +87,12 @@ onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async (
 
 onLinux('R-PLAN-2: detects a REST API that rejects patronictl', async () => {
   await beginPatroni(at('data'));
-  desk.stand('patronictl', 'echo "p1: failed to get version: certificate verify failed"');
+  stub.stand('patronictl', 'echo "p1: failed to get version: certificate verify failed"');
   expect(await run(tryTool, [at('data'), 'orders', 'p1'])).toBe(1);
 });
 
 onLinux('R-SAFE-2: does not execute a path injected into a process title', async () => {
-  const config = desk.write('config.yml', `postgresql:\n  data_dir: ${at('orders')}\n`);
+  const config = stub.write('config.yml', `postgresql:\n  data_dir: ${at('orders')}\n`);
   await begin('cat', [], { argv0: `postgres: x\n${at('bin/patroni')}\n${config}` });
   expect(await run(tryTool, [at('orders')])).toBe(1);
 });
@@ -100,10 +100,10 @@ onLinux('R-SAFE-2: does not execute a path injected into a process title', async
 onLinux("R-SAGA-1: patronictl inherits Patroni's environment", async () => {
   const password = String.raw`it's $HOME\n=`;
   const env = { PATRONI_POSTGRESQL_DATA_DIR: at('data'), PATRONI_RESTAPI_PASSWORD: password };
-  await begin(at('bin/patroni'), [desk.write('config.yml', 'scope: orders\n')], { env });
-  desk.stand('patronictl', 'printenv PATRONI_RESTAPI_PASSWORD >"$desk/password"; echo "p1: Patroni 4.1.5"');
+  await begin(at('bin/patroni'), [stub.write('config.yml', 'scope: orders\n')], { env });
+  stub.stand('patronictl', 'printenv PATRONI_RESTAPI_PASSWORD >"$desk/password"; echo "p1: Patroni 4.1.5"');
   expect(await run(tryTool, [at('data')])).toBe(0);
-  expect(desk.read('password')).toBe(`${password}\n`);
+  expect(stub.read('password')).toBe(`${password}\n`);
 });
 
 onLinux('R-SAGA-1: ends a maintenance mode that a stalled Patroni enabled late', async () => {
@@ -116,17 +116,17 @@ onLinux('R-SAGA-1: ends a maintenance mode that a stalled Patroni enabled late',
 const stoppedByUs = '{"by":"rollgate","was":"primary"}\n';
 onLinux('R-TRUTH-2: restarts a fenced primary after confirming there is no leader', async () => {
   await beginPatroni(at('data'));
-  desk.write('show-config', 'rollgate:\n');
-  desk.write('data/standby.signal', stoppedByUs);
-  desk.write('list', 'silence\n"Role": "Replica"\n"Role": "Leader"\n');
+  stub.write('show-config', 'rollgate:\n');
+  stub.write('data/standby.signal', stoppedByUs);
+  stub.write('list', 'silence\n"Role": "Replica"\n"Role": "Leader"\n');
   expect(await runWatchdog()).toContain('restart --force orders p1');
   expect(existsSync(at('data/standby.signal'))).toBe(false);
 });
 
 onLinux('R-TRUTH-2: ignores the leader of another Citus group', async () => {
   await beginPatroni(at('data'));
-  desk.write('show-config', 'rollgate:\n');
-  desk.write('data/standby.signal', stoppedByUs);
+  stub.write('show-config', 'rollgate:\n');
+  stub.write('data/standby.signal', stoppedByUs);
   const member = (group: number, name: string, role: string): object => ({
     Cluster: 'orders',
     Group: group,
@@ -141,15 +141,15 @@ onLinux('R-TRUTH-2: ignores the leader of another Citus group', async () => {
       .replaceAll('":', '": ')
       .replaceAll(',"', ', "')
       .replaceAll('},{', '}, {');
-  desk.write('list', `${list('Replica')}\n${list('Leader')}\n`);
+  stub.write('list', `${list('Replica')}\n${list('Leader')}\n`);
   expect(await runWatchdog()).toContain('restart --force orders p1');
 });
 
 onLinux('R-TRUTH-2: keeps a node fenced once another leader has been seen', async () => {
   await beginPatroni(at('data'));
-  desk.write('show-config', 'rollgate:\n');
-  desk.write('data/standby.signal', stoppedByUs);
-  desk.write('list', '"Role": "Leader"\nsilence\n"Role": "Leader"\n');
+  stub.write('show-config', 'rollgate:\n');
+  stub.write('data/standby.signal', stoppedByUs);
+  stub.write('list', '"Role": "Leader"\nsilence\n"Role": "Leader"\n');
   expect(await runWatchdog()).not.toContain('restart --force orders p1');
-  expect(desk.read('data/standby.signal')).toBe(stoppedByUs);
+  expect(stub.read('data/standby.signal')).toBe(stoppedByUs);
 });

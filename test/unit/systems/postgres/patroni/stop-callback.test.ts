@@ -8,23 +8,23 @@ import { createDesk } from '../../../../support/machines/desk.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 
 test('R-ROLL-7: on_stop runs only while the node is fenced, and its failure is reported', async () => {
-  const desk = createDesk();
-  onTestFinished(() => desk.remove());
+  const stub = createDesk();
+  onTestFinished(() => stub.remove());
   const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'test' };
   const cluster = ClusterSpec.parse({
     name: 'demo',
     system: 'postgres',
-    nodes: [installedNode(desk, 'data', 'patroni')],
+    nodes: [installedNode(stub, 'data', 'patroni')],
   });
   const host = createInstalledHost();
   const deps = { host, client: createPatroniClient(createSecretResolver()) };
   const run = () => runStopCallback(deps, cluster, 'n-1', ['callback', 'on_stop', 'primary', 'demo'], ctx);
-  desk.stand('callback');
+  stub.stand('callback');
   await run();
-  expect(desk.calls('callback')).toEqual([]);
-  desk.write('data/standby.signal', '');
+  expect(stub.calls('callback')).toEqual([]);
+  stub.write('data/standby.signal', '');
   await run();
-  expect(desk.calls('callback')).toEqual(['on_stop primary demo']);
-  desk.stand('callback', 'exit 1');
+  expect(stub.calls('callback')).toEqual(['on_stop primary demo']);
+  stub.stand('callback', 'exit 1');
   await expect(run()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
 });
