@@ -1,5 +1,7 @@
 #!/bin/bash
-# mkdeb-etcd.sh ARTIFACT 3.5.35 REPO: the project's sample etcd as a package laid out and restarted like Debian's etcd-server
+# Usage: mkdeb-etcd.sh ARTIFACT VERSION REPO
+# Packages the etcd binaries in ARTIFACT with the layout and restart behavior of Debian's etcd-server, and
+# adds the package to the apt repository REPO. Called by with-machines.sh.
 set -euo pipefail
 from=$1 version=$2 repo=$3
 d=$(mktemp -d); trap 'rm -rf "$d"' EXIT; chmod 755 "$d"
@@ -29,7 +31,7 @@ Maintainer: lab <lab@localhost>
 Depends: init-system-helpers, libc6
 Description: etcd $version for tests
 C
-# What dh_installsystemd makes for a service that is restarted after an upgrade.
+# This is equivalent to the script that dh_installsystemd generates to restart a service after an upgrade.
 cat > "$d/DEBIAN/postinst" <<'C'
 #!/bin/sh
 set -e

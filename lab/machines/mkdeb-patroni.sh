@@ -1,5 +1,7 @@
 #!/bin/bash
-# mkdeb-patroni.sh REPO: Patroni 4.1.5 as Debian's package of Patroni lays it out and runs it (a newer one than Debian 12 has)
+# Usage: mkdeb-patroni.sh REPO
+# Repacks Debian 12's Patroni package with a newer release from PyPI, and adds it to the apt repository REPO.
+# Called by with-machines.sh.
 set -euo pipefail
 repo=$1 patroni=4.1.5
 d=$(mktemp -d); trap 'rm -rf "$d"' EXIT; chmod 755 "$d"; cd "$d"
@@ -13,7 +15,7 @@ dpkg-deb -R patroni_*.deb patroni
 packages=patroni/usr/lib/python3/dist-packages
 rm -r "$packages"/patroni*
 python3 -m zipfile -e patroni-*.whl "$packages"
-# Debian's programs find their code by the name and version of the distribution.
+# Debian's launcher scripts locate their code by the Python distribution's name and version.
 sed -i "s/patroni==[0-9.]*/patroni==$patroni/g" patroni/usr/bin/patroni*
 sed -i "s/^Version: .*/Version: $patroni-1.lab12+1/" patroni/DEBIAN/control
 rm -f patroni/DEBIAN/md5sums

@@ -1,15 +1,18 @@
 #!/usr/bin/env bash
-# with-machines.sh N COMMAND: COMMAND beside N Debian machines with systemd, sshd, apt and PostgreSQL 17.5 as a package
-# (14, 17.10 and 18 lie in their repository), and Patroni, HAProxy and PgBouncer, which do not run. Needs Linux and root; what is
-# missing of Debian's packages it installs, saying so.
-# Exit code 69 means that this host cannot run containers; `with-machines.sh --check` tests only that. Any other problem is a failure.
+# Usage: with-machines.sh N COMMAND | --check
+# Runs COMMAND (a test, demo or benchmark) with N test machines: Debian containers with systemd, sshd, apt
+# and PostgreSQL 17.5. Their apt repository also has 14, 17.10 and 18. Patroni, HAProxy and PgBouncer are
+# installed but not started.
+#
+# The script requires Linux and root, and installs missing Debian packages on this host. It exits with 69 if
+# the host cannot run containers, which is all that --check tests. Other setup errors are ordinary failures.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export LAB=${LAB:-$HOME/.cache/rollgate/machines}
 
 cannot() { echo "machines cannot run here: $*" >&2; exit 69; }
 [ "$(uname -s)" = Linux ] || cannot 'they are containers of systemd-nspawn, which needs Linux; use a Linux VM'
-[ "$(id -u)" = 0 ] || cannot 'root is needed (network bridge, mounts); call it by sudo'
+[ "$(id -u)" = 0 ] || cannot 'root is needed (network bridge, mounts); run it with sudo'
 unshare --mount --net --pid --fork true 2>/dev/null || cannot 'namespaces for mounts, network and processes are not permitted'
 [ "${1:-}" != --check ] || exit 0
 
@@ -18,12 +21,12 @@ missing=
 for need in systemd-nspawn:systemd-container mmdebstrap:mmdebstrap nft:nftables psql:postgresql-client dpkg-scanpackages:dpkg-dev pip3:python3-pip ssh:openssh-client; do
   command -v "${need%%:*}" >/dev/null || missing+=" ${need#*:}"
 done
-# For the tests of Red Hat's packages: beside the machines no repository is reached.
+# The RPM tests need these tools, which cannot be installed later from the isolated test network.
 for need in dnf dnf-plugins-core rpm createrepo-c; do
   ! command -v dpkg-query >/dev/null || dpkg-query -W -f '${Status}' "$need" 2>/dev/null | grep -q 'ok installed' || missing+=" $need"
 done
 if [ -n "$missing" ]; then
-  command -v apt-get >/dev/null || fail "these packages of Debian are missing:$missing"
+  command -v apt-get >/dev/null || fail "these Debian packages are missing:$missing"
   echo "installing Debian's packages for test machines:$missing" >&2
   { apt-get update && apt-get install -y --no-install-recommends $missing; } >&2 || fail "apt-get could not install$missing"
 fi
@@ -33,8 +36,8 @@ programs=$(node "$here/../../dist/lab/machines/programs.js")
 debs=()
 while read -r system version artifact; do
   if [ "$system" = etcd ]; then
-    there=$LAB/repo/etcd-v$version-linux
-    [ -e "$there" ] || { cp -r "$artifact" "$there.partial" && mv "$there.partial" "$there"; }
+    release_dir=$LAB/repo/etcd-v$version-linux
+    [ -e "$release_dir" ] || { cp -r "$artifact" "$release_dir.partial" && mv "$release_dir.partial" "$release_dir"; }
     [ -e "$LAB/repo/etcd-server_$version-1.deb" ] || "$here/mkdeb-etcd.sh" "$artifact" "$version" "$LAB/repo"
     continue
   fi
@@ -44,7 +47,7 @@ while read -r system version artifact; do
 done <<<"$programs"
 ls "$LAB"/repo/patroni_*.deb >/dev/null 2>&1 ||
   "$here/mkdeb-patroni.sh" "$LAB/repo" >&2 || fail 'the Patroni package could not be built (it needs PyPI)'
-# The machines do not reach Debian.
+# The test machines cannot reach Debian's mirrors, so download these packages in advance.
 ls "$LAB"/repo/dpkg-repack_*.deb >/dev/null 2>&1 || (cd "$LAB/repo" && apt-get download -q libdpkg-perl dpkg-repack) >&2 ||
   fail 'apt-get could not download dpkg-repack'
 # Debian builds repmgr only for its own PostgreSQL version.
@@ -55,7 +58,7 @@ python=$(printf ',python3-%s' cdiff click dateutil pkg-resources prettytable psu
 export PACKAGES=postgresql-common,haproxy,pgbouncer,socat,nftables$python IDLE='haproxy pgbouncer patroni'
 DEBS="${debs[0]} $(ls "$LAB"/repo/patroni_*.deb)"; export DEBS
 if ! "$here/lab.sh" built; then
-  echo 'building the tree that test machines share, once (2 to 4 min)' >&2
+  echo 'Building the test machine image (first run only, 2 to 4 minutes)' >&2
   "$here/lab.sh" base >"$LAB/base.log" 2>&1 || { tail -20 "$LAB/base.log" >&2; fail 'the image could not be built'; }
 fi
 exec "$here/lab.sh" run "$@"

@@ -1,5 +1,5 @@
-// Certificates for tests: an authority of its own, and what it signs for a server on the loopback interface and for
-// one client. They are good for a day and for nothing else.
+// Command certificates creates a test CA and certificates for a loopback server and one client. The
+// certificates are valid for one day and must be used only in tests.
 package main
 
 import (
@@ -41,7 +41,7 @@ func write(directory string) error {
 	if err != nil {
 		return err
 	}
-	// etcd's own gateway comes to the server as a client, with the server's certificate.
+	// etcd's JSON gateway connects to its own server with the server certificate as a client certificate.
 	both := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	for name, usages := range map[string][]x509.ExtKeyUsage{"server": both, "server-only": both[:1]} {
 		if _, err := sign(name, &x509.Certificate{
@@ -60,8 +60,8 @@ func write(directory string) error {
 	return err
 }
 
-// sign makes a key and a certificate for it and writes both; without an authority it is its own.
-func sign(name string, template *x509.Certificate, by *signed, directory string) (*signed, error) {
+// sign generates and writes a key and its certificate. If parent is nil, the certificate is self-signed.
+func sign(name string, template *x509.Certificate, parent *signed, directory string) (*signed, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func sign(name string, template *x509.Certificate, by *signed, directory string)
 	template.NotBefore = time.Now().Add(-time.Hour)
 	template.NotAfter = time.Now().Add(24 * time.Hour)
 	template.BasicConstraintsValid = true
-	issuer := by
+	issuer := parent
 	if issuer == nil {
 		issuer = &signed{template, key}
 	}

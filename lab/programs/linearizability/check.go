@@ -1,3 +1,5 @@
+// This file checks a history with porcupine, within time and memory limits.
+
 package main
 
 import (
@@ -31,7 +33,7 @@ type limits struct {
 	memory uint64 // bytes
 }
 
-// register holds one value; a read sees what was written last.
+// register models a single value, where a read returns the latest write.
 var register = porcupine.Model{
 	Init: func() interface{} { return initial },
 	Step: func(state, input, output interface{}) (bool, interface{}) {
@@ -44,18 +46,18 @@ var register = porcupine.Model{
 	Hash: func(state interface{}) uint64 { return uint64(state.(int)) * 0x9e3779b97f4a7c15 },
 }
 
-type stretch struct {
+type segment struct {
 	register   int
 	operations []operation
 }
 
 func check(h *history, limit limits) result {
 	deadline := time.Now().Add(limit.time)
-	answer := result{Verdict: linearizable, Operations: h.operations, Registers: len(h.registers)}
-	var work []stretch
-	for _, number := range numbersOf(h) {
-		for _, part := range stretches(reduced(h.registers[number])) {
-			work = append(work, stretch{number, part})
+	res := result{Verdict: linearizable, Operations: h.operations, Registers: len(h.registers)}
+	var work []segment
+	for _, number := range registerNumbers(h) {
+		for _, part := range splitHistory(reduce(h.registers[number])) {
+			work = append(work, segment{number, part})
 		}
 	}
 	done := make(chan result, 1)
@@ -68,38 +70,39 @@ func check(h *history, limit limits) result {
 		var used runtime.MemStats
 		runtime.ReadMemStats(&used)
 		if used.HeapAlloc > limit.memory {
-			answer.Verdict = unknown
-			answer.Detail = fmt.Sprintf("the check exceeded its memory limit of %d MiB", limit.memory>>20)
-			return answer
+			res.Verdict = unknown
+			res.Detail = fmt.Sprintf("the check exceeded its memory limit of %d MiB", limit.memory>>20)
+			return res
 		}
 		select {
-		case seen := <-done:
-			answer.Verdict, answer.Detail = seen.Verdict, seen.Detail
-			return answer
+		case partial := <-done:
+			res.Verdict, res.Detail = partial.Verdict, partial.Detail
+			return res
 		case <-watch.C:
 		}
 	}
 }
 
-// checkAll ends at the first violation; without one, a single stretch without a verdict leaves the whole without.
-func checkAll(work []stretch, values []string, deadline time.Time, stop <-chan struct{}) result {
-	queue := make(chan stretch)
-	over := make(chan struct{})
+// checkAll checks segments concurrently and stops at the first one that is not linearizable. A violation
+// takes precedence over an unknown verdict.
+func checkAll(work []segment, values []string, deadline time.Time, stop <-chan struct{}) result {
+	queue := make(chan segment)
+	failed := make(chan struct{})
 	var once sync.Once
 	var lock sync.Mutex
-	answer := result{Verdict: linearizable}
+	res := result{Verdict: linearizable}
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for part := range queue {
-				seen := checkOne(part, values, deadline)
+				partial := checkOne(part, values, deadline)
 				lock.Lock()
-				if seen.Verdict == violated || (seen.Verdict == unknown && answer.Verdict == linearizable) {
-					answer = seen
+				if partial.Verdict == violated || (partial.Verdict == unknown && res.Verdict == linearizable) {
+					res = partial
 				}
 				lock.Unlock()
-				if seen.Verdict != linearizable {
-					once.Do(func() { close(over) })
+				if partial.Verdict != linearizable {
+					once.Do(func() { close(failed) })
 				}
 			}
 		})
@@ -108,7 +111,7 @@ feed:
 	for _, part := range work {
 		select {
 		case queue <- part:
-		case <-over:
+		case <-failed:
 			break feed
 		case <-stop:
 			break feed
@@ -116,20 +119,20 @@ feed:
 	}
 	close(queue)
 	workers.Wait()
-	return answer
+	return res
 }
 
-func checkOne(part stretch, values []string, deadline time.Time) result {
+func checkOne(part segment, values []string, deadline time.Time) result {
 	history := make([]porcupine.Operation, len(part.operations))
 	for i, op := range part.operations {
 		history[i] = porcupine.Operation{ClientId: op.client, Input: op, Call: op.call, Return: op.returned}
 	}
-	found := porcupine.Unknown
-	// No time left must not become a time without limit, which is what porcupine takes 0 for.
+	checked := porcupine.Unknown
+	// Skip the check if the deadline has passed, because porcupine treats a timeout of 0 as unlimited.
 	if left := time.Until(deadline); left > 0 {
-		found = porcupine.CheckOperationsTimeout(register, history, left)
+		checked = porcupine.CheckOperationsTimeout(register, history, left)
 	}
-	switch found {
+	switch checked {
 	case porcupine.Ok:
 		return result{Verdict: linearizable}
 	case porcupine.Illegal:
@@ -147,12 +150,12 @@ const (
 	explainTime       = 2 * time.Second
 )
 
-// explain names the operation at which the longest order that was found ends.
-func explain(part stretch, history []porcupine.Operation, values []string) string {
-	where := fmt.Sprintf("register %d has no valid operation order (operations: %d, first timestamp: %d)", part.register,
+// explain describes the first operation that does not fit into the longest partial linearization.
+func explain(part segment, history []porcupine.Operation, values []string) string {
+	summary := fmt.Sprintf("register %d has no valid operation order (operations: %d, first timestamp: %d)", part.register,
 		len(history), part.operations[0].call)
 	if len(history) > explainOperations {
-		return where
+		return summary
 	}
 	_, info := porcupine.CheckOperationsVerbose(register, history, explainTime)
 	var longest []porcupine.Operation
@@ -172,17 +175,17 @@ func explain(part stretch, history []porcupine.Operation, values []string) strin
 		}
 	}
 	if first == nil {
-		return where
+		return summary
 	}
-	what := "read"
+	kindName := "read"
 	if first.kind == write {
-		what = "write"
+		kindName = "write"
 	}
-	return fmt.Sprintf("%s; the first conflict is a %s of %q by client %d (timestamps %d to %d)", where, what,
+	return fmt.Sprintf("%s; the first conflict is a %s of %q by client %d (timestamps %d to %d)", summary, kindName,
 		values[first.value], first.client, first.call, first.returned)
 }
 
-func numbersOf(h *history) []int {
+func registerNumbers(h *history) []int {
 	numbers := make([]int, 0, len(h.registers))
 	for number := range h.registers {
 		numbers = append(numbers, number)

@@ -96,23 +96,23 @@ func TestVerdicts(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			answer := verdictOf(t, c.lines...)
-			if answer.Verdict != c.verdict || answer.Operations != len(c.lines) {
-				t.Fatalf("%+v, needed %s of %d operations", answer, c.verdict, len(c.lines))
+			res := verdictOf(t, c.lines...)
+			if res.Verdict != c.verdict || res.Operations != len(c.lines) {
+				t.Fatalf("%+v, needed %s of %d operations", res, c.verdict, len(c.lines))
 			}
 		})
 	}
 }
 
 func TestViolationNamesTheOperation(t *testing.T) {
-	answer := verdictOf(t,
+	res := verdictOf(t,
 		op(0, "write", "0:1", 1, 2), op(1, "write", "1:1", 3, 4), op(9, "read", "0:1", 5, 6), op(9, "read", "1:1", 7, 8))
-	if !strings.Contains(answer.Detail, `read of "0:1" by client 9 (timestamps 5 to 6)`) {
-		t.Fatal(answer.Detail)
+	if !strings.Contains(res.Detail, `read of "0:1" by client 9 (timestamps 5 to 6)`) {
+		t.Fatal(res.Detail)
 	}
 }
 
-// Leaving out open ends and cutting must not change a verdict: small histories of every kind, checked as they are.
+// Reducing and splitting a random history must give the same verdict as checking it unmodified.
 func TestReductionsKeepTheVerdict(t *testing.T) {
 	seen := map[verdict]int{}
 	cut := 0
@@ -123,16 +123,16 @@ func TestReductionsKeepTheVerdict(t *testing.T) {
 		for i, op := range operations {
 			raw[i] = porcupine.Operation{Input: op, Call: op.call, Return: op.returned}
 		}
-		needed := linearizable
+		want := linearizable
 		if !porcupine.CheckOperations(register, raw) {
-			needed = violated
+			want = violated
 		}
 		h := &history{len(operations), map[int][]operation{0: operations}, make([]string, 100)}
-		if answer := check(h, ample); answer.Verdict != needed {
-			t.Fatalf("seed %d: %+v, needed %s: %+v", seed, answer, needed, operations)
+		if res := check(h, ample); res.Verdict != want {
+			t.Fatalf("seed %d: %+v, needed %s: %+v", seed, res, want, operations)
 		}
-		seen[needed]++
-		cut += len(stretches(reduced(operations))) - 1
+		seen[want]++
+		cut += len(splitHistory(reduce(operations))) - 1
 	}
 	if seen[linearizable] < 3000 || seen[violated] < 3000 || cut < 3000 {
 		t.Fatalf("the histories are too much alike: %v, %d cuts", seen, cut)
@@ -145,16 +145,16 @@ func anyHistory(random *rand.Rand) []operation {
 	var operations []operation
 	for i := range writes + reads {
 		call := int64(random.Intn(spread))
-		one := operation{client: i, kind: read, call: call, returned: call + int64(random.Intn(8))}
+		current := operation{client: i, kind: read, call: call, returned: call + int64(random.Intn(8))}
 		if i < writes {
-			one.kind, one.value = write, i+1
+			current.kind, current.value = write, i+1
 			if random.Intn(4) == 0 {
-				one.returned = openEnded
+				current.returned = openEnded
 			}
 		} else {
-			one.value = random.Intn(writes + 1)
+			current.value = random.Intn(writes + 1)
 		}
-		operations = append(operations, one)
+		operations = append(operations, current)
 	}
 	random.Shuffle(len(operations), func(i, j int) {
 		operations[i], operations[j] = operations[j], operations[i]
@@ -162,24 +162,24 @@ func anyHistory(random *rand.Rand) []operation {
 	return operations
 }
 
-// Eight writers without a pause and one reader: hardly a moment at which nothing is under way. One write in twenty is
-// never answered.
+// Eight continuous writers and one reader leave almost no idle moment at which to split the history. One
+// write in twenty never returns.
 func TestFiftyThousandOperations(t *testing.T) {
 	for _, registers := range []int{3, 1} {
 		for _, stale := range []bool{false, true} {
 			h := busyHistory(50_000, registers, 1, stale)
-			begun := time.Now()
-			answer := check(h, ample)
-			took := time.Since(begun)
+			started := time.Now()
+			res := check(h, ample)
+			took := time.Since(started)
 			var used runtime.MemStats
 			runtime.ReadMemStats(&used)
-			t.Logf("stale=%v: %v after %v, %d MiB", stale, answer, took, used.Sys>>20)
-			needed := linearizable
+			t.Logf("stale=%v: %v after %v, %d MiB", stale, res, took, used.Sys>>20)
+			want := linearizable
 			if stale {
-				needed = violated
+				want = violated
 			}
-			if answer.Verdict != needed || answer.Operations != 50_000 || answer.Registers != registers {
-				t.Fatalf("%+v, needed %s", answer, needed)
+			if res.Verdict != want || res.Operations != 50_000 || res.Registers != registers {
+				t.Fatalf("%+v, needed %s", res, want)
 			}
 			if took > 30*time.Second {
 				t.Fatalf("it took %v", took)
@@ -188,8 +188,8 @@ func TestFiftyThousandOperations(t *testing.T) {
 	}
 }
 
-// busyHistory is what clients of a store see that takes each operation at one moment within its time. With stale, one
-// read near the end sees what was written twenty writes before.
+// busyHistory generates a linearizable history. If stale is set, one read near the end returns a value that
+// is twenty writes old.
 func busyHistory(size, registers, readers int, stale bool) *history {
 	const writers = 8
 	random := rand.New(rand.NewSource(7))
@@ -216,25 +216,25 @@ func busyHistory(size, registers, readers int, stale bool) *history {
 				next = client
 			}
 		}
-		one := clients[next]
-		written := values[one.register]
-		returned := one.returned
+		current := clients[next]
+		written := values[current.register]
+		returned := current.returned
 		switch {
 		case next < writers:
-			one.kind, one.value = write, number
-			values[one.register] = append(written, number)
+			current.kind, current.value = write, number
+			values[current.register] = append(written, number)
 			if random.Intn(20) == 0 {
-				one.returned = openEnded
+				current.returned = openEnded
 			}
 		case stale && number > size-200:
-			one.value = written[len(written)-20]
+			current.value = written[len(written)-20]
 			stale = false
 		case len(written) > 0:
-			one.value = written[len(written)-1]
+			current.value = written[len(written)-1]
 		}
-		h.registers[one.register] = append(h.registers[one.register], one.operation)
+		h.registers[current.register] = append(h.registers[current.register], current.operation)
 		if next < writers {
-			begin(next, returned+1, one.register)
+			begin(next, returned+1, current.register)
 		} else {
 			begin(next, returned+1, number%registers)
 		}
@@ -243,15 +243,15 @@ func busyHistory(size, registers, readers int, stale bool) *history {
 }
 
 func TestNoTimeMeansNoVerdict(t *testing.T) {
-	answer := check(busyHistory(50_000, 1, 1, false), limits{time.Nanosecond, 2 << 30})
-	if answer.Verdict != unknown || !strings.Contains(answer.Detail, "timed out") {
-		t.Fatalf("%+v", answer)
+	res := check(busyHistory(50_000, 1, 1, false), limits{time.Nanosecond, 2 << 30})
+	if res.Verdict != unknown || !strings.Contains(res.Detail, "timed out") {
+		t.Fatalf("%+v", res)
 	}
 }
 
 func TestNoMemoryMeansNoVerdict(t *testing.T) {
-	answer := check(busyHistory(50_000, 1, 8, false), limits{time.Minute, 1 << 20})
-	if answer.Verdict != unknown || !strings.Contains(answer.Detail, "memory") {
-		t.Fatalf("%+v", answer)
+	res := check(busyHistory(50_000, 1, 8, false), limits{time.Minute, 1 << 20})
+	if res.Verdict != unknown || !strings.Contains(res.Detail, "memory") {
+		t.Fatalf("%+v", res)
 	}
 }

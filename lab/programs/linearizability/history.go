@@ -16,7 +16,7 @@ const (
 	write kind = true
 )
 
-// openEnded is the return of a write of which nobody knows whether and when it took effect.
+// openEnded is the return time of a write whose outcome is unknown.
 const openEnded = math.MaxInt64
 
 // initial is the value of a register before its first write.
@@ -25,12 +25,12 @@ const initial = 0
 type operation struct {
 	client         int
 	kind           kind
-	value          int // what was written, or seen: an index of history.values
+	value          int // the value written or read, as an index into history.values
 	call, returned int64
 }
 
-// history holds the operations by register. Registers are checked one by one: a history is linearizable if and only
-// if that of every single object is (Herlihy and Wing 1990, locality).
+// history groups operations by register. Registers are checked independently, because a history is
+// linearizable if and only if each object's history is (locality; Herlihy and Wing 1990).
 type history struct {
 	operations int
 	registers  map[int][]operation
@@ -75,7 +75,7 @@ func readHistory(in io.Reader) (*history, error) {
 			op.returned = *parsed.Return
 		}
 		if parsed.Kind == "write" {
-			// What is left out and where a history is cut rests on this.
+			// The reductions in reduce.go are correct only if written values are unique.
 			if written[value] {
 				return nil, fmt.Errorf("line %d: duplicate write of value %q", number, *parsed.Value)
 			}

@@ -1,17 +1,16 @@
-// Command linearizability reads the history of a few registers from its standard input and says whether it is
+// Command linearizability reads the history of a few registers from its standard input and reports whether it is
 // linearizable: whether some order of all operations, each between its call and its return, explains every read.
 //
-// A line is one operation, as JSON:
+// Each line is one JSON operation:
 //
 //	{"client":3,"register":0,"kind":"write","value":"3:17","call":100,"return":180}
 //	{"client":8,"register":0,"kind":"read","value":"3:17","call":190,"return":200}
 //
-// Times are whole numbers of one unit and one clock. A write without "return" is open-ended: it may have taken
-// effect at any time since its call, or never. The value "" is that of a register that was never written. No value
-// is written twice.
+// Times are integers from a single clock. A write without "return" is open-ended: it may have taken effect at
+// any time since its call, or never. A register's initial value is "". Written values must be unique.
 //
-// It prints one JSON object, {"verdict":"linearizable"|"violated"|"unknown","operations":n,"registers":n,"detail":…},
-// and exits with 0 for every verdict, 2 for input that is no such history.
+// The output is {"verdict":"linearizable"|"violated"|"unknown","operations":n,"registers":n,"detail":…}. The
+// exit code is 0 for every verdict and 2 for invalid input.
 package main
 
 import (

@@ -5,38 +5,39 @@ import (
 	"sort"
 )
 
-// reduced leaves out of the history of one register what cannot change the verdict, and takes the open ends out of
-// it. The search for an order grows steeply with the number of operations that are under way at once, and an
-// operation that never returns is under way for ever.
+// reduce removes the operations that cannot change the verdict from one register's history, and bounds
+// open-ended writes. The cost of the search grows steeply with the number of concurrent operations, and an
+// operation that never returns is concurrent with all later ones.
 //
-// All of it rests on each value being written once: in any order that explains the history, a write and the reads of
-// its value stand together as a block, with no other write between them.
+// The reductions rely on written values being unique. In any linearization, a write and the reads of its
+// value then form a block that contains no other write.
 //
-// Open ends. A write whose value was read took effect before each of those reads did, so before the first of them
-// returned: that becomes its return. (If its call is later still, the call does, and the read stays unexplained.) One
-// whose value nobody read is left out: put at the very end, it disturbs nothing.
+// An open-ended write whose value was read took effect before the first of those reads returned, so that time
+// becomes its return time. (If its call is even later, the call time is used, and the read remains a
+// violation.) An open-ended write that was never read is removed, because it can be ordered last.
 //
-// Unread writes that returned. They must have taken effect within their time, but not inside of the block of another
-// value, where a read would have seen them. Where a block must be is known: from the first return of its operations to
-// the last call, its zone (Gibbons and Korach 1997, "Testing shared memories"). An unread write whose time lies
-// strictly within the zone of a value has no place at all; it stays, and makes the violation. Any other is left out:
+// A completed write that was never read must take effect within its interval, but outside of every other
+// value's block. A block covers at least its zone, which extends from the earliest return to the latest call
+// of its operations (Gibbons and Korach 1997, "Testing shared memories"). An unread write strictly inside a
+// zone cannot be ordered, so it is kept and causes a violation. Any other unread write is removed, for two
+// reasons:
 //
-//   - An order with it is still one without it, since no read saw it.
-//   - An order without it has a place for it. Blocks with a zone can shrink to it: each of their operations was under
-//     way at some moment of the zone. The other blocks can shrink to one moment, at which all of their operations were
-//     under way. Zones then do not overlap, and the time of the write is not within one, so it holds a moment that is
-//     in none.
+//   - A linearization remains valid without the write, because no read observed it.
+//   - The write can be inserted into any linearization of the rest. A block with a zone can shrink to that
+//     zone, because each of its operations overlaps it. Every other block can shrink to an instant that all its
+//     operations share. Zones then do not overlap, and the write's interval contains an instant outside of all
+//     zones.
 //
-// Reads between. Of the reads of a value, the one that returned first and the one that was called last make its zone;
-// with these and the write explained, each other has its place in the same block.
-func reduced(operations []operation) []operation {
-	bounded := boundedBySight(operations)
+// Only two reads of each value are kept: the first to return and the last to be called. They determine the
+// zone, so all other reads fit into the same block.
+func reduce(operations []operation) []operation {
+	bounded := boundOpenWrites(operations)
 	zones := zonesOf(bounded)
 	kept := make([]operation, 0, len(bounded))
 	for i, op := range bounded {
 		ends, isRead := zones.ends[op.value]
 		switch {
-		case op.kind == write && !isRead && !zones.hold(op):
+		case op.kind == write && !isRead && !zones.contain(op):
 		case op.kind == read && i != ends.firstReturned && i != ends.lastCalled:
 		default:
 			kept = append(kept, op)
@@ -45,8 +46,8 @@ func reduced(operations []operation) []operation {
 	return kept
 }
 
-// boundedBySight gives open-ended writes the return of the first read of their value.
-func boundedBySight(operations []operation) []operation {
+// boundOpenWrites sets each open-ended write's return time to that of the first read of its value.
+func boundOpenWrites(operations []operation) []operation {
 	firstSeen := map[int]int64{}
 	for _, op := range operations {
 		if op.kind != read {
@@ -65,7 +66,7 @@ func boundedBySight(operations []operation) []operation {
 	return bounded
 }
 
-// ends of the reads of one value: indexes of operations.
+// ends holds the indexes of the two reads that delimit a value's zone.
 type ends struct {
 	firstReturned, lastCalled int
 }
@@ -74,7 +75,7 @@ type zone struct {
 	firstReturn, lastCall int64
 }
 
-// zones of the values that were read, by first return; each lastCall is the latest of those up to it.
+// zones holds the zones of all values that were read, sorted by firstReturn. lastCall is a running maximum.
 type zones struct {
 	ends  map[int]ends
 	order []zone
@@ -99,7 +100,7 @@ func zonesOf(operations []operation) zones {
 	for value, e := range byValue {
 		zoneOf[value] = zone{operations[e.firstReturned].returned, operations[e.lastCalled].call}
 	}
-	// The initial value was there before anything began.
+	// The initial value precedes all operations.
 	if z, ok := zoneOf[initial]; ok {
 		zoneOf[initial] = zone{math.MinInt64, z.lastCall}
 	}
@@ -119,19 +120,19 @@ func zonesOf(operations []operation) zones {
 	return zones{byValue, order}
 }
 
-// hold says whether the time of an operation lies strictly within a zone. At equal times there is room beside it.
-func (z zones) hold(op operation) bool {
-	begun := sort.Search(len(z.order), func(i int) bool { return z.order[i].firstReturn >= op.call })
-	return begun > 0 && op.returned < z.order[begun-1].lastCall
+// contain reports whether op is strictly inside a zone. With equal times, op can be ordered outside of it.
+func (z zones) contain(op operation) bool {
+	started := sort.Search(len(z.order), func(i int) bool { return z.order[i].firstReturn >= op.call })
+	return started > 0 && op.returned < z.order[started-1].lastCall
 }
 
-// stretches cuts the reduced history of one register into parts that can be checked one by one, each from an initial
-// register. The memory of the search grows with the square of the length of what is searched.
+// splitHistory splits one register's reduced history into segments that can be checked independently, each
+// from the initial value. This matters because the search needs memory quadratic in the history's length.
 //
-// A cut is where no operation is under way and no value from before it is read after it. Everything before returned
-// before anything after was called, so in every order it comes first; and whatever it leaves in the register is not
-// seen after the cut. The whole is therefore linearizable if and only if both parts are.
-func stretches(operations []operation) [][]operation {
+// A split is made where no operation is in progress and no earlier value is read later. All earlier
+// operations then precede all later ones in every linearization, and their result is never observed. The
+// history is therefore linearizable if and only if both segments are.
+func splitHistory(operations []operation) [][]operation {
 	sorted := append([]operation(nil), operations...)
 	sort.SliceStable(sorted, func(i, j int) bool { return sorted[i].call < sorted[j].call })
 	lastRead := map[int]int{}
@@ -142,15 +143,15 @@ func stretches(operations []operation) [][]operation {
 	}
 	var parts [][]operation
 	begin := 0
-	underWay := int64(math.MinInt64)
+	latestReturn := int64(math.MinInt64)
 	lastUse := lastRead[initial]
 	for i, op := range sorted {
-		// Of equal times nobody knows which came first.
-		if i > begin && underWay < op.call && lastUse < i {
+		// Operations with equal timestamps count as concurrent.
+		if i > begin && latestReturn < op.call && lastUse < i {
 			parts = append(parts, sorted[begin:i])
 			begin = i
 		}
-		underWay = max(underWay, op.returned)
+		latestReturn = max(latestReturn, op.returned)
 		if op.kind == write {
 			lastUse = max(lastUse, lastRead[op.value])
 		}

@@ -1,3 +1,5 @@
+// This file implements `shelf admin`, the command-line client of the HTTP API.
+
 package main
 
 import (
@@ -20,7 +22,7 @@ const adminUsage = `usage: shelf admin --at HOST:PORT [--timeout 5s] VERB
   get KEY | list PREFIX | put KEY VALUE [KEY VALUE ...] | delete PREFIX
   cut | transfer ID | level N | add ID PEER | promote ID | remove ID`
 
-// errUnknown is for a change that was sent, and may or may not take effect.
+// errUnknown marks a request that was sent but may or may not take effect. It results in exit code 3.
 var errUnknown = errors.New("outcome unknown")
 
 func admin(args []string, out io.Writer) error {
@@ -76,7 +78,7 @@ func admin(args []string, out io.Writer) error {
 	}
 	deadline, cancel := context.WithTimeout(context.Background(), *timeout)
 	defer cancel()
-	text, err := ask(deadline, *at, method, path, body, local)
+	text, err := sendWithRetry(deadline, *at, method, path, body, local)
 	if err == nil && verb == "get" {
 		text += "\n"
 	}
@@ -84,9 +86,10 @@ func admin(args []string, out io.Writer) error {
 	return err
 }
 
-// ask sends a request to the given node, or else finds the leader from there, again and again until there is an
-// answer that counts. A write whose outcome is unknown is not repeated: it could overwrite what others wrote since.
-func ask(deadline context.Context, at, method, path, body string, local bool) (string, error) {
+// sendWithRetry sends a request to the given node. Unless local is set, it follows leader hints and retries
+// until it gets a definite response. A write with an unknown outcome is not retried, because it could
+// overwrite a later write.
+func sendWithRetry(deadline context.Context, at, method, path, body string, local bool) (string, error) {
 	target, unknown := at, false
 	for {
 		code, text, err := send(deadline, target, method, path, body)
@@ -129,7 +132,7 @@ func isWrite(method, path string) bool {
 }
 
 func send(deadline context.Context, to, method, path, body string) (int, string, error) {
-	if !isWrite(method, path) { // the others may be repeated, so there is no need to wait for a node that hangs
+	if !isWrite(method, path) { // other requests can be retried, so do not wait long for a hung node
 		brief, cancel := context.WithTimeout(deadline, time.Second)
 		defer cancel()
 		deadline = brief

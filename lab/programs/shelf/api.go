@@ -1,3 +1,5 @@
+// This file implements the HTTP routes and the key-value handlers.
+
 package main
 
 import (
@@ -13,23 +15,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// refusal is an answer that trying again would not change.
-type refusal struct {
+// rejection is a permanent error with an HTTP status code.
+type rejection struct {
 	code int
 	text string
 }
 
-func (r refusal) Error() string { return r.text }
+func (r rejection) Error() string { return r.text }
 
-// failure is the body of every answer that is no success.
+// failure is the body of every error response.
 type failure struct {
 	Error  string `json:"error"`
-	Leader string `json:"leader,omitempty"` // where clients find the leader, if it is another node and known
+	Leader string `json:"leader,omitempty"` // the leader's client address, if another node is known to lead
 }
 
 func (n *node) handler() http.Handler {
 	routes := http.NewServeMux()
-	// A handler returns text, or what is to be sent as JSON.
+	// A handler returns a string, which is sent as is, or a value to encode as JSON.
 	handle := func(route string, do func(http.ResponseWriter, *http.Request) (any, error)) {
 		routes.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
 			code, body := 200, any(nil)
@@ -63,9 +65,9 @@ func (n *node) handler() http.Handler {
 	return routes
 }
 
-// explain tells the client what it must know most: whether its request may still take effect.
+// explain maps an error to an HTTP response. Only status 500 means that the request may still take effect.
 func (n *node) explain(err error) (int, failure) {
-	var refused refusal
+	var refused rejection
 	if errors.As(err, &refused) {
 		return refused.code, failure{Error: refused.text}
 	}
@@ -85,7 +87,7 @@ func (n *node) put(w http.ResponseWriter, r *http.Request) (any, error) {
 	key := r.PathValue("key")
 	value, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
 	if err != nil || key == "" || !utf8.ValidString(key) || !utf8.Valid(value) {
-		return nil, refusal{400, "a write needs a key, and a value of at most 1 MiB, both in UTF-8"}
+		return nil, rejection{400, "a write needs a key, and a value of at most 1 MiB, both in UTF-8"}
 	}
 	return n.propose(command{Op: opPut, Pairs: [][2]string{{key, string(value)}}})
 }
@@ -95,14 +97,14 @@ func (n *node) putMany(w http.ResponseWriter, r *http.Request) (any, error) {
 	var pairs [][2]string
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<20)).Decode(&pairs)
 	if err != nil || slices.ContainsFunc(pairs, func(pair [2]string) bool { return pair[0] == "" }) {
-		return nil, refusal{400, `a write of several keys is [["key","value"],...], of at most 1 MiB`}
+		return nil, rejection{400, `a write of several keys is [["key","value"],...], of at most 1 MiB`}
 	}
 	return n.propose(command{Op: opPut, Pairs: pairs})
 }
 
 func (n *node) deleteMany(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if r.FormValue("prefix") == "" {
-		return nil, refusal{400, "keys are deleted by a prefix"}
+		return nil, rejection{400, "keys are deleted by a prefix"}
 	}
 	return n.propose(command{Op: opDelete, Prefix: r.FormValue("prefix")})
 }
@@ -115,7 +117,7 @@ func (n *node) get(w http.ResponseWriter, r *http.Request) (any, error) {
 	var exists bool
 	n.machine.view(func(s *state) { found, exists = s.Items[r.PathValue("key")] })
 	if !exists {
-		return nil, refusal{404, "no such key"}
+		return nil, rejection{404, "no such key"}
 	}
 	w.Header().Set("ETag", strconv.Quote(found.Etag))
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -130,15 +132,15 @@ func (n *node) list(_ http.ResponseWriter, r *http.Request) (text any, err error
 	return text, nil
 }
 
-// mayRead returns an error if the client wants the newest state and this node cannot vouch for its own.
+// mayRead returns an error if the client requests a linearizable read and leadership cannot be confirmed.
 func (n *node) mayRead(r *http.Request) error {
 	if r.URL.Query().Has("stale") || n.confirm() == nil {
 		return nil
 	}
-	return raft.ErrNotLeader // whatever the reason was: the outcome of a read is never unknown
+	return raft.ErrNotLeader // a failed read is always safe to retry
 }
 
-// digest is the index and the digest of what this node holds now, or held at a cut.
+// digest returns the index and digest of the current state, or of the latest cut (see makeCut).
 func (n *node) digest(_ http.ResponseWriter, r *http.Request) (text any, err error) {
 	at := r.FormValue("at")
 	n.machine.view(func(s *state) {
@@ -147,19 +149,19 @@ func (n *node) digest(_ http.ResponseWriter, r *http.Request) (text any, err err
 		} else if made := n.machine.cut; made.digest != "" && at == fmt.Sprint(made.index) {
 			text = fmt.Sprintln(made.index, made.digest)
 		} else {
-			err = refusal{404, "this node has no digest of entry " + at}
+			err = rejection{404, "this node has no digest of entry " + at}
 		}
 	})
 	return text, err
 }
 
-// makeCut has every node make a digest at one entry, and answers with its index.
+// makeCut makes all nodes compute a digest at the same log entry, and returns its index.
 func (n *node) makeCut(http.ResponseWriter, *http.Request) (any, error) {
 	done, err := n.propose(command{Op: opCut})
 	return fmt.Sprintln(done.Index), err
 }
 
-// export is the index, and then the lines of all keys.
+// export returns the applied index, followed by one line per key.
 func (n *node) export(http.ResponseWriter, *http.Request) (text any, _ error) {
 	n.machine.view(func(s *state) { text = fmt.Sprintln(s.Index) + s.lines("") })
 	return text, nil

@@ -14,7 +14,7 @@ import (
 
 const boltLog = "raft.db"
 
-// bolt is the engine that comes with the raft library: a B-tree, and a directory for each snapshot.
+// bolt is the Raft library's standard storage engine: a B-tree, and one directory per snapshot.
 type bolt struct {
 	*raftboltdb.BoltStore
 	*raft.FileSnapshotStore
@@ -22,7 +22,7 @@ type bolt struct {
 	opened os.FileInfo
 }
 
-// openBolt leaves the snapshots out when it is to read only: their store writes a file when it is opened.
+// openBolt skips the snapshot store in read-only mode, because opening that store writes a file.
 func openBolt(dir string, readOnly bool) (_ engine, err error) {
 	b := &bolt{path: filepath.Join(dir, boltLog)}
 	if !readOnly {
@@ -42,18 +42,18 @@ func openBolt(dir string, readOnly bool) (_ engine, err error) {
 	return b, nil
 }
 
-func (b *bolt) keep(s snapshot) (string, error) {
+func (b *bolt) saveSnapshot(s snapshot) (string, error) {
 	m := s.Meta
-	// The transport is only asked how it spells an address.
+	// The transport is used only to encode peer addresses.
 	sink, err := b.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, &raft.NetworkTransport{})
 	if err != nil {
 		return "", err
 	}
-	return sink.ID(), frozen(s.Content).Persist(sink)
+	return sink.ID(), encodedState(s.Content).Persist(sink)
 }
 
-// reread need not open the file again, and could not: it is mapped into memory, and locked.
-func (b *bolt) reread(look func(engine) error) error {
+// reread reuses the open file, which is locked. The file is memory-mapped, so it reflects the data on disk.
+func (b *bolt) reread(visit func(engine) error) error {
 	now, err := os.Stat(b.path)
 	if err != nil {
 		return err
@@ -61,5 +61,5 @@ func (b *bolt) reread(look func(engine) error) error {
 	if !os.SameFile(now, b.opened) {
 		return fmt.Errorf("%s has been replaced", b.path)
 	}
-	return look(b)
+	return visit(b)
 }

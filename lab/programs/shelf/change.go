@@ -10,16 +10,19 @@ import (
 	"reflect"
 )
 
-// step is one step of a change of storage. Each may be repeated, also after a kill in the middle of it.
+// step is one step of a storage engine change. The sequence is export, import, feed (start dual writes),
+// cutover and drop; see README.md. Every step is safe to repeat, even after a crash.
 type step struct {
 	verb, engine string
-	at           uint64 // 0: not said
+	at           uint64 // a log index, or 0 if unspecified
 }
 
-func refuse(format string, values ...any) error { return refusal{409, fmt.Sprintf(format, values...)} }
+func reject(format string, values ...any) error {
+	return rejection{409, fmt.Sprintf(format, values...)}
+}
 
-// take returns what is to be printed. applied is the last entry that the node has applied.
-func (s *store) take(wanted context.Context, t step, applied uint64) (string, error) {
+// runStep executes a step and returns its output. applied is the node's applied index.
+func (s *store) runStep(ctx context.Context, t step, applied uint64) (string, error) {
 	if t.verb == "list" {
 		now := s.layout()
 		if now.Other == "" {
@@ -30,18 +33,18 @@ func (s *store) take(wanted context.Context, t step, applied uint64) (string, er
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	switch _, known := engines[t.engine]; {
-	case wanted.Err() != nil: // who has given up waiting may have asked for the opposite since
-		return "", wanted.Err()
+	case ctx.Err() != nil: // a caller that timed out may have requested the opposite step since
+		return "", ctx.Err()
 	case !known:
-		return "", refuse("there is no engine %q", t.engine)
+		return "", reject("there is no engine %q", t.engine)
 	case t.verb == "cutover":
 		return "", s.cutOver(t.engine)
 	case t.verb != "digest" && t.engine == s.layout().Serves:
-		return "", refuse("the node serves from %s", t.engine)
+		return "", reject("the node serves from %s", t.engine)
 	case t.verb == "drop":
 		return "", s.drop(t.engine)
 	case s.serving == nil:
-		return "", refuse("%s needs a node that runs", t.verb)
+		return "", reject("%s needs a node that runs", t.verb)
 	case t.verb == "import":
 		return "", s.importTo(t.engine, t.at)
 	case t.verb == "feed":
@@ -55,7 +58,7 @@ func (s *store) take(wanted context.Context, t step, applied uint64) (string, er
 		digest, err := s.digest(t.engine, at)
 		return fmt.Sprintln(at, digest), err
 	}
-	return "", refuse("%q is no step of a change of storage", t.verb)
+	return "", reject("%q is no step of a change of storage", t.verb)
 }
 
 func (s *store) layout() layout {
@@ -64,7 +67,7 @@ func (s *store) layout() layout {
 	return s.dir.layout
 }
 
-// setOther is for the states in which the other storage is not fed.
+// setOther records a state other than fed for the inactive engine, and stops dual writes.
 func (s *store) setOther(name, state string) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -76,7 +79,7 @@ func (s *store) setOther(name, state string) error {
 
 func (s *store) exportFor(name string, at uint64) error {
 	if now := s.layout(); now.Other != "" && now.State != partial {
-		return refuse("%s is there already: drop it first", now.Other)
+		return reject("%s is there already: drop it first", now.Other)
 	}
 	if err := s.setOther(name, partial); err != nil {
 		return err
@@ -84,10 +87,10 @@ func (s *store) exportFor(name string, at uint64) error {
 	return writeExport(s.serving, at, s.dir.path(exportFile))
 }
 
-// importTo makes the storage where no start looks for it, and moves it to its place when it is whole.
+// importTo builds the engine's files in a staging directory and moves them into place when they are complete.
 func (s *store) importTo(name string, at uint64) error {
 	if now := s.layout(); now.Other != name {
-		return refuse("nothing was exported for %s", name)
+		return reject("nothing was exported for %s", name)
 	} else if now.State != partial {
 		return nil
 	}
@@ -115,23 +118,23 @@ func (s *store) importTo(name string, at uint64) error {
 
 func (s *store) digest(name string, at uint64) (digest string, err error) {
 	s.writing.Lock()
-	now, of := s.dir.layout, s.fed
+	now, target := s.dir.layout, s.fed
 	votes, err := votesOf(s.serving)
 	s.writing.Unlock()
 	switch {
 	case err != nil:
 		return "", err
 	case name == now.Serves:
-		of = s.serving
+		target = s.serving
 	case name != now.Other || now.State == partial:
-		return "", refuse("%s is not made", name)
-	case of == nil:
-		if of, err = s.dir.open(name, false); err != nil {
+		return "", reject("%s is not made", name)
+	case target == nil:
+		if target, err = s.dir.open(name, false); err != nil {
 			return "", err
 		}
-		defer of.Close()
+		defer target.Close()
 	}
-	err = of.reread(func(found engine) (err error) {
+	err = target.reread(func(found engine) (err error) {
 		if now.State == fed {
 			err = s.requireVotes(found, votes)
 		}
@@ -143,24 +146,24 @@ func (s *store) digest(name string, at uint64) (digest string, err error) {
 	return digest, err
 }
 
-// requireVotes is for term and vote, which are of no entry and so in no digest. Unless an election has just changed
-// them, a storage that is fed has those of the node.
+// requireVotes checks that e has the node's term and vote, which no digest covers. A mismatch is ignored if
+// an election changed them during the check.
 func (s *store) requireVotes(e engine, before []keyValue) error {
-	found, noneFound := votesOf(e)
-	after, noneAfter := votesOf(s.serving)
-	err := errors.Join(noneFound, noneAfter)
+	found, storedErr := votesOf(e)
+	after, afterErr := votesOf(s.serving)
+	err := errors.Join(storedErr, afterErr)
 	if err == nil && reflect.DeepEqual(before, after) && !reflect.DeepEqual(before, found) {
 		return errors.New("term and vote on disk are not those of the node")
 	}
 	return err
 }
 
-// feed holds the node's writes back while it copies what has come since the export.
+// feed blocks writes, copies the changes made since the export, and starts dual writes.
 func (s *store) feed(name string) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if s.dir.Other != name || s.dir.State == partial {
-		return refuse("%s is not made", name)
+		return reject("%s is not made", name)
 	}
 	if s.fed == nil {
 		if err := s.startFeeding(); err != nil {
@@ -170,7 +173,7 @@ func (s *store) feed(name string) error {
 	return s.dir.setLayout(layout{s.dir.Serves, name, fed})
 }
 
-// cutOver lets the two change places. It reads nothing of the one that has served, which may be why it is asked for.
+// cutOver swaps the active and inactive engines. It does not read the active engine, which may be corrupt.
 func (s *store) cutOver(name string) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -178,7 +181,7 @@ func (s *store) cutOver(name string) error {
 		return nil
 	}
 	if s.dir.Other != name || s.dir.State != fed || s.dir.has(name) != nil {
-		return refuse("%s is not fed, so it may lack what the node has confirmed", name)
+		return reject("%s is not fed, so it may lack what the node has confirmed", name)
 	}
 	if err := s.dir.setLayout(layout{name, s.dir.Serves, fed}); err != nil {
 		return err

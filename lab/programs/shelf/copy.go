@@ -1,3 +1,5 @@
+// This file copies and compares data between storage engines.
+
 package main
 
 import (
@@ -12,12 +14,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// writeExport writes what an engine holds up to an entry. That must be committed: then nothing of it changes meanwhile.
+// writeExport exports an engine's data up to index at. That entry must be committed, so that the data cannot
+// change during the export.
 func writeExport(from engine, at uint64, path string) error {
-	newest, noSnapshot := snapshotUntil(from, at)
-	votes, noVotes := votesOf(from)
-	first, noLog := from.FirstIndex()
-	if err := errors.Join(noSnapshot, noVotes, noLog); err != nil {
+	newest, snapshotErr := snapshotUntil(from, at)
+	votes, votesErr := votesOf(from)
+	first, logErr := from.FirstIndex()
+	if err := errors.Join(snapshotErr, votesErr, logErr); err != nil {
 		return err
 	}
 	return replaceFile(path, func(to *bufio.Writer) error {
@@ -36,7 +39,7 @@ func writeExport(from engine, at uint64, path string) error {
 	})
 }
 
-// readExport fills an empty engine.
+// readExport loads an export into an empty engine.
 func readExport(path string, at uint64, to engine) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -47,7 +50,7 @@ func readExport(path string, at uint64, to engine) error {
 	err = readRecords(file, func(r record, _ int) (err error) {
 		switch end = r.End; {
 		case r.Snapshot != nil:
-			_, err = to.keep(*r.Snapshot)
+			_, err = to.saveSnapshot(*r.Snapshot)
 		case r.Set != nil:
 			err = to.Set([]byte(r.Set.Key), r.Set.Value)
 		case r.Entry != nil:
@@ -61,19 +64,19 @@ func readExport(path string, at uint64, to engine) error {
 	return errors.Join(err, entries.flush())
 }
 
-// catchUp gives an engine what another has got since they were alike; nobody may write meanwhile. Like a leader with
-// a follower it looks for the last entry that has the same term in both, and leaves alone what is before it.
+// catchUp copies missing changes between engines. The caller must block writes. As in Raft log replication,
+// it finds the last entry with the same term in both logs and replaces everything after it.
 func catchUp(from, to engine) error {
-	newest, noSnapshot := snapshotUntil(from, math.MaxUint64)
-	own, noOwnSnapshot := snapshotUntil(to, math.MaxUint64)
-	votes, noVotes := votesOf(from)
-	first, last, noLog := bounds(from)
-	ownFirst, ownLast, noOwnLog := bounds(to)
-	if err := errors.Join(noSnapshot, noOwnSnapshot, noVotes, noLog, noOwnLog); err != nil {
+	newest, snapshotErr := snapshotUntil(from, math.MaxUint64)
+	target, targetSnapshotErr := snapshotUntil(to, math.MaxUint64)
+	votes, votesErr := votesOf(from)
+	first, last, logErr := bounds(from)
+	targetFirst, targetLast, targetLogErr := bounds(to)
+	if err := errors.Join(snapshotErr, targetSnapshotErr, votesErr, logErr, targetLogErr); err != nil {
 		return err
 	}
-	if newest.Meta.Index > own.Meta.Index {
-		if _, err := to.keep(newest); err != nil {
+	if newest.Meta.Index > target.Meta.Index {
+		if _, err := to.saveSnapshot(newest); err != nil {
 			return err
 		}
 	}
@@ -82,19 +85,19 @@ func catchUp(from, to engine) error {
 			return err
 		}
 	}
-	// Logs that begin elsewhere share nothing: a snapshot from the leader has replaced one of them.
+	// If the first indexes differ, a snapshot from the leader has replaced one log, so no entries are shared.
 	shared := uint64(0)
-	for index := min(last, ownLast); first == ownFirst && index >= max(first, 1) && shared == 0; index-- {
-		var entry, ownEntry raft.Log
-		if err := errors.Join(from.GetLog(index, &entry), to.GetLog(index, &ownEntry)); err != nil {
+	for index := min(last, targetLast); first == targetFirst && index >= max(first, 1) && shared == 0; index-- {
+		var entry, targetEntry raft.Log
+		if err := errors.Join(from.GetLog(index, &entry), to.GetLog(index, &targetEntry)); err != nil {
 			return err
 		}
-		if entry.Term == ownEntry.Term {
+		if entry.Term == targetEntry.Term {
 			shared = index
 		}
 	}
-	if shared < ownLast {
-		if err := to.DeleteRange(shared+1, ownLast); err != nil {
+	if shared < targetLast {
+		if err := to.DeleteRange(shared+1, targetLast); err != nil {
 			return err
 		}
 	}
@@ -102,7 +105,7 @@ func catchUp(from, to engine) error {
 	return errors.Join(walk(from, max(first, shared+1), last, entries.add), entries.flush())
 }
 
-// batch stores many entries with one flush of the disk.
+// batch groups log entries so that they need only one fsync.
 type batch struct {
 	to      raft.LogStore
 	entries []*raft.Log
@@ -121,7 +124,7 @@ func (b *batch) flush() error {
 	return b.to.StoreLogs(entries)
 }
 
-// restore returns the state and the members that a start makes of an engine's snapshot and log, up to an entry.
+// restore returns the state and membership that a restart would recover from e, up to index at.
 func restore(e engine, at uint64) (*state, raft.Configuration, error) {
 	newest, err := snapshotUntil(e, at)
 	restored, members := newState(), newest.Meta.Configuration
@@ -143,12 +146,12 @@ func restore(e engine, at uint64) (*state, raft.Configuration, error) {
 	return restored, members, err
 }
 
-// digestOf covers every entry up to that one, and what a start makes of them. The snapshots count by the latter: two
-// engines need not have them of the same entries.
+// digestOf hashes the log up to index at and the state restored from it. Snapshots are covered only through
+// that state, because two engines can have snapshots at different indexes.
 func digestOf(e engine, at uint64) (string, error) {
-	restored, members, noState := restore(e, at)
-	first, noLog := e.FirstIndex()
-	if err := errors.Join(noState, noLog); err != nil {
+	restored, members, stateErr := restore(e, at)
+	first, logErr := e.FirstIndex()
+	if err := errors.Join(stateErr, logErr); err != nil {
 		return "", err
 	}
 	sum := sha256.New()

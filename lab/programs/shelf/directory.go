@@ -12,26 +12,26 @@ import (
 	"time"
 )
 
-// layout says which storages a data directory has. It is one file that is replaced whole, so that each step of a
-// change of storage has happened or has not.
+// layout records a data directory's active engine (Serves) and inactive engine (Other). Its file is replaced
+// atomically, which makes each step of a storage change atomic.
 type layout struct {
 	Serves string `json:"serves"`
 	Other  string `json:"other,omitempty"`
-	State  string `json:"state,omitempty"` // of the other one
+	State  string `json:"state,omitempty"` // the state of the inactive engine
 }
 
 const (
-	partial = "partial" // being made, or removed
-	made    = "made"    // whole, as of some entry
-	fed     = "fed"     // has all that the node has ever confirmed
+	partial = "partial" // being created or removed
+	made    = "made"    // complete up to some index, but not receiving writes
+	fed     = "fed"     // contains every write that the node has acknowledged
 )
 
 const layoutFile, exportFile, incomingDirectory = "storage.json", "export", "incoming"
 
-// usual is the layout of a directory without that file.
-var usual = layout{Serves: "bolt"}
+// defaultLayout applies to a directory without a layout file.
+var defaultLayout = layout{Serves: "bolt"}
 
-// directory is a data directory that no other process works on.
+// directory is an exclusively locked data directory.
 type directory struct {
 	*os.File
 	layout
@@ -42,7 +42,7 @@ func openDirectory(path string) (*directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &directory{file, usual}
+	d := &directory{file, defaultLayout}
 	if err := errors.Join(d.lock(), d.readLayout()); err != nil {
 		file.Close()
 		return nil, err
@@ -72,7 +72,7 @@ func (d *directory) readLayout() error {
 }
 
 func (d *directory) setLayout(to layout) (err error) {
-	if to == usual {
+	if to == defaultLayout {
 		err = d.remove(layoutFile)
 	} else {
 		err = replaceFile(d.path(layoutFile), func(w *bufio.Writer) error { return json.NewEncoder(w).Encode(to) })
@@ -92,7 +92,7 @@ func (d *directory) remove(names ...string) error {
 	return nil
 }
 
-// has returns an error unless a whole storage of that engine is there.
+// has returns an error unless the engine's files are complete.
 func (d *directory) has(name string) error {
 	kind, known := engines[name]
 	if !known {
@@ -104,9 +104,10 @@ func (d *directory) has(name string) error {
 	return nil
 }
 
-// open makes no storage but the first: a node that began anew on an empty one would have forgotten its vote.
+// open creates missing storage only for the default layout. Otherwise, a node could restart on empty storage
+// and forget its vote.
 func (d *directory) open(name string, readOnly bool) (engine, error) {
-	if err := d.has(name); err != nil && d.layout != usual {
+	if err := d.has(name); err != nil && d.layout != defaultLayout {
 		return nil, err
 	}
 	return engines[name].open(d.Name(), readOnly)

@@ -9,8 +9,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// engine is one way to keep what a node must not forget: its log, its term and vote, and its newest snapshots.
-// What it is given is on disk when the call returns.
+// engine stores a node's persistent state: the Raft log, the term and vote, and recent snapshots. Writes are
+// durable when the call returns.
 type engine interface {
 	raft.LogStore
 	raft.StableStore
@@ -18,13 +18,13 @@ type engine interface {
 	// List and Open are those of raft.SnapshotStore.
 	List() ([]*raft.SnapshotMeta, error)
 	Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error)
-	keep(snapshot) (id string, err error)
-	// reread shows what a start would find on disk, whatever this process remembers.
-	reread(look func(engine) error) error
+	saveSnapshot(snapshot) (id string, err error)
+	// reread calls visit with the data that a restart would find on disk, bypassing in-memory state.
+	reread(visit func(engine) error) error
 }
 
-// engines says what each has in the data directory. Its log comes there last and goes first, and nothing starts
-// without it.
+// engines lists each engine's files. The log is created last and removed first, so its presence marks the
+// storage as complete.
 var engines = map[string]struct {
 	log, snapshots string
 	open           func(dir string, readOnly bool) (engine, error)
@@ -35,7 +35,7 @@ var engines = map[string]struct {
 
 const keptSnapshots = 2
 
-// errNoKey is known to raft by its text.
+// errNoKey must keep this text, because the Raft library matches the message.
 var errNoKey = raftboltdb.ErrKeyNotFound
 
 type snapshot struct {
@@ -43,7 +43,7 @@ type snapshot struct {
 	Content []byte            `json:"content"`
 }
 
-// snapshotUntil returns the newest snapshot that has no later entry in it, or one of entry 0.
+// snapshotUntil returns the newest snapshot at or before index, or an empty snapshot if there is none.
 func snapshotUntil(e engine, index uint64) (snapshot, error) {
 	all, err := e.List()
 	for _, meta := range all {
@@ -60,7 +60,7 @@ func snapshotUntil(e engine, index uint64) (snapshot, error) {
 	return snapshot{}, err
 }
 
-// votesOf returns all that raft keeps in a stable store, which cannot list its keys.
+// votesOf returns the term and vote. The keys are hard-coded because a stable store cannot list them.
 func votesOf(e engine) ([]keyValue, error) {
 	var all []keyValue
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"} {
@@ -74,7 +74,7 @@ func votesOf(e engine) ([]keyValue, error) {
 	return all, nil
 }
 
-// bounds returns the first entry and the last one; 0 and 0 of an empty log.
+// bounds returns the first and last index, which are both 0 for an empty log.
 func bounds(entries raft.LogStore) (first, last uint64, err error) {
 	if first, err = entries.FirstIndex(); err == nil {
 		last, err = entries.LastIndex()
@@ -82,7 +82,7 @@ func bounds(entries raft.LogStore) (first, last uint64, err error) {
 	return first, last, err
 }
 
-// walk calls visit for the entries from first to last. An empty log begins at 0.
+// walk calls visit for the entries from first to last. A first index of 0 means that the log is empty.
 func walk(entries raft.LogStore, first, last uint64, visit func(*raft.Log) error) error {
 	for index := first; first > 0 && index <= last; index++ {
 		entry := new(raft.Log)

@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 )
 
-// chainedEtag is level 2: every write changes the etag, also one that writes the same value again.
+// chainedEtag implements feature level 2, where every write changes the ETag, even if the value is the same.
 func chainedEtag(previous, value string) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(previous+"\n"+value)))
 }

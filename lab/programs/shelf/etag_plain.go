@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 )
 
-// plainEtag is level 1: the same value always has the same etag. A client that saw a value change and change back
-// cannot tell, which is why level 2 came.
+// plainEtag implements feature level 1, where the ETag depends only on the value. Clients cannot detect that
+// a value changed and changed back, which level 2 fixes.
 func plainEtag(_, value string) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(value)))
 }

@@ -18,20 +18,20 @@ import (
 
 const journalLog, journalSnapshots = "journal.log", "journal-snapshots"
 
-// journal is an engine that only appends: a record for each change, and a file of one record for each snapshot.
+// journal is an append-only storage engine with one record per change and one file per snapshot.
 type journal struct {
 	dir  string
 	file *os.File
 
-	lock   sync.RWMutex
-	size   int64
-	first  uint64  // the index of places[0]
-	places []place // of the entries in the file
-	values map[string][]byte
-	broken error // after a write that failed nobody knows how the file ends
+	lock    sync.RWMutex
+	size    int64
+	first   uint64   // the log index of extents[0]
+	extents []extent // the location of each log entry in the file
+	values  map[string][]byte
+	broken  error // set permanently by a failed write, which leaves the end of the file undefined
 }
 
-type place struct {
+type extent struct {
 	offset int64
 	length int
 }
@@ -46,7 +46,7 @@ func openJournal(dir string, readOnly bool) (engine, error) {
 		return nil, err
 	}
 	j := &journal{dir: dir, file: file, values: map[string][]byte{}}
-	err = readRecords(file, j.note)
+	err = readRecords(file, j.indexRecord)
 	if err == nil && !readOnly {
 		err = errors.Join(file.Truncate(j.size), file.Sync(), os.MkdirAll(j.snapshotPath(""), 0o755))
 	}
@@ -57,17 +57,17 @@ func openJournal(dir string, readOnly bool) (engine, error) {
 	return j, nil
 }
 
-// note remembers the next record of the file.
-func (j *journal) note(r record, length int) error {
-	next := j.first + uint64(len(j.places))
+// indexRecord applies the file's next record to the in-memory index.
+func (j *journal) indexRecord(r record, length int) error {
+	next := j.first + uint64(len(j.extents))
 	switch {
 	case r.Entry != nil:
-		if len(j.places) == 0 {
+		if len(j.extents) == 0 {
 			j.first = r.Entry.Index
 		} else if r.Entry.Index != next {
 			return fmt.Errorf("entry %d comes where %d should", r.Entry.Index, next)
 		}
-		j.places = append(j.places, place{j.size, length})
+		j.extents = append(j.extents, extent{j.size, length})
 	case r.Set != nil:
 		j.values[r.Set.Key] = r.Set.Value
 	case r.Delete != nil:
@@ -75,9 +75,9 @@ func (j *journal) note(r record, length int) error {
 		switch {
 		case from >= until:
 		case until == next:
-			j.places = j.places[:from-j.first]
+			j.extents = j.extents[:from-j.first]
 		case from == j.first:
-			j.first, j.places = until, j.places[until-from:]
+			j.first, j.extents = until, j.extents[until-from:]
 		default:
 			return errors.New("entries are deleted from the middle of the log")
 		}
@@ -95,7 +95,7 @@ func (j *journal) append(records ...record) error {
 	for i := 0; i < len(records) && j.broken == nil; i++ {
 		line := records[i].line()
 		text = append(text, line...)
-		j.broken = j.note(records[i], len(line))
+		j.broken = j.indexRecord(records[i], len(line))
 	}
 	if j.broken == nil {
 		_, err := j.file.WriteAt(text, end)
@@ -107,7 +107,7 @@ func (j *journal) append(records ...record) error {
 func (j *journal) FirstIndex() (uint64, error) {
 	j.lock.RLock()
 	defer j.lock.RUnlock()
-	if len(j.places) == 0 {
+	if len(j.extents) == 0 {
 		return 0, j.broken
 	}
 	return j.first, j.broken
@@ -116,19 +116,19 @@ func (j *journal) FirstIndex() (uint64, error) {
 func (j *journal) LastIndex() (uint64, error) {
 	j.lock.RLock()
 	defer j.lock.RUnlock()
-	if len(j.places) == 0 {
+	if len(j.extents) == 0 {
 		return 0, j.broken
 	}
-	return j.first + uint64(len(j.places)) - 1, j.broken
+	return j.first + uint64(len(j.extents)) - 1, j.broken
 }
 
 func (j *journal) GetLog(index uint64, entry *raft.Log) error {
 	j.lock.RLock()
 	defer j.lock.RUnlock()
-	if index < j.first || index-j.first >= uint64(len(j.places)) {
+	if index < j.first || index-j.first >= uint64(len(j.extents)) {
 		return raft.ErrLogNotFound
 	}
-	at := j.places[index-j.first]
+	at := j.extents[index-j.first]
 	line := make([]byte, at.length)
 	if _, err := j.file.ReadAt(line, at.offset); err != nil {
 		return err
@@ -168,7 +168,7 @@ func (j *journal) Get(key []byte) ([]byte, error) {
 	return nil, errNoKey
 }
 
-// SetUint64 spells a number as bolt does, so that values are copied between them as they are.
+// SetUint64 uses bolt's encoding, so that values can be copied between the engines unchanged.
 func (j *journal) SetUint64(key []byte, value uint64) error {
 	return j.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
@@ -194,7 +194,7 @@ func (j *journal) snapshotIDs() (ids []string, err error) {
 	return ids, err
 }
 
-func (j *journal) keep(s snapshot) (string, error) {
+func (j *journal) saveSnapshot(s snapshot) (string, error) {
 	s.Meta.ID, s.Meta.Size = fmt.Sprintf("%020d-%020d", s.Meta.Term, s.Meta.Index), int64(len(s.Content))
 	err := replaceFile(j.snapshotPath(s.Meta.ID), func(to *bufio.Writer) error {
 		_, err := to.Write(record{Snapshot: &s}.line())
@@ -234,13 +234,13 @@ func (j *journal) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return &r.Snapshot.Meta, io.NopCloser(bytes.NewReader(r.Snapshot.Content)), nil
 }
 
-func (j *journal) reread(look func(engine) error) error {
+func (j *journal) reread(visit func(engine) error) error {
 	fresh, err := openJournal(j.dir, true)
 	if err != nil {
 		return err
 	}
 	defer fresh.Close()
-	return look(fresh)
+	return visit(fresh)
 }
 
 func (j *journal) Close() error { return j.file.Close() }

@@ -9,25 +9,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// machine is the state as the raft library wants to see it.
+// machine adapts the replicated state to the raft.FSM interface.
 type machine struct {
 	lock  sync.RWMutex
 	state *state
-	// cut is not part of the state: each node makes its own digest, also one that got its state from another.
+	// cut is excluded from snapshots, so that every node computes its own digest.
 	cut cut
 }
 
-// cut is what this node held when it applied an entry of the kind opCut.
+// cut is the digest of this node's state at an opCut entry.
 type cut struct {
 	index  uint64
 	digest string
 }
 
-// view runs look on the state of one moment.
-func (m *machine) view(look func(*state)) {
+// view calls visit with the state under the read lock.
+func (m *machine) view(visit func(*state)) {
 	m.lock.RLock()
 	defer m.lock.RUnlock()
-	look(m.state)
+	visit(m.state)
 }
 
 func (m *machine) Apply(entry *raft.Log) any {
@@ -43,8 +43,8 @@ func (m *machine) Apply(entry *raft.Log) any {
 	return done
 }
 
-// StoreConfiguration is called for a change of the members, which is an entry like any other. Without this method
-// raft would take no snapshot between such an entry and the next command.
+// StoreConfiguration advances the applied index for a membership change. Without this method, Raft could not
+// take a snapshot between that entry and the next command.
 func (m *machine) StoreConfiguration(index uint64, _ raft.Configuration) {
 	m.lock.Lock()
 	defer m.lock.Unlock()
@@ -55,13 +55,13 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.lock.RLock()
 	defer m.lock.RUnlock()
 	text, err := json.Marshal(m.state)
-	return frozen(text), err
+	return encodedState(text), err
 }
 
 func (m *machine) Restore(from io.ReadCloser) error {
 	restored, err := readState(from)
 	if err != nil {
-		// Were the error returned, raft would go on with an older snapshot.
+		// Returning the error would make Raft fall back to an older snapshot.
 		log.Fatalf("stopping: %v", err)
 	}
 	m.lock.Lock()
@@ -70,10 +70,10 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	return nil
 }
 
-// frozen is the state at one entry, ready to be written to a snapshot.
-type frozen []byte
+// encodedState is the serialized state, which implements raft.FSMSnapshot.
+type encodedState []byte
 
-func (f frozen) Persist(to raft.SnapshotSink) error {
+func (f encodedState) Persist(to raft.SnapshotSink) error {
 	if _, err := to.Write(f); err != nil {
 		to.Cancel()
 		return err
@@ -81,4 +81,4 @@ func (f frozen) Persist(to raft.SnapshotSink) error {
 	return to.Close()
 }
 
-func (f frozen) Release() {}
+func (f encodedState) Release() {}

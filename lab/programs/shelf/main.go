@@ -77,7 +77,7 @@ func serve(args []string) error {
 	case <-stop:
 	}
 
-	// What was acknowledged is on disk, so a stop that takes too long can be cut short.
+	// Acknowledged writes are already on disk, so it is safe to abandon a slow shutdown.
 	time.AfterFunc(2*time.Second, func() {
 		log.Print("stopped without waiting any longer")
 		os.Exit(0)

@@ -42,7 +42,7 @@ func startNode(o options) (*node, error) {
 	config.ElectionTimeout = time.Second
 	config.LeaderLeaseTimeout = time.Second
 	config.TrailingLogs = math.MaxUint64 // keep the whole log
-	config.ShutdownOnRemove = false      // a removed node still answers `status`
+	config.ShutdownOnRemove = false      // a removed node still responds to `status`
 
 	var members []raft.Server
 	for _, member := range strings.FieldsFunc(o.bootstrap, func(r rune) bool { return r == ',' }) {
@@ -56,13 +56,13 @@ func startNode(o options) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := store.rehearse(); err != nil {
+	if err := store.checkReplay(); err != nil {
 		return nil, fmt.Errorf("release %s cannot start on this data: %w. Run a release here that knows that level; "+
 			"one that does not can follow when `status` shows a level it knows and snapshot_index >= level_index",
 			release, err)
 	}
-	// No connections are kept for later: after a peer has restarted, the first request on each would fail, and with it
-	// the first election that needs the vote of that peer.
+	// Connection pooling is disabled. After a peer restarts, the first request on each pooled connection would
+	// fail, and so would the first election that needs that peer's vote.
 	transport, err := raft.NewTCPTransportWithLogger(o.peer, nil, 0, 2*time.Second, logger)
 	if err != nil {
 		return nil, err
@@ -72,18 +72,18 @@ func startNode(o options) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	go n.tend()
+	go n.reconcile()
 	return n, nil
 }
 
-// tend does what a node owes the cluster besides raft itself. It looks again and again instead of reacting to events,
-// so that nothing is forgotten when an attempt fails or the node is killed.
-func (n *node) tend() {
-	introduced := uint64(0)
+// reconcile announces leadership and takes snapshots after feature level changes. It polls instead of relying
+// on events, so that work is retried after a failure or a restart.
+func (n *node) reconcile() {
+	announced := uint64(0)
 	for n.raft.State() != raft.Shutdown {
-		if term := n.raft.CurrentTerm(); term != introduced && n.raft.State() == raft.Leader {
-			if n.introduce() == nil {
-				introduced = term
+		if term := n.raft.CurrentTerm(); term != announced && n.raft.State() == raft.Leader {
+			if n.announceLeader() == nil {
+				announced = term
 				log.Printf("leads in term %d", term)
 			}
 		}
@@ -95,19 +95,19 @@ func (n *node) tend() {
 	}
 }
 
-// introduce tells all nodes where clients find the new leader. What the first leader of all says founds the cluster:
-// its id, and the oldest level which that leader knows, because other members may be older still.
-func (n *node) introduce() error {
+// announceLeader replicates the leader's client address. The first announcement also sets the cluster ID and
+// the initial feature level, which is the lowest supported one because other members may run older releases.
+func (n *node) announceLeader() error {
 	_, err := n.propose(command{Op: opLead, Node: n.id, Client: n.client, Cluster: rand.Text(), To: levels()[0]})
 	return err
 }
 
-// snapshotLevel takes a snapshot unless one covers the last change of the level. Only then can a release that no
-// longer knows the previous level start on this data.
+// snapshotLevel takes a snapshot unless one covers the last feature level change. A release without support
+// for the previous level can start only from such a snapshot.
 func (n *node) snapshotLevel() {
 	changed := n.now().LevelIndex
 	if n.snapshotIndex() < changed {
-		n.raft.Snapshot().Error() // the next look finds out whether it worked
+		n.raft.Snapshot().Error() // the next iteration retries after a failure
 	}
 	n.store.newcomersGetSnapshot.Store(changed > 0 && n.snapshotIndex() >= changed)
 }
@@ -117,7 +117,7 @@ func (n *node) snapshotIndex() uint64 {
 	return index
 }
 
-// now returns the state without the maps in it, which change.
+// now returns a copy of the state without its maps, which are modified concurrently.
 func (n *node) now() (s state) {
 	n.machine.view(func(current *state) { s = *current })
 	s.Clients, s.Items = nil, nil
@@ -127,7 +127,7 @@ func (n *node) now() (s state) {
 // propose returns when the command is committed and applied here.
 func (n *node) propose(c command) (outcome, error) {
 	if c.Op != opLead && n.now().Cluster == "" {
-		return outcome{}, raft.ErrNotLeader // the first leader has not introduced itself yet
+		return outcome{}, raft.ErrNotLeader // the first leader has not initialized the cluster yet
 	}
 	data, err := json.Marshal(c)
 	if err != nil {
@@ -140,23 +140,22 @@ func (n *node) propose(c command) (outcome, error) {
 	return future.Response().(outcome), nil
 }
 
-// neverProposed says of an error from raft that the entry has not reached the log and never will. After any other
-// error the entry may still be committed, by this leader or by the next.
+// neverProposed reports whether err guarantees that the entry was not appended to the log. After any other
+// error, this leader or the next may still commit the entry.
 func neverProposed(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
 		errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// confirm returns without an error if this node was the leader after the call began, and has applied all that was
-// committed before. It costs an entry in the log. raft.VerifyLeader would be cheaper, but it counts answers of
-// members without a vote, and late answers to heartbeats from before the call: a leader that was paused and replaced
-// could still confirm itself and return an old value.
+// confirm commits a no-op entry, which proves that this node was the leader during the call and has applied
+// all earlier commits. raft.VerifyLeader is cheaper, but it counts responses from non-voters and to earlier
+// heartbeats, so a paused and deposed leader could pass it and return stale data.
 func (n *node) confirm() error {
 	_, err := n.propose(command{Op: opRead})
 	return err
 }
 
-// handOver spares the others an election after a timeout.
+// handOver transfers leadership, so that the other nodes need not wait for an election timeout.
 func (n *node) handOver() {
 	if n.raft.State() == raft.Leader {
 		if err := n.raft.LeadershipTransfer().Error(); err != nil {

@@ -1,3 +1,5 @@
+// This file implements the administrative HTTP handlers.
+
 package main
 
 import (
@@ -11,19 +13,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// level changes the level on all nodes at one entry, and answers with the index of that entry, also if it came
-// earlier.
+// level sets the cluster's feature level and returns the index at which it took effect, even if it was
+// already set.
 func (n *node) level(_ http.ResponseWriter, r *http.Request) (any, error) {
 	to, err := strconv.Atoi(r.PathValue("to"))
 	if err != nil || etags[to] == nil {
-		return nil, refusal{409, "cannot set " + unknownLevel(to).Error()}
+		return nil, rejection{409, "cannot set " + unknownLevel(to).Error()}
 	}
 	done, err := n.propose(command{Op: opLevel, To: to})
 	return fmt.Sprintln(done.Index), err
 }
 
-// member changes the part that a node has in the cluster. What holds already is not done again, so an operator may
-// repeat every verb. Each ends with an entry of its own, because the members that raft shows may not be committed yet.
+// member handles membership changes and leadership transfers, all of which are idempotent. It finishes by
+// committing a no-op entry, because the configuration that Raft reports may be uncommitted.
 func (n *node) member(_ http.ResponseWriter, r *http.Request) (any, error) {
 	verb, id, peer := r.PathValue("verb"), r.PathValue("id"), r.FormValue("peer")
 	var member raft.Server
@@ -37,17 +39,17 @@ func (n *node) member(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var change raft.Future
 	switch {
 	case !slices.Contains([]string{"transfer", "add", "promote", "remove"}, verb), verb == "add" && peer == "":
-		return nil, refusal{400, "not a change of the members"}
+		return nil, rejection{400, "not a change of the members"}
 	case verb == "transfer" && !votes, verb == "promote" && !known:
-		return nil, refusal{409, fmt.Sprintf("cannot %s %s: it is not a voter, or not a member at all", verb, id)}
+		return nil, rejection{409, fmt.Sprintf("cannot %s %s: it is not a voter, or not a member at all", verb, id)}
 	case verb == "transfer" && id != n.id:
 		err := n.raft.LeadershipTransferToServer(member.ID, member.Address).Error()
 		if err != nil && !neverProposed(err) {
-			return nil, refusal{409, fmt.Sprintf("could not hand over to %s: %v", id, err)}
+			return nil, rejection{409, fmt.Sprintf("could not hand over to %s: %v", id, err)}
 		}
-		return nil, raft.ErrNotLeader // this node cannot know who leads now: the client must ask there
+		return nil, raft.ErrNotLeader // the client must verify the transfer with the new leader
 	case verb == "remove" && id == n.id:
-		n.handOver() // the next leader removes this one, so that there always is one
+		n.handOver() // the next leader removes this node, so that the cluster keeps a leader
 		return nil, raft.ErrNotLeader
 	case verb == "add" && string(member.Address) != peer:
 		change = n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(peer), 0, 0)
@@ -64,17 +66,17 @@ func (n *node) member(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return "", n.confirm()
 }
 
-// wire is what the other nodes know this one by, and the forms in which it talks to them.
+// wire returns the identity, protocol versions and feature levels that this node presents to its peers.
 func (n *node) wire(http.ResponseWriter, *http.Request) (any, error) {
 	cluster, stats := n.now().Cluster, n.raft.Stats()
 	if cluster == "" {
-		return nil, refusal{409, "this node does not know its cluster yet"}
+		return nil, rejection{409, "this node does not know its cluster yet"}
 	}
 	return fmt.Sprintf("%s of %s at %s, raft protocol %s, snapshots %s, levels %v\n",
 		n.id, cluster, n.peer, stats["protocol_version"], stats["snapshot_version_max"], levels()), nil
 }
 
-// status is what this node knows of itself and of the cluster, which may be out of date.
+// status returns this node's local view of the cluster, which may be out of date.
 func (n *node) status(_ http.ResponseWriter, r *http.Request) (any, error) {
 	members, voters, role := []string{}, []string{}, "learner"
 	for _, server := range n.raft.GetConfiguration().Configuration().Servers {
@@ -96,14 +98,14 @@ func (n *node) status(_ http.ResponseWriter, r *http.Request) (any, error) {
 		{"pid", os.Getpid()},
 		{"cluster", now.Cluster},
 		{"version", release},
-		{"levels", levels()}, // that this release knows
-		{"level", now.Level}, // that holds
+		{"levels", levels()}, // supported by this release
+		{"level", now.Level}, // currently active
 		{"level_index", now.LevelIndex},
 		{"role", role},
 		{"leader", string(leader)},
 		{"term", n.raft.CurrentTerm()},
 		{"last_index", n.raft.LastIndex()},
-		{"commit_index", max(n.raft.CommitIndex(), now.Index)}, // raft forgets its own in a restart
+		{"commit_index", max(n.raft.CommitIndex(), now.Index)}, // Raft resets its commit index on restart
 		{"applied_index", now.Index},
 		{"snapshot_index", n.snapshotIndex()},
 		{"members", members},

@@ -18,9 +18,9 @@ import (
 type record struct {
 	Entry    *raft.Log  `json:"entry,omitempty"`
 	Set      *keyValue  `json:"set,omitempty"`
-	Delete   *[2]uint64 `json:"delete,omitempty"` // the entries from, to
+	Delete   *[2]uint64 `json:"delete,omitempty"` // an inclusive range of log indexes
 	Snapshot *snapshot  `json:"snapshot,omitempty"`
-	End      uint64     `json:"end,omitempty"` // the last line of an export: the entry that it is of
+	End      uint64     `json:"end,omitempty"` // ends an export and holds its last index
 }
 
 type keyValue struct {
@@ -45,7 +45,7 @@ func parseRecord(line []byte) (r record, err error) {
 	return r, err
 }
 
-// readRecords passes over a last line without an end: a kill has cut it off, so nobody was told that it is there.
+// readRecords ignores an unterminated last line, which is a torn write that was never acknowledged.
 func readRecords(file *os.File, visit func(r record, length int) error) error {
 	lines := bufio.NewReader(file)
 	for number := 1; ; number++ {
@@ -67,8 +67,8 @@ func readRecords(file *os.File, visit func(r record, length int) error) error {
 
 const unfinished = ".tmp"
 
-// replaceFile leaves the former file or the whole new one, whenever it is killed. A bufio.Writer keeps its first
-// error for Flush, so write need not look at each.
+// replaceFile replaces a file atomically and durably. The callback may ignore write errors, because
+// bufio.Writer reports the first one from Flush.
 func replaceFile(path string, write func(*bufio.Writer) error) error {
 	file, err := os.Create(path + unfinished)
 	if err != nil {

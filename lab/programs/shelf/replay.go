@@ -11,8 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// replay applies the log of a stopped node, or of a copy, to an empty state, and prints what changed the level and
-// where it ended. The last entries of a log may never have been committed: --until leaves them out.
+// replay implements `shelf replay`. It applies a stopped node's Raft log to an empty state and prints the
+// feature level changes, the last index and the digest. Use --until to exclude trailing entries that may be
+// uncommitted.
 func replay(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("replay", flag.ContinueOnError)
 	data := flags.String("data", "", "data directory of a stopped node, or a copy")

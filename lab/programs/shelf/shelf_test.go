@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// The tests run real processes, so that they can be killed: the test program is shelf itself when SHELF_TEST is set.
-// With SHELF_TEST=2 it knows level 2 alone, as release 3 does.
+// The tests kill real processes, so the test binary acts as shelf when SHELF_TEST is set. With SHELF_TEST=2,
+// it supports only feature level 2, like release 3.
 func TestMain(m *testing.M) {
 	switch os.Getenv("SHELF_TEST") {
 	case "":
@@ -176,8 +176,8 @@ func atoi(t *testing.T, text string) int {
 	return number
 }
 
-func etagOf(answer string) string {
-	_, etag, _ := strings.Cut(answer, `"etag":`)
+func etagOf(response string) string {
+	_, etag, _ := strings.Cut(response, `"etag":`)
 	return etag
 }
 
@@ -234,7 +234,7 @@ func TestReadsAreNewAfterLeadershipChanges(t *testing.T) {
 		next := fmt.Sprint("n", i%3+1)
 		c.admin("n1", "put", "a", fmt.Sprint(i))
 		c.admin("n1", "transfer", next)
-		c.admin("n1", "transfer", next) // harmless
+		c.admin("n1", "transfer", next) // a repeated transfer is a no-op
 		if c.fact(next, "role") != "leader" {
 			t.Errorf("%s does not lead", next)
 		}
@@ -263,7 +263,7 @@ func TestMembers(t *testing.T) {
 	}
 	c.admin("n1", "transfer", "n1")
 	for range 2 {
-		c.admin("n1", "remove", "n1") // the leader, asked itself
+		c.admin("n1", "remove", "n1") // the leader is asked to remove itself
 	}
 	c.wait("n1 gone", func() bool { return c.fact("n2", "voters") == "n2,n3,n4" })
 }
@@ -292,7 +292,7 @@ func TestDigestsOfOneEntryUnderWrites(t *testing.T) {
 				return err == nil
 			})
 		}
-		delete(digests, "") // of those that were not there yet
+		delete(digests, "") // left by nodes that had not applied the entry yet
 		if len(digests) != 1 {
 			t.Errorf("the copies differ at entry %s: %v", at, digests)
 		}

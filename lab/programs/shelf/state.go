@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// state is what all nodes agree on. It changes by log entries alone, and an entry does the same on every node:
-// nothing here may depend on the time, on chance or on the machine.
+// state is the replicated state. Only log entries change it, and they must be applied deterministically,
+// without depending on time, randomness or the host.
 type state struct {
 	Index      uint64            `json:"index"`       // the last entry applied
-	Cluster    string            `json:"cluster"`     // empty until the first leader has introduced itself
-	Level      int               `json:"level"`       // which kind of etag writes get
-	LevelIndex uint64            `json:"level_index"` // the entry that changed the level last, 0 if none ever did
-	Clients    map[string]string `json:"clients"`     // the client address of every node that has ever led
+	Cluster    string            `json:"cluster"`     // empty until the first opLead entry
+	Level      int               `json:"level"`       // the feature level, which selects the ETag algorithm
+	LevelIndex uint64            `json:"level_index"` // the index of the last level change, or 0
+	Clients    map[string]string `json:"clients"`     // the client addresses of current and past leaders
 	Items      map[string]item   `json:"items"`
 }
 
@@ -26,7 +26,7 @@ type item struct {
 	Etag  string `json:"etag"`
 }
 
-// etag makes the new etag of a key from its previous one and its new value. Each level has its own.
+// etag computes a key's new ETag. Each feature level has its own implementation.
 type etag func(previous, value string) string
 
 // command is the content of a log entry.
@@ -41,15 +41,15 @@ type command struct {
 }
 
 const (
-	opLead   = "lead"   // a new leader introduces itself; the first one ever founds the cluster
-	opPut    = "put"    // a client writes keys, all of them at once
-	opDelete = "delete" // a client deletes all keys with a prefix
-	opLevel  = "level"  // an operator changes the level
-	opRead   = "read"   // changes nothing: see node.confirm
-	opCut    = "cut"    // changes nothing: all nodes make a digest here, see machine.cut
+	opLead   = "lead"   // announces a new leader; the first one initializes the cluster
+	opPut    = "put"    // writes keys atomically
+	opDelete = "delete" // deletes all keys with a prefix
+	opLevel  = "level"  // changes the feature level
+	opRead   = "read"   // a no-op; see node.confirm
+	opCut    = "cut"    // makes every node compute a digest; see machine.cut
 )
 
-// outcome is what the one who proposed a command gets back.
+// outcome is the result of an applied command.
 type outcome struct {
 	Index uint64 `json:"index"`
 	Etag  string `json:"etag,omitempty"` // of the last key written
@@ -71,20 +71,20 @@ func readState(from io.Reader) (*state, error) {
 	return s, nil
 }
 
-// apply returns an error if this release cannot know what the entry does. The node must stop then: to skip the
-// entry or to guess would make it differ from the others for good.
+// apply returns an error if this release does not support the entry. The node must then stop, because
+// skipping the entry would make its state diverge permanently.
 func (s *state) apply(index uint64, data []byte) (c command, done outcome, err error) {
 	if err := json.Unmarshal(data, &c); err != nil {
 		return c, done, fmt.Errorf("entry %d cannot be read: %w", index, err)
 	}
-	founds := c.Op == opLead && s.Cluster == ""
-	if (founds || c.Op == opLevel) && etags[c.To] == nil {
+	initializes := c.Op == opLead && s.Cluster == ""
+	if (initializes || c.Op == opLevel) && etags[c.To] == nil {
 		return c, done, fmt.Errorf("entry %d sets %w", index, unknownLevel(c.To))
 	}
 	done.Index = index
 	switch c.Op {
 	case opLead:
-		if founds {
+		if initializes {
 			s.Cluster, s.Level = c.Cluster, c.To
 		}
 		s.Clients[c.Node] = c.Client
@@ -108,18 +108,18 @@ func (s *state) apply(index uint64, data []byte) (c command, done outcome, err e
 	return c, done, nil
 }
 
-// digest is the same for two nodes if they hold the same keys at the same level. What an election changes is left out.
+// digest hashes the data and feature level. It excludes the fields that an election changes.
 func (s *state) digest() string {
 	content := *s
 	content.Index, content.Clients = 0, nil
-	text, err := json.Marshal(content) // with the keys of maps in order
+	text, err := json.Marshal(content) // deterministic, because map keys are sorted
 	if err != nil {
 		panic(err)
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(text))[:16]
 }
 
-// lines is a line ["key","value"] for each key with a prefix, in order.
+// lines returns one ["key","value"] line for each key with the prefix, sorted by key.
 func (s *state) lines(prefix string) string {
 	var text strings.Builder
 	lines := json.NewEncoder(&text)

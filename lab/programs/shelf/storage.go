@@ -19,7 +19,8 @@ const storageUsage = `usage: shelf storage --at HOST:PORT [--data DIR] VERB
   list | cutover ENGINE | drop ENGINE                           with --data also of a node that is stopped
   export ENGINE | import ENGINE INDEX | digest ENGINE [INDEX] | feed ENGINE`
 
-// storage takes one step of a change of storage, however long that is: by the node, or on its data where it is stopped.
+// storage implements `shelf storage`, which runs one step of a storage engine change without a timeout. It
+// sends the step to the node, or works on the data directory if the node is stopped.
 func storage(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("storage", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
@@ -38,7 +39,7 @@ func storage(args []string, out io.Writer) error {
 	}
 	if err == nil {
 		fmt.Fprint(out, text)
-	} else if !errors.As(err, &refusal{}) {
+	} else if !errors.As(err, &rejection{}) {
 		err = fmt.Errorf("%w: %w", errUnknown, err)
 	}
 	return err
@@ -58,7 +59,7 @@ func (t step) byNode(at string) (string, error) {
 	f := failure{Error: response.Status}
 	json.Unmarshal(text, &f)
 	if response.StatusCode < 500 {
-		return "", refusal{response.StatusCode, f.Error}
+		return "", rejection{response.StatusCode, f.Error}
 	}
 	return "", errors.New(strings.TrimPrefix(f.Error, errUnknown.Error()+": "))
 }
@@ -69,13 +70,13 @@ func (t step) onData(path string) (string, error) {
 		return "", err
 	}
 	defer dir.Close()
-	return (&store{dir: dir}).take(context.Background(), t, 0)
+	return (&store{dir: dir}).runStep(context.Background(), t, 0)
 }
 
 func (n *node) storage(_ http.ResponseWriter, r *http.Request) (any, error) {
 	at, err := strconv.ParseUint(r.FormValue("at"), 10, 64)
 	if err != nil {
-		return nil, refusal{400, "at is the index of an entry, or 0"}
+		return nil, rejection{400, "at is the index of an entry, or 0"}
 	}
-	return n.store.take(r.Context(), step{r.FormValue("verb"), r.FormValue("engine"), at}, n.now().Index)
+	return n.store.runStep(r.Context(), step{r.FormValue("verb"), r.FormValue("engine"), at}, n.now().Index)
 }

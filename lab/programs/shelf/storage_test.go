@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// disk is a store without raft, so that a test can leave it as a kill at any moment would.
+// disk is a store without Raft, in which tests can construct the state left by any crash.
 type disk struct {
 	*testing.T
 	*store
@@ -23,7 +23,7 @@ type disk struct {
 	old, new string
 }
 
-// bothWays gives a test a store of five entries on each engine.
+// bothWays runs a test in both migration directions, starting with five log entries.
 func bothWays(t *testing.T, test func(*disk)) {
 	for old, new := range map[string]string{"bolt": "journal", "journal": "bolt"} {
 		t.Run(old+" to "+new, func(t *testing.T) {
@@ -90,11 +90,11 @@ func (d *disk) last() uint64 {
 }
 
 func (d *disk) try(verb, engine string) error {
-	_, err := d.take(context.Background(), step{verb, engine, d.last()}, d.last())
+	_, err := d.runStep(context.Background(), step{verb, engine, d.last()}, d.last())
 	return err
 }
 
-// steps takes each twice, as one does whose answer was lost.
+// steps runs each step twice, as a caller does after a lost response.
 func (d *disk) steps(engine string, verbs ...string) {
 	d.Helper()
 	for _, verb := range verbs {
@@ -123,7 +123,7 @@ func snapshotOf(index uint64, value string) snapshot {
 func (d *disk) install(index uint64) {
 	to, err := d.Create(1, index, 1, raft.Configuration{}, 1, nil)
 	d.ok(err)
-	d.ok(frozen(snapshotOf(index, "right").Content).Persist(to))
+	d.ok(encodedState(snapshotOf(index, "right").Content).Persist(to))
 	_, content, err := d.Open(to.ID())
 	d.ok(err)
 	d.ok(content.Close())
@@ -156,7 +156,7 @@ func TestStorageIsFedAllThatRaftWrites(t *testing.T) {
 		}
 		left, _ := os.ReadDir(d.path)
 		for _, file := range left {
-			if name, own := file.Name(), engines[d.new]; name != own.log && name != own.snapshots && name != layoutFile {
+			if name, target := file.Name(), engines[d.new]; name != target.log && name != target.snapshots && name != layoutFile {
 				d.Errorf("%s is left", name)
 			}
 		}
@@ -170,7 +170,7 @@ func TestStorageAfterKillBetweenTheHalvesOfAWrite(t *testing.T) {
 		d.ok(d.serving.StoreLogs(puts(5, 6, 2)))
 		d.restart()
 		d.alike(true)
-		// The same with a cutover before the next start: now the one that is fed is ahead.
+		// If a cutover precedes the restart, the inactive engine is the one that is ahead.
 		d.ok(d.serving.StoreLogs(puts(7, 8, 2)))
 		d.ok(d.Close())
 		_, err := step{"cutover", d.new, 0}.onData(d.path)
@@ -189,7 +189,7 @@ func TestStorageHalfMadeServesNobody(t *testing.T) {
 		d.fails(d.try("feed", d.new), "not made")
 		d.fails(d.try("cutover", d.new), "not fed")
 		before := d.layout()
-		d.ok(d.dir.setLayout(layout{d.new, d.old, made})) // by hand
+		d.ok(d.dir.setLayout(layout{d.new, d.old, made})) // simulates a manual edit
 		d.fails(d.tryRestart(), "half made")
 		d.ok(d.dir.setLayout(before))
 		d.restart()
@@ -214,7 +214,7 @@ func TestStorageThatFailsIsNotFedAnyMore(t *testing.T) {
 func TestStorageDifferencesAreFound(t *testing.T) {
 	bothWays(t, func(d *disk) {
 		d.steps(d.new, "export", "import", "feed")
-		// In an entry whose key is written again later.
+		// Corrupt an entry whose key is overwritten later, so that only the logs differ.
 		entries := puts(3, 5, 1)
 		entries[0].Data = entries[1].Data
 		d.ok(d.fed.DeleteRange(3, 5))
@@ -225,7 +225,7 @@ func TestStorageDifferencesAreFound(t *testing.T) {
 		d.install(10)
 		d.alike(true)
 		d.ok(d.StoreLogs(puts(11, 12, 1)))
-		_, err := d.fed.keep(snapshotOf(11, "wrong"))
+		_, err := d.fed.saveSnapshot(snapshotOf(11, "wrong"))
 		d.ok(err)
 		d.alike(false)
 
@@ -261,7 +261,7 @@ func TestStorageJournalCutOffOrDamaged(t *testing.T) {
 func TestStorageChangesOnNodesThatAreKilled(t *testing.T) {
 	c := newCluster(t)
 	ids := []string{"n1", "n2", "n3"}
-	take := func(id string, args ...string) string {
+	runStep := func(id string, args ...string) string {
 		var out bytes.Buffer
 		if err := storage(append([]string{"--at", c.client[id], "--data", filepath.Join(c.dir, id)}, args...), &out); err != nil {
 			t.Fatalf("%s at %s: %v", args, id, err)
@@ -282,17 +282,17 @@ func TestStorageChangesOnNodesThatAreKilled(t *testing.T) {
 	c.admin("n1", "level", "2") // so that there are snapshots
 	c.waitSame(ids...)
 	for _, id := range ids {
-		take(id, "import", "journal", take(id, "export", "journal"))
-		take(id, "feed", "journal")
+		runStep(id, "import", "journal", runStep(id, "export", "journal"))
+		runStep(id, "feed", "journal")
 	}
 	killAll("fed")
 	for _, id := range ids {
-		old := take(id, "digest", "bolt")
-		if new := take(id, "digest", "journal", strings.Fields(old)[0]); new != old {
+		old := runStep(id, "digest", "bolt")
+		if new := runStep(id, "digest", "journal", strings.Fields(old)[0]); new != old {
 			t.Errorf("%s has %s and %s", id, old, new)
 		}
-		take(id, "cutover", "journal")
-		take(id, "drop", "bolt")
+		runStep(id, "cutover", "journal")
+		runStep(id, "drop", "bolt")
 	}
 	killAll("changed")
 	// A node on bolt gets its snapshot from a journal.

@@ -12,20 +12,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// store is the data directory of a node as raft sees it: the log, which is never shortened so that it can be replayed
-// from its first entry, term and vote, and the newest snapshots. One engine serves; a second one may be fed.
+// store implements Raft's log, stable and snapshot stores. The log is never compacted, so that it can be
+// replayed from the start. One engine is active (serving). During a storage change, a second engine (fed)
+// also receives every write.
 type store struct {
 	dir *directory
-	// Taken in this order. changing: a step of a change of storage. writing: a write, the layout and fed. reading: serving.
+	// Acquire the locks in this order. changing serializes storage change steps. writing guards writes, the
+	// layout and fed. reading guards serving.
 	changing, writing sync.Mutex
 	reading           sync.RWMutex
-	// Both are nil where the store is opened for a node that is stopped.
+	// Both engines are nil if the store was opened for a stopped node.
 	serving, fed engine
 	// newcomersGetSnapshot is set while a snapshot covers the last change of the level.
 	newcomersGetSnapshot atomic.Bool
 }
 
-// openStore makes an unused directory the one of a first member, if there are any.
+// openStore opens a data directory. If it is unused and members is not empty, it bootstraps the cluster.
 func openStore(path string, members []raft.Server) (_ *store, err error) {
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return nil, err
@@ -37,7 +39,7 @@ func openStore(path string, members []raft.Server) (_ *store, err error) {
 	if s.serving, err = s.dir.open(s.dir.Serves, false); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	// A kill may have come between the two halves of a write.
+	// Resynchronize the engines, because a crash may have interrupted a dual write.
 	if s.dir.State == fed {
 		if err := s.startFeeding(); err != nil {
 			s.stopFeeding(err)
@@ -48,19 +50,20 @@ func openStore(path string, members []raft.Server) (_ *store, err error) {
 		return nil, err
 	}
 	if last < newest.Index {
-		// A kill came between the arrival of a snapshot from the leader and the removal of the log it replaces.
+		// The node crashed after receiving a snapshot from the leader, but before removing the log that it
+		// replaces.
 		return s, s.DeleteRange(0, last)
 	}
 	if last == 0 && len(members) > 0 {
-		// The same first entry on every member. raft.BootstrapCluster does this in two writes, and a kill between
-		// them would leave a node that never starts.
+		// Write the same first entry on every member. raft.BootstrapCluster uses two writes, and a crash between
+		// them would leave a node that cannot start.
 		first := raft.EncodeConfiguration(raft.Configuration{Servers: members})
 		return s, s.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: first})
 	}
 	return s, nil
 }
 
-// write returns when both engines have it: so either has all that the node has confirmed, whenever it is killed.
+// write applies a change to both engines, so that each contains every acknowledged write after a crash.
 func (s *store) write(change func(engine) error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -85,12 +88,13 @@ func (s *store) startFeeding() error {
 	return nil
 }
 
-// stopFeeding lets the node go on without its second storage, once nobody can cut over to that.
-func (s *store) stopFeeding(why error) {
+// stopFeeding ends dual writes after a failure. It first records the state, which prevents a cutover to the
+// stale engine.
+func (s *store) stopFeeding(cause error) {
 	if err := s.dir.setLayout(layout{s.dir.Serves, s.dir.Other, made}); err != nil {
-		log.Fatalf("stopping: %s cannot be fed (%v), and that cannot be noted: %v", s.dir.Other, why, err)
+		log.Fatalf("stopping: %s cannot be fed (%v), and that cannot be noted: %v", s.dir.Other, cause, err)
 	}
-	log.Printf("%s is not fed any more: %v", s.dir.Other, errors.Join(why, s.closeFed()))
+	log.Printf("%s is not fed any more: %v", s.dir.Other, errors.Join(cause, s.closeFed()))
 }
 
 func (s *store) closeFed() (err error) {
@@ -112,10 +116,10 @@ func (s *store) Close() (err error) {
 	return errors.Join(err, s.closeFed(), s.dir.Close())
 }
 
-func read[T any](s *store, look func(engine) (T, error)) (T, error) {
+func read[T any](s *store, visit func(engine) (T, error)) (T, error) {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
-	return look(s.serving)
+	return visit(s.serving)
 }
 
 func (s *store) FirstIndex() (uint64, error)         { return read(s, engine.FirstIndex) }
@@ -130,8 +134,8 @@ func (s *store) GetUint64(key []byte) (uint64, error) {
 	return read(s, func(e engine) (uint64, error) { return e.GetUint64(key) })
 }
 
-// GetLog hides the first entry from a new member that asks the leader for it. The member gets a snapshot instead,
-// and so it need not know the levels of the past.
+// GetLog hides the first entry after a feature level change. Raft then sends new members a snapshot, so they
+// need not support earlier levels.
 func (s *store) GetLog(index uint64, entry *raft.Log) error {
 	if index == 1 && s.newcomersGetSnapshot.Load() {
 		return raft.ErrLogNotFound
@@ -141,8 +145,8 @@ func (s *store) GetLog(index uint64, entry *raft.Log) error {
 	return s.serving.GetLog(index, entry)
 }
 
-// Open gives raft what it sends to peers. That is the same of each engine: bolt alone has the members a second time,
-// as snapshots of version 0 had them.
+// Open returns a snapshot for peers. It clears the legacy Peers field, which only bolt sets, so that both
+// engines send the same data.
 func (s *store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
@@ -178,7 +182,7 @@ func (s *store) Create(version raft.SnapshotVersion, index, term uint64, members
 	}}, nil
 }
 
-// sink collects a snapshot, so that it is one write.
+// sink buffers a snapshot so that it is stored in a single write.
 type sink struct {
 	bytes.Buffer
 	store *store
@@ -199,7 +203,7 @@ func (k *sink) Close() error {
 	}
 	k.ended = true
 	return k.store.write(func(e engine) error {
-		id, err := e.keep(snapshot{k.meta, k.Bytes()})
+		id, err := e.saveSnapshot(snapshot{k.meta, k.Bytes()})
 		if e == k.store.serving {
 			k.meta.ID = id
 		}
@@ -224,9 +228,9 @@ func (s *store) end() (newest raft.SnapshotMeta, last uint64, err error) {
 	return newest, last, err
 }
 
-// rehearse applies to a scratch state what raft will apply after the start, and so finds out beforehand whether this
-// release can. It must not find out halfway, when others count on this node.
-func (s *store) rehearse() error {
+// checkReplay replays the stored data into a temporary state. This detects unsupported entries before the
+// node rejoins and the cluster depends on it.
+func (s *store) checkReplay() error {
 	newest, last, err := s.end()
 	if err == nil {
 		_, _, err = restore(s.serving, max(newest.Index, last))
