@@ -1,6 +1,6 @@
 import { allPass, evaluateGates, sameVerdicts } from '../core/gates/evaluate.js';
 import type { Observation } from '../core/gates/facts.js';
-import { type Soak, soakAfter } from '../core/gates/soak.js';
+import { type Soak, updateSoak } from '../core/gates/soak.js';
 import {
   type ClusterSpec,
   type ClusterView,
@@ -15,8 +15,8 @@ import {
   type StreamView,
   unknown,
 } from '../core/index.js';
-import { pauseAfter } from '../core/soon.js';
-import { type ActivityDependencies, needed, sleep } from './effect.js';
+import { nextPollDelay } from '../core/soon.js';
+import { type ActivityDependencies, requireFacet, sleep } from './effect.js';
 import { observed } from './observed.js';
 
 /*
@@ -64,7 +64,7 @@ export async function awaitGates(
   for (;;) {
     const { view, failure } = await tryObserve(deps, input, ctx);
     const routing = await readRoutingStates(deps, input, ctx);
-    soak = soakAfter(soak, view, maxGapMs);
+    soak = updateSoak(soak, view, maxGapMs);
     const verdicts = evaluateGates(gates, view, {
       now: new Date().toISOString(),
       maxAgeMs: input.maxAgeMs,
@@ -85,7 +85,7 @@ export async function awaitGates(
     if (waitedMs >= input.timeoutMs - (ctx.spentMs ?? 0)) return { ...outcome, result: 'timed-out' };
     const changed = waitedMs >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
     if (changed || waitedMs >= attemptMs * usableShareOfAttempt) return { ...outcome, result: 'ask-again' };
-    await sleep(pauseAfter(waitedMs, input.pollMs), ctx.signal);
+    await sleep(nextPollDelay(waitedMs, input.pollMs), ctx.signal);
   }
 }
 
@@ -163,7 +163,7 @@ async function observeStreams(
   const views = await Promise.all(
     directions.map(async (direction) => {
       const read = (): Promise<StreamView> =>
-        needed(deps.system(pair.source), 'migration').stream(pair, direction, ctx);
+        requireFacet(deps.system(pair.source), 'migration').stream(pair, direction, ctx);
       return [direction, await tryRead(deps, ctx, read)] as const;
     }),
   );

@@ -1,13 +1,13 @@
 import { Context } from '@temporalio/activity';
 import { whyUnreachable, whyUnhealthy, notKnown } from '../core/gates/facts.js';
-import type { ClusterSpec, ClusterView, Drained, EffectContext, NodeId } from '../core/index.js';
+import type { ClusterSpec, ClusterView, DrainResult, EffectContext, NodeId } from '../core/index.js';
 import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
 import { changeLevel } from './change-level.js';
 import { lockData, unlockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
-import { changing, needed, pollInActivity, switchoverBy, versionSwitchBy } from './effect.js';
-import { outliveStart } from './outlive-start.js';
-import { requireRehearsed } from './rehearsals.js';
+import { changing, requireFacet, pollInActivity, requireSwitchover, requireVersionSwitch } from './effect.js';
+import { verifyStartup } from './outlive-start.js';
+import { requirePreflight } from './rehearsals.js';
 import { settlePrimary } from './settle-primary.js';
 
 /** The default time for a node to transfer its leaderships to other nodes. */
@@ -140,22 +140,22 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
         await system.startAsReplica(cluster, node, newUpstream, ctx);
       }
       await deps.host(spec).lifecycle.start(launch, ctx);
-      await outliveStart(deps, cluster, node, ctx);
+      await verifyStartup(deps, cluster, node, ctx);
     },
 
     prepareSwitchover: async ({ cluster, from, candidates, staying, accept }, ctx) => {
-      const switchover = switchoverBy('fence', deps.system(cluster));
+      const switchover = requireSwitchover('fence', deps.system(cluster));
       // The old primary will be restarted as a replica, so check those activities too.
       const restart = ['drainNode', 'stopNode', 'startNode'] as const;
       await Promise.all([
-        requireRehearsed(
+        requirePreflight(
           deps,
           cluster,
           ['prepareSwitchover'],
           { nodes: candidates, versions: [], staying, accept },
           ctx,
         ),
-        requireRehearsed(deps, cluster, restart, { nodes: [from], versions: [] }, ctx),
+        requirePreflight(deps, cluster, restart, { nodes: [from], versions: [] }, ctx),
       ]);
       const consumers = await deps.system(cluster).consumers?.list(cluster, from, ctx);
       await switchover.prepare(cluster, from, candidates, ctx, staying);
@@ -165,15 +165,15 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     settlePrimary: (input, ctx) =>
       settlePrimary(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
     startDowngrade: ({ cluster, to }, ctx) =>
-      versionSwitchBy('by-last-node', deps.system(cluster)).lower(cluster, to, ctx),
+      requireVersionSwitch('by-last-node', deps.system(cluster)).lower(cluster, to, ctx),
     cancelDowngrade: ({ cluster }, ctx) =>
-      versionSwitchBy('by-last-node', deps.system(cluster)).cancel(cluster, ctx),
+      requireVersionSwitch('by-last-node', deps.system(cluster)).cancel(cluster, ctx),
     changeLevel: (input, ctx) => {
       const system = deps.system(input.cluster);
-      return changeLevel(system, versionSwitchBy('by-command', system), input, ctx);
+      return changeLevel(system, requireVersionSwitch('by-command', system), input, ctx);
     },
     saveBackup: async ({ cluster, runId, name }, ctx) =>
-      needed(deps.system(cluster), 'backup').save(cluster, await deps.backupFile(runId, name), ctx),
+      requireFacet(deps.system(cluster), 'backup').save(cluster, await deps.backupFile(runId, name), ctx),
     writeReport: ({ state }) => deps.writeArtifacts(state),
   });
 
@@ -305,7 +305,7 @@ async function drain(
   node: NodeId,
   timeoutMs: number,
   ctx: EffectContext,
-): Promise<Drained> {
+): Promise<DrainResult> {
   const spec = nodeSpec(cluster, node);
   const router = deps.router(cluster);
   // Drain even a node that appears drained, because an earlier attempt may have updated only some of the

@@ -36,7 +36,7 @@ const renewEveryMs = 1000;
 /** A prepared release is discarded after this long, because the router's state may have changed. */
 const preparedForMs = 2000;
 
-export function clientsOf(router: Router, cluster: ClusterSpec, ctx: EffectContext): Clients {
+export function createClientControl(router: Router, cluster: ClusterSpec, ctx: EffectContext): Clients {
   let routedTo: NodeId | undefined;
   let pausedAt: number | undefined;
   let timer: NodeJS.Timeout | undefined;

@@ -3,7 +3,7 @@ import {
   describeHolder,
   type EffectContext,
   type Holder,
-  isAnothers,
+  isLockConflict,
   type NodeId,
   type NodeSpec,
   RollgateError,
@@ -24,7 +24,7 @@ export async function lockConflict(
   lock: Holder,
 ): Promise<{ readonly message: string; readonly remedy: string } | undefined> {
   const caller = { cluster: cluster.name, temporal };
-  if (isAnothers(lock, caller)) return describeHolder(node, lock, caller);
+  if (isLockConflict(lock, caller)) return describeHolder(node, lock, caller);
   const workflowId = await workflows?.otherRunning(lock);
   return workflowId === undefined ? undefined : describeHolder(node, { ...lock, workflowId }, caller);
 }
@@ -48,7 +48,7 @@ export async function lockData(
   for (const [node, lock] of existing) {
     if (!lock || lock.runId === runId) continue;
     // The host rejects this case itself, and its error names the lock file that an operator may have to remove.
-    if (isAnothers(lock, { cluster: cluster.name, temporal: deps.temporal })) continue;
+    if (isLockConflict(lock, { cluster: cluster.name, temporal: deps.temporal })) continue;
     const conflict = await lockConflict(deps, cluster, node, lock);
     if (conflict) throw new RollgateError('DATA_HELD', conflict.message, conflict.remedy);
     stale.set(node, lock.runId);

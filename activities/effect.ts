@@ -21,7 +21,7 @@ import {
   type VersionSwitchFacet,
 } from '../core/index.js';
 import { poll, sleep as delay } from '../util/poll.js';
-import { requireInTime } from './not-after.js';
+import { requireOpenWindow } from './not-after.js';
 
 /*
  * Turns effects into Temporal activities. An effect is the body of an activity, written as a plain function
@@ -108,7 +108,7 @@ type Effects<A> = {
     : never;
 };
 
-export type RehearsedActivities = ChangingActivities & MigrationChangingActivities;
+export type CheckedActivities = ChangingActivities & MigrationChangingActivities;
 
 type Implemented<A, E> = Pick<A, keyof E & keyof A>;
 type WrapperDeps = Pick<ActivityDependencies, 'secrets' | 'system' | 'router'>;
@@ -119,19 +119,19 @@ const asActivities = <A, E>(deps: WrapperDeps, run: typeof effect, effects: E): 
       name,
       (input: AnyInput) =>
         run(input, deps.secrets, async (ctx) => {
-          await requireInTime(deps, input, ctx);
+          await requireOpenWindow(deps, input, ctx);
           return body(input, ctx);
         }),
     ]),
   ) as Implemented<A, E>;
 
 /** Creates activities without a fencing token, for effects that are read-only or safe to run concurrently. */
-export const looking = <E extends Partial<Effects<Activities>>>(deps: WrapperDeps, effects: E) =>
+export const reading = <E extends Partial<Effects<Activities>>>(deps: WrapperDeps, effects: E) =>
   asActivities<Activities, E>(deps, effect, effects);
 
 /** Creates activities with a fencing token. Each must declare its preflight checks in `preflight.ts`. */
-export const changing = <E extends Partial<Effects<RehearsedActivities>>>(deps: WrapperDeps, effects: E) =>
-  asActivities<RehearsedActivities, E>(deps, fencedEffect, effects);
+export const changing = <E extends Partial<Effects<CheckedActivities>>>(deps: WrapperDeps, effects: E) =>
+  asActivities<CheckedActivities, E>(deps, fencedEffect, effects);
 
 /**
  * Converts an error to a Temporal failure with secrets redacted. Its type is the error code, and its details
@@ -207,7 +207,7 @@ type Facet =
  * Returns a facet (an optional capability of a system) that the plan relies on.
  * @throws `SYSTEM_REFUSED` if the system lacks it.
  */
-export function needed<F extends Facet>(system: DataSystem, facet: F): NonNullable<DataSystem[F]> {
+export function requireFacet<F extends Facet>(system: DataSystem, facet: F): NonNullable<DataSystem[F]> {
   return system[facet] ?? throwUnsupported(system, `the "${facet}" capability`);
 }
 
@@ -215,7 +215,7 @@ export function needed<F extends Facet>(system: DataSystem, facet: F): NonNullab
  * Returns the system's mechanism for changing the feature level.
  * @throws `SYSTEM_REFUSED` unless it is of the planned kind.
  */
-export function versionSwitchBy<K extends VersionSwitchFacet['kind']>(
+export function requireVersionSwitch<K extends VersionSwitchFacet['kind']>(
   kind: K,
   { versionSwitch, name }: Pick<DataSystem, 'versionSwitch' | 'name'>,
 ): Extract<VersionSwitchFacet, { kind: K }> {
@@ -230,7 +230,7 @@ export function versionSwitchBy<K extends VersionSwitchFacet['kind']>(
  * Returns the system's switchover mechanism.
  * @throws `SYSTEM_REFUSED` unless it is of the planned kind.
  */
-export function switchoverBy<K extends Switchover['kind']>(
+export function requireSwitchover<K extends Switchover['kind']>(
   kind: K,
   { switchover, name }: Pick<DataSystem, 'switchover' | 'name'>,
 ): Extract<Switchover, { kind: K }> {

@@ -7,18 +7,18 @@ import {
   type ModeRecord,
   type NodeId,
   nodeSpec,
-  type Patience,
+  type RetryPeriod,
   RollgateError,
   type StandaloneView,
   valueOf,
 } from '../core/index.js';
 import { planFormation } from '../core/kinds/cluster-formation/plan.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
-import { type ActivityDependencies, changing, looking, needed, pollInActivity } from './effect.js';
+import { type ActivityDependencies, changing, reading, requireFacet, pollInActivity } from './effect.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { observed } from './observed.js';
-import { emptyOnes, observeMembers, sha256 } from './plan-facts.js';
-import { onHost } from './rehearsals.js';
+import { checkEmpty, observeMembers, sha256 } from './plan-facts.js';
+import { checkHost } from './rehearsals.js';
 import { systemForPlan } from './required-ports.js';
 
 /*
@@ -29,7 +29,7 @@ import { systemForPlan } from './required-ports.js';
 
 /** Creates the read-only activities that inspect and plan a formation. */
 export function createFormationReading(deps: ActivityDependencies) {
-  return looking(deps, {
+  return reading(deps, {
     inspectFormation: (input, ctx) => inspect(deps, input, ctx),
     observeMembers: (input, ctx) => observeMembers(deps, input.cluster, input.joining, ctx, input.patienceMs),
     makeFormationPlan: async (input, ctx) => {
@@ -42,7 +42,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         Promise.all(
           cluster.nodes.map((node) => deps.host(node).software.verify(formation.version, artifact, ctx)),
         ),
-        Promise.all(cluster.nodes.map((node) => onHost(deps, cluster, node, ctx))),
+        Promise.all(cluster.nodes.map((node) => checkHost(deps, cluster, node, ctx))),
       ]);
       const pinned = pinArtifacts(cluster.artifacts, artifacts);
       const plan = planFormation({
@@ -52,7 +52,7 @@ export function createFormationReading(deps: ActivityDependencies) {
         view: await inspect(deps, input, ctx),
         artifacts: pinned.reports,
         rehearsed: hostObstacles.flat(),
-        startsAsBefore: serviceNode?.id,
+        serviceManagedNode: serviceNode?.id,
         capabilities: {
           formation: system.formation !== undefined && system.membership !== undefined,
           switchover: system.switchover?.kind,
@@ -73,8 +73,8 @@ export function createFormationReading(deps: ActivityDependencies) {
  * retry.
  */
 export function createFormationChanging(deps: ActivityDependencies) {
-  const formation = (cluster: ClusterSpec) => needed(deps.system(cluster), 'formation');
-  const membership = (cluster: ClusterSpec) => needed(deps.system(cluster), 'membership');
+  const formation = (cluster: ClusterSpec) => requireFacet(deps.system(cluster), 'formation');
+  const membership = (cluster: ClusterSpec) => requireFacet(deps.system(cluster), 'membership');
 
   return changing(deps, {
     writeMode: async ({ cluster, runId, node, to, from, checkpoint, resumeHint }, ctx) => {
@@ -192,14 +192,14 @@ async function readMode(
 
 async function inspect(
   deps: ActivityDependencies,
-  { cluster, formation, patienceMs }: { cluster: ClusterSpec; formation: ClusterFormationSpec } & Patience,
+  { cluster, formation, patienceMs }: { cluster: ClusterSpec; formation: ClusterFormationSpec } & RetryPeriod,
   ctx: EffectContext,
 ): Promise<FormationView> {
   const mode = await observed(() => readMode(deps, cluster, formation.seed, ctx), ctx);
   if (valueOf(mode)?.mode === 'cluster') {
     return { mode, ...(await observeMembers(deps, cluster, formation.expand, ctx, patienceMs)) };
   }
-  const empty = await emptyOnes(deps, cluster, formation.expand, ctx);
+  const empty = await checkEmpty(deps, cluster, formation.expand, ctx);
   if (mode.kind === 'unknown') return { mode, empty };
   const standalone = await deps.system(cluster).formation?.inspect(cluster, formation.seed, ctx);
   return { mode, empty, ...(standalone ? { standalone } : {}) };

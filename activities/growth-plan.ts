@@ -1,9 +1,9 @@
 import { planGrowth } from '../core/kinds/cluster-growth/plan.js';
-import { standingOf } from '../core/kinds/cluster-growth/standing.js';
+import { classifyGrowthNodes } from '../core/kinds/cluster-growth/standing.js';
 import type { Plan } from '../core/plan/plan.js';
 import { versionOfPrimary } from '../core/plan/same-software.js';
 import type { EffectContext } from '../core/ports/context.js';
-import type { WantedGrowth } from '../core/ports/growth.js';
+import type { GrowthRequest } from '../core/ports/growth.js';
 import type { GrowthRunSpec } from '../core/run/specs.js';
 import type { ClusterSpec } from '../core/spec.js';
 import { type NodeId, valueOf } from '../core/view.js';
@@ -11,9 +11,9 @@ import { withOnly } from '../core/with-only.js';
 import type { ActivityDependencies } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
-import { emptyOnes, factsOf, hostsOf, servicesOf } from './plan-facts.js';
-import { onHost } from './rehearsals.js';
-import { inRouting, withLoginsAt } from './routing-obstacles.js';
+import { checkEmpty, gatherFacts, inspectHosts, inspectServices } from './plan-facts.js';
+import { checkHost } from './rehearsals.js';
+import { checkRouting, withLoginsAt } from './routing-obstacles.js';
 import { systemForPlan } from './required-ports.js';
 
 /**
@@ -27,11 +27,11 @@ export async function makeGrowthPlan(
 ): Promise<Plan> {
   const system = systemForPlan(deps, cluster, ['data', 'exec']);
   const [modes, empty, fullView] = await Promise.all([
-    modesOf(deps, cluster, [...growth.rebuild, ...growth.add], ctx),
-    emptyOnes(deps, cluster, growth.add, ctx),
+    readModes(deps, cluster, [...growth.rebuild, ...growth.add], ctx),
+    checkEmpty(deps, cluster, growth.add, ctx),
     system.observe(cluster, ctx),
   ]);
-  const roles = standingOf({ cluster, growth }, fullView, { modes, empty });
+  const roles = classifyGrowthNodes({ cluster, growth }, fullView, { modes, empty });
   const { members, rebuild, begun: started } = roles;
   // Exclude untouched new hosts, where a server that a package created would look like a second primary.
   const known = withOnly(cluster, [...members, ...rebuild, ...started]);
@@ -57,10 +57,10 @@ export async function makeGrowthPlan(
     g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id),
   );
   const [facts, prospect, joiners, isEmpty] = await Promise.all([
-    factsOf(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
+    gatherFacts(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
     system.growth?.inspect(cluster, wanted, ctx),
     inspectJoinerHosts(deps, cluster, wanted, ctx),
-    emptyOnes(deps, cluster, unreachable, ctx),
+    checkEmpty(deps, cluster, unreachable, ctx),
   ]);
   const { artifacts, reports } = pinArtifacts(cluster.artifacts, joiners.artifacts);
   const plan = planGrowth({
@@ -76,14 +76,14 @@ export async function makeGrowthPlan(
       artifacts: reports,
       installed: { ...facts.installed, ...joiners.installed },
     },
-    around: joiners.obstacles,
-    forgotten: unreachable.filter((id) => isEmpty[id] && valueOf(isEmpty[id]) === true),
+    hostObstacles: joiners.obstacles,
+    unlistedEmptyNodes: unreachable.filter((id) => isEmpty[id] && valueOf(isEmpty[id]) === true),
   });
   return { ...plan, artifacts };
 }
 
 /** Reads each node's mode file, which records how far its join has progressed. */
-export async function modesOf(
+export async function readModes(
   { host }: ActivityDependencies,
   cluster: ClusterSpec,
   ids: readonly NodeId[],
@@ -98,20 +98,20 @@ export async function modesOf(
 async function inspectJoinerHosts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
-  { members, add, rebuild, begun: started, version }: WantedGrowth,
+  { members, add, rebuild, begun: started, version }: GrowthRequest,
   ctx: EffectContext,
 ) {
   const joining = [...rebuild, ...add];
   const [{ held: lockConflicts, installed }, { idle, running }, routing, ...onHosts] = await Promise.all([
-    hostsOf(deps, withOnly(cluster, joining), undefined, ctx),
-    servicesOf(deps, cluster, joining, ctx),
-    withLoginsAt(members, cluster, (subset) => inRouting(deps, subset, ctx)),
-    ...withOnly(cluster, joining).nodes.map((node) => onHost(deps, cluster, node, ctx)),
+    inspectHosts(deps, withOnly(cluster, joining), undefined, ctx),
+    inspectServices(deps, cluster, joining, ctx),
+    withLoginsAt(members, cluster, (subset) => checkRouting(deps, subset, ctx)),
+    ...withOnly(cluster, joining).nodes.map((node) => checkHost(deps, cluster, node, ctx)),
   ]);
   const toInstall = joining.filter(
     (id) => version !== '' && (installed[id] && valueOf(installed[id])) !== version,
   );
-  const { artifacts } = await hostsOf(deps, withOnly(cluster, toInstall), [version], ctx);
+  const { artifacts } = await inspectHosts(deps, withOnly(cluster, toInstall), [version], ctx);
   // Without permissions on its host, rollgate cannot determine whether a node is down.
   const denied = onHosts.flat().filter((o) => o.code === 'HOST_RIGHTS' && o.acceptAs === undefined);
   const mayBeDown = [...idle, ...denied.map((o) => o.node)];

@@ -3,18 +3,18 @@ import {
   type Checkpoint,
   checkpoints,
   hasReached,
-  isBegun,
+  isPartiallyJoined,
 } from '../core/kinds/cluster-growth/checkpoints.js';
 import type { EffectContext } from '../core/ports/context.js';
-import type { JoiningNode, OfRun } from '../core/run/node-activities.js';
+import type { JoiningNode, RunTarget } from '../core/run/node-activities.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
 import { nodeSpec } from '../core/spec.js';
 import { valueOf } from '../core/view.js';
 import { withOnly } from '../core/with-only.js';
-import { type ActivityDependencies, changing, looking, needed } from './effect.js';
-import { makeGrowthPlan, modesOf } from './growth-plan.js';
-import { outliveStart } from './outlive-start.js';
-import { requireNone } from './rehearsals.js';
+import { type ActivityDependencies, changing, reading, requireFacet } from './effect.js';
+import { makeGrowthPlan, readModes } from './growth-plan.js';
+import { verifyStartup } from './outlive-start.js';
+import { requireNoBlockers } from './rehearsals.js';
 
 /**
  * Creates the activities that add or rebuild nodes. A joining node is cleared, filled with data, started,
@@ -23,15 +23,15 @@ import { requireNone } from './rehearsals.js';
  * R-FORM 5 in test/RULES.md.
  */
 export const createGrowthActivities = (deps: ActivityDependencies) => ({
-  ...looking(deps, {
+  ...reading(deps, {
     makeGrowthPlan: async (input, ctx) =>
       withCalendars(await makeGrowthPlan(deps, input, ctx), [input.growth, input.cluster], Date.now()),
 
     rehearseGrowth: async ({ cluster, wanted }, ctx) => {
-      const modes = Object.entries(await modesOf(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));
-      const started = modes.flatMap(([id, mode]) => (isBegun(valueOf(mode)) ? [id] : []));
-      const facet = needed(deps.system(cluster), 'growth');
-      await requireNone(
+      const modes = Object.entries(await readModes(deps, cluster, [...wanted.rebuild, ...wanted.add], ctx));
+      const started = modes.flatMap(([id, mode]) => (isPartiallyJoined(valueOf(mode)) ? [id] : []));
+      const facet = requireFacet(deps.system(cluster), 'growth');
+      await requireNoBlockers(
         async () => (await facet.inspect(cluster, { ...wanted, begun: started }, ctx)).obstacles,
         ctx,
       );
@@ -42,9 +42,9 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     clearNode: async (input, ctx) => {
       const { record, reach, retire, requireUnused } = await openJoiner(deps, input, ctx);
       // Ignore the checkpoint of a join that an earlier run completed.
-      if (hasReached(record, 'cleared') && (isBegun(record) || record?.runId === input.runId))
+      if (hasReached(record, 'cleared') && (isPartiallyJoined(record) || record?.runId === input.runId))
         return { kept: record?.kept };
-      const isNew = input.how === 'add' && !isBegun(record);
+      const isNew = input.how === 'add' && !isPartiallyJoined(record);
       if (isNew) await requireUnused();
       const { kept } = isNew ? {} : await retire('replaced', false);
       await reach('cleared', kept);
@@ -62,7 +62,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
       const { facet, isPast } = await openJoiner(deps, input, ctx);
       const hasCaughtUp = isPast('filled');
       await facet.start(input.cluster, input.joining, ctx);
-      await outliveStart(deps, input.cluster, input.joining.node, ctx);
+      await verifyStartup(deps, input.cluster, input.joining.node, ctx);
       return { hasCaughtUp };
     },
 
@@ -77,7 +77,7 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     withdrawNode: async (input, ctx) => {
       const { record, retire, reach, forget } = await openJoiner(deps, input, ctx);
       const isAdded = input.how === 'add';
-      if (!isBegun(record) && !(isAdded && record?.runId === input.runId)) return { isOut: isAdded };
+      if (!isPartiallyJoined(record) && !(isAdded && record?.runId === input.runId)) return { isOut: isAdded };
       const { kept } = await retire('withdrawn', isAdded);
       // A previous member stays in mode `preparing`, because it has no data from which to start.
       await (isAdded ? forget() : reach('cleared', record?.kept ?? kept));
@@ -101,18 +101,18 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
  */
 async function openJoiner(
   deps: ActivityDependencies,
-  { cluster, runId, joining, stopMs, resumeHint }: OfRun & JoiningNode,
+  { cluster, runId, joining, stopMs, resumeHint }: RunTarget & JoiningNode,
   ctx: EffectContext,
 ) {
   const system = deps.system(cluster);
-  const facet = needed(system, 'growth');
+  const facet = requireFacet(system, 'growth');
   const node = nodeSpec(cluster, joining.node);
   const host = deps.host(node);
   await host.lock.claim(ctx);
   const record = await host.data.readMode(ctx);
   const reach = (
     checkpoint: Checkpoint,
-    kept = isBegun(record) ? record?.kept : undefined,
+    kept = isPartiallyJoined(record) ? record?.kept : undefined,
   ): Promise<void> => {
     const at = new Date().toISOString();
     return host.data.writeMode(

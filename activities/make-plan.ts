@@ -4,10 +4,10 @@ import { planNodeDrain } from '../core/kinds/node-drain/plan.js';
 import { planByMembership } from '../core/kinds/rolling-upgrade/by-membership.js';
 import { planRollingUpgrade } from '../core/kinds/rolling-upgrade/plan.js';
 import { planVersionSwitch } from '../core/kinds/version-switch/plan.js';
-import { planPipeline, type SeenStage } from '../core/pipeline/plan.js';
-import { isByCaller, type PlanFacts } from '../core/plan/input.js';
+import { planPipeline, type ObservedStage } from '../core/pipeline/plan.js';
+import { usesExternalUpdater, type PlanFacts } from '../core/plan/input.js';
 import type { ActivityDependencies } from './effect.js';
-import { factsOf, observeMembers, seePair, servicesOf, sha256 } from './plan-facts.js';
+import { gatherFacts, observeMembers, inspectPair, inspectServices, sha256 } from './plan-facts.js';
 import { systemForPlan } from './required-ports.js';
 
 /*
@@ -24,8 +24,8 @@ export async function makePlan(
   const system = systemForPlan(deps, cluster, upgrade.strategy === 'by-membership' ? ['data'] : []);
   if (upgrade.strategy !== 'by-membership') {
     const view = await system.observe(cluster, ctx);
-    const targets = isByCaller(upgrade) ? undefined : [upgrade.to];
-    const facts = await factsOf(deps, cluster, view, targets, ctx);
+    const targets = usesExternalUpdater(upgrade) ? undefined : [upgrade.to];
+    const facts = await gatherFacts(deps, cluster, view, targets, ctx);
     return { ...planRollingUpgrade({ ...facts, upgrade }), artifacts: facts.cluster.artifacts };
   }
   const joining = Object.values(upgrade.replacements).filter((id) => cluster.nodes.some((n) => n.id === id));
@@ -34,8 +34,8 @@ export async function makePlan(
     : { view: await system.observe(cluster, ctx), empty: {} };
   const view = membership.view ?? (await system.observe(cluster, ctx));
   const ids = nodesOf(view).map((n) => n.id);
-  const facts = await factsOf(deps, cluster, view, [upgrade.to], ctx);
-  const { idle, running } = await servicesOf(
+  const facts = await gatherFacts(deps, cluster, view, [upgrade.to], ctx);
+  const { idle, running } = await inspectServices(
     deps,
     cluster,
     joining.filter((id) => !ids.includes(id)),
@@ -72,7 +72,7 @@ export async function makeDrainPlan(
   ctx: EffectContext,
 ): Promise<Plan> {
   const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-  return planNodeDrain({ ...(await factsOf(deps, cluster, view, undefined, ctx, false)), drain });
+  return planNodeDrain({ ...(await gatherFacts(deps, cluster, view, undefined, ctx, false)), drain });
 }
 
 /** Plans a change of the feature level, which installs no software. */
@@ -82,7 +82,7 @@ export async function makeSwitchPlan(
   ctx: EffectContext,
 ): Promise<Plan> {
   const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-  return planVersionSwitch({ ...(await factsOf(deps, cluster, view, [], ctx)), versionSwitch });
+  return planVersionSwitch({ ...(await gatherFacts(deps, cluster, view, [], ctx)), versionSwitch });
 }
 
 /**
@@ -95,19 +95,19 @@ export async function makePipelinePlan(
 ): Promise<PipelinePlan> {
   const facts = new Map<string, Promise<PlanFacts>>();
   const upgrades = stages.flatMap((s) => ('upgrade' in s ? s.upgrade : []));
-  const inspected = stages.map(async (stage): Promise<SeenStage> => {
+  const inspected = stages.map(async (stage): Promise<ObservedStage> => {
     const { cluster } = stage;
     if ('migration' in stage) {
       const { migration, destination } = stage;
       return {
         migration,
-        seen: await seePair(deps, { source: cluster, destination }, ctx, migration.copy.from),
+        seen: await inspectPair(deps, { source: cluster, destination }, ctx, migration.copy.from),
       };
     }
     const targets = upgrades.filter((u) => u.cluster === cluster.name).map((u) => u.to);
     const inspect = async () => {
       const view = await systemForPlan(deps, cluster).observe(cluster, ctx);
-      return factsOf(deps, cluster, view, targets, ctx);
+      return gatherFacts(deps, cluster, view, targets, ctx);
     };
     const clusterFacts = facts.get(cluster.name) ?? inspect();
     facts.set(cluster.name, clusterFacts);

@@ -15,10 +15,10 @@ import type { StandbyStart } from '../core/ports/standby-start.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
 import { auditFence, watchFence } from './audit-fence.js';
 import { awaitStall } from './await-stall.js';
-import { type ActivityDependencies, changing, looking, needed, toFailure } from './effect.js';
-import { seePair } from './plan-facts.js';
-import { inRouting } from './routing-obstacles.js';
-import { bothSides, fenceSide, takeClients } from './take-clients.js';
+import { type ActivityDependencies, changing, reading, requireFacet, toFailure } from './effect.js';
+import { inspectPair } from './plan-facts.js';
+import { checkRouting } from './routing-obstacles.js';
+import { combinedCluster, fenceSide, redirectClients } from './take-clients.js';
 
 /*
  * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster
@@ -27,10 +27,10 @@ import { bothSides, fenceSide, takeClients } from './take-clients.js';
  */
 
 const facetOf = (deps: ActivityDependencies, { source }: Pair): MigrationFacet =>
-  needed(deps.system(source), 'migration');
+  requireFacet(deps.system(source), 'migration');
 
 const standbyOf = (deps: ActivityDependencies, { source }: Pair): StandbyStart =>
-  needed(deps.system(source), 'standbyStart');
+  requireFacet(deps.system(source), 'standbyStart');
 
 /**
  * Selects the implementation of the operations that differ when the target is seeded from a physical standby.
@@ -48,10 +48,10 @@ const tablesPerPage = 1000;
 
 /** Creates the read-only activities that plan, monitor and validate a major upgrade. */
 export const createMigrationReading = (deps: ActivityDependencies) =>
-  looking(deps, {
+  reading(deps, {
     makeMigrationPlan: async ({ pair, migration }, ctx) =>
       withCalendars(
-        planMigration({ ...(await seePair(deps, pair, ctx, migration.copy.from)), migration }),
+        planMigration({ ...(await inspectPair(deps, pair, ctx, migration.copy.from)), migration }),
         [migration, pair.source, pair.destination],
         Date.now(),
       ),
@@ -106,10 +106,10 @@ export const createMigrationReading = (deps: ActivityDependencies) =>
     findObstacles: async (input, ctx) => {
       const { pair, direction, start, migration } = input;
       // The plan could not check the routers against a target cluster that did not exist yet.
-      const routed = start === 'standby' && direction === 'forward' ? bothSides(deps, pair) : undefined;
+      const routed = start === 'standby' && direction === 'forward' ? combinedCluster(deps, pair) : undefined;
       const obstacles = await seedingOf(deps, input).obstacles(pair, direction, ctx);
       return withoutAccepted(
-        [...obstacles, ...(routed ? await inRouting(deps, routed, ctx, true) : [])],
+        [...obstacles, ...(routed ? await checkRouting(deps, routed, ctx, true) : [])],
         migration,
       );
     },
@@ -149,15 +149,15 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
       unfenceSide: async ({ pair, direction }, ctx) => {
         const node = await facet(pair).unfence(pair, direction, ctx);
         // The clients are still paused for the cutover that is being reverted.
-        return { node, ...(await takeClients(deps, pair, node, ctx)) };
+        return { node, ...(await redirectClients(deps, pair, node, ctx)) };
       },
       openSide: async ({ pair, direction, fence, validation }, ctx) => {
         const opening = await facet(pair).cutOver(pair, direction, fence, validation, ctx);
-        return { ...opening, ...(await takeClients(deps, pair, opening.node, ctx)) };
+        return { ...opening, ...(await redirectClients(deps, pair, opening.node, ctx)) };
       },
       openSurvivor: async ({ pair }, ctx) => {
         const survival = await facet(pair).openSurvivor(pair, ctx);
-        return { ...survival, ...(await takeClients(deps, pair, survival.node, ctx)) };
+        return { ...survival, ...(await redirectClients(deps, pair, survival.node, ctx)) };
       },
       acceptMigration: async (input, ctx) => {
         const { pair, without, compared } = input;
@@ -185,7 +185,7 @@ export const createMigrationChanging = (deps: ActivityDependencies) => {
     }),
     // Copies run concurrently, so they have no fencing token. A delayed attempt detects within its
     // transaction that the range is already copied.
-    ...looking(deps, {
+    ...reading(deps, {
       copyRanges: async ({ pair, cut, ranges }, ctx) => {
         const total = { rows: 0, bytes: 0 };
         for (const range of ranges) {

@@ -7,7 +7,7 @@ import {
   RollgateError,
   valueOf,
 } from '../core/index.js';
-import { pauseAfter } from '../core/soon.js';
+import { nextPollDelay } from '../core/soon.js';
 import { type ActivityDependencies, sleep } from './effect.js';
 import { observed } from './observed.js';
 
@@ -20,7 +20,7 @@ const pollMs = 200;
  * that rejects its configuration or data and exits, even if its service manager restarts it in a loop.
  * @throws `HOST_START_FAILED`.
  */
-export async function outliveStart(
+export async function verifyStartup(
   { host, system }: Pick<ActivityDependencies, 'host' | 'system'>,
   cluster: ClusterSpec,
   node: NodeId,
@@ -45,6 +45,6 @@ export async function outliveStart(
     const view = valueOf(await observed(() => system(cluster).observe(cluster, ctx), ctx));
     const nodeView = view && findNode(view, node);
     if (nodeView && valueOf(nodeView.reachable) === true) return;
-    await sleep(pauseAfter(performance.now() - startedAt, pollMs), ctx.signal);
+    await sleep(nextPollDelay(performance.now() - startedAt, pollMs), ctx.signal);
   }
 }

@@ -4,12 +4,12 @@ import {
   type ClusterSpec,
   type ClusterView,
   type DataSystem,
-  declaredAside,
+  declaredSpecialReplicas,
   type EffectContext,
   type GroupId,
   groupsIn,
   type NodeHost,
-  isCutOff,
+  isInterrupted,
   known,
   type MembersView,
   type NodeId,
@@ -21,7 +21,7 @@ import {
   otherServerAt,
   type Pair,
   RollgateError,
-  stillAside,
+  markSpecialReplicas,
   unknown,
   valueOf,
 } from '../core/index.js';
@@ -29,12 +29,12 @@ import type { MigrationPlanInput } from '../core/kinds/major-upgrade/plan.js';
 import type { PlanFacts } from '../core/plan/input.js';
 import type { StorageMigrationSpec } from '../core/spec.js';
 import { lockConflict } from './data-lock.js';
-import { type ActivityDependencies, needed, pollInActivity } from './effect.js';
+import { type ActivityDependencies, requireFacet, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
-import { rehearseAll, withoutEchoes } from './rehearsals.js';
-import { inRouting } from './routing-obstacles.js';
-import { bothSides } from './take-clients.js';
+import { runPreflight, withoutRedundant } from './rehearsals.js';
+import { checkRouting } from './routing-obstacles.js';
+import { combinedCluster } from './take-clients.js';
 import { systemForPlan } from './required-ports.js';
 
 /* Read-only inspections of clusters and hosts that supply the planners in `core` with their input. */
@@ -42,7 +42,7 @@ import { systemForPlan } from './required-ports.js';
 /**
  * Gathers the facts common to all plans: installed software, locks, capabilities and preflight check results.
  */
-export async function factsOf(
+export async function gatherFacts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   observation: ClusterView,
@@ -51,18 +51,18 @@ export async function factsOf(
   ctx: EffectContext,
   savesBackup = true,
 ): Promise<PlanFacts> {
-  const view = stillAside(observation, declaredAside(cluster));
+  const view = markSpecialReplicas(observation, declaredSpecialReplicas(cluster));
   const system = deps.system(cluster);
   const running = nodesOf(view).flatMap((n) => valueOf(n.version) ?? []);
   const [{ held, installed, artifacts }, preflight, dependents] = await Promise.all([
-    hostsOf(deps, cluster, targets && [...targets, ...running], ctx),
-    rehearseAll(deps, cluster, view, targets ?? [], ctx, savesBackup),
+    inspectHosts(deps, cluster, targets && [...targets, ...running], ctx),
+    runPreflight(deps, cluster, view, targets ?? [], ctx, savesBackup),
     system.dependents?.(cluster, targets ?? [], ctx),
   ]);
   const reported = [...held, ...preflight.others, ...(dependents?.obstacles ?? [])];
-  const obstacles = withoutEchoes(view, reported);
+  const obstacles = withoutRedundant(view, reported);
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
-  const { versionRules: rules, ...offered } = await offersOf(system, cluster, ctx);
+  const { versionRules: rules, ...offered } = await readCapabilities(system, cluster, ctx);
   const groups = system.probe?.byGroup ? groupsIn(cluster).length : 1;
   const capabilities = { ...offered, ...(groups > 1 && { probedGroups: groups }) };
   return {
@@ -82,7 +82,7 @@ export async function factsOf(
 /**
  * Returns each host's installed version, its artifacts for `versions`, and any conflicting locks (`held`).
  */
-export async function hostsOf(
+export async function inspectHosts(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   versions: readonly string[] | undefined,
@@ -115,7 +115,7 @@ export async function hostsOf(
 }
 
 /** Returns the capabilities that the system reports, or derives them from the facets that it implements. */
-export const offersOf = async (
+export const readCapabilities = async (
   system: DataSystem,
   cluster: ClusterSpec,
   ctx: EffectContext,
@@ -150,7 +150,7 @@ async function findInterruptedGroups(
   if (switchover?.kind !== 'fence') return [];
   const results = view.groups.map(async ({ id, nodes, primaries }) => {
     if (primaries.length > 0 && nodes.every((n) => valueOf(n.reachable) === true)) return [];
-    return isCutOff(await switchover.look(cluster, id, { quick: false }, ctx)) ? [id] : [];
+    return isInterrupted(await switchover.look(cluster, id, { quick: false }, ctx)) ? [id] : [];
   });
   return (await Promise.all(results)).flat();
 }
@@ -186,7 +186,7 @@ async function readInstalledVersion(
 }
 
 /** Gathers the facts about the source and target clusters for the plan of a major upgrade. */
-export async function seePair(
+export async function inspectPair(
   deps: ActivityDependencies,
   pair: Pair,
   ctx: EffectContext,
@@ -204,7 +204,7 @@ export async function seePair(
     ),
   );
   // A router cannot check nodes that are not running yet. Those are checked before the cutover.
-  const routed = bothSides(
+  const routed = combinedCluster(
     deps,
     from === 'rows' ? pair : { source, destination: { ...destination, nodes: [] } },
   );
@@ -214,9 +214,9 @@ export async function seePair(
     obstacles: [
       ...locks.flat(),
       ...views.flatMap(healthObstacles),
-      ...(routed ? await inRouting(deps, routed, ctx, true) : []),
+      ...(routed ? await checkRouting(deps, routed, ctx, true) : []),
     ],
-    takesClients: routed !== undefined,
+    redirectsClients: routed !== undefined,
     observedAt: new Date().toISOString(),
     digest: sha256,
   };
@@ -247,7 +247,7 @@ export async function observeMembers(
   ctx: EffectContext,
   timeoutMs = 0,
 ): Promise<MembersView> {
-  const empty = await emptyOnes(deps, cluster, joining, ctx);
+  const empty = await checkEmpty(deps, cluster, joining, ctx);
   const membership = await pollInActivity(
     () => readMembers(deps, cluster, ctx),
     ({ members, view }) => members.kind === 'known' && view.groups[0]?.primaries.length === 1,
@@ -259,13 +259,13 @@ export async function observeMembers(
 
 async function readMembers(deps: ActivityDependencies, cluster: ClusterSpec, ctx: EffectContext) {
   const system = deps.system(cluster);
-  const members = await observed(() => needed(system, 'membership').members(cluster, ctx), ctx);
+  const members = await observed(() => requireFacet(system, 'membership').members(cluster, ctx), ctx);
   const nodes = cluster.nodes.filter((n) => valueOf(members)?.some((m) => m.node === n.id));
   const view = await system.observe(nodes.length === 0 ? cluster : { ...cluster, nodes }, ctx);
   return { members, view };
 }
 
-export async function emptyOnes(
+export async function checkEmpty(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   joining: readonly NodeId[],
@@ -288,7 +288,7 @@ export const sha256 = (text: string): string => createHash('sha256').update(text
  * Checks nodes that are not members yet. Returns the stopped nodes, and a blocker for each that already runs
  * a server.
  */
-export async function servicesOf(
+export async function inspectServices(
   deps: ActivityDependencies,
   cluster: ClusterSpec,
   nodes: readonly NodeId[],

@@ -1,7 +1,7 @@
 import type { EffectContext, ReadingActivities, WatchedWriters } from '../core/index.js';
 import type { UnwritableGroup } from '../core/ports/probe.js';
 import type { Stall } from '../core/run/state.js';
-import { type ActivityDependencies, effect, looking, pollInActivity } from './effect.js';
+import { type ActivityDependencies, effect, reading, pollInActivity } from './effect.js';
 
 /* Detects write outages through the probe, a separate process that writes to the cluster throughout a run. */
 
@@ -15,7 +15,7 @@ export const createProbeStallActivities = (
   deps: ActivityDependencies,
 ): Pick<ReadingActivities, 'watchProbe' | 'tryWrites'> => ({
   watchProbe: (input) => effect(input, deps.secrets, (ctx) => watchProbe(deps, input, ctx), heartbeatMs),
-  ...looking(deps, {
+  ...reading(deps, {
     tryWrites: async ({ cluster, timeoutMs }, ctx) => {
       const stall = describeStall((await deps.probe.tryWrites?.(cluster, timeoutMs, ctx)) ?? []);
       return { stall: stall && { ...stall, what: deps.secrets.redact(stall.what) } };

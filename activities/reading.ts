@@ -1,12 +1,12 @@
 import { Context } from '@temporalio/activity';
 import { RollgateError } from '../core/errors.js';
 import { type ArtifactReport, documentOf, type GateVerdict, nodeSpec } from '../core/index.js';
-import { withCalendars, withCalendarsOfStages } from '../core/schedule/in-plans.js';
+import { withCalendars, withStageCalendars } from '../core/schedule/in-plans.js';
 import { awaitGates } from './await-gates.js';
-import { type ActivityDependencies, looking, needed } from './effect.js';
+import { type ActivityDependencies, reading, requireFacet } from './effect.js';
 import { identifyNodes } from './identify-nodes.js';
 import { makeDrainPlan, makePipelinePlan, makePlan, makeSwitchPlan } from './make-plan.js';
-import { rehearseAll, requireRehearsed, withoutEchoes } from './rehearsals.js';
+import { runPreflight, requirePreflight, withoutRedundant } from './rehearsals.js';
 import { watchWriters } from './watch-writers.js';
 
 const nodeActivities = ['drainNode', 'stopNode', 'installArtifact', 'startNode', 'restoreNode'] as const;
@@ -17,15 +17,15 @@ const nodeActivities = ['drainNode', 'stopNode', 'installArtifact', 'startNode',
  * worker.
  */
 export const createReadingActivities = (deps: ActivityDependencies) =>
-  looking(deps, {
+  reading(deps, {
     observeCluster: async ({ cluster, hosts }, ctx) => {
       const view = await deps.system(cluster).observe(cluster, ctx);
       if (hosts !== true) return view;
       const [{ moving, others }, dependents] = await Promise.all([
-        rehearseAll(deps, cluster, view, [], ctx),
+        runPreflight(deps, cluster, view, [], ctx),
         deps.system(cluster).dependents?.(cluster, [], ctx),
       ]);
-      const obstacles = withoutEchoes(view, [...others, ...(dependents?.obstacles ?? []), ...moving]);
+      const obstacles = withoutRedundant(view, [...others, ...(dependents?.obstacles ?? []), ...moving]);
       return { ...view, obstacles: [...view.obstacles, ...obstacles] };
     },
 
@@ -40,7 +40,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       const documents = input.stages.map((s) =>
         'migration' in s ? [s.migration, s.cluster, s.destination] : [documentOf(s), s.cluster],
       );
-      return withCalendarsOfStages(await makePipelinePlan(deps, input, ctx), documents, Date.now());
+      return withStageCalendars(await makePipelinePlan(deps, input, ctx), documents, Date.now());
     },
 
     awaitGates: (input, ctx) => awaitGates(deps, input, ctx, Context.current().info.startToCloseTimeoutMs),
@@ -54,7 +54,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     findAbandonedConsumers: async ({ cluster, ...options }, ctx) =>
       (await deps.system(cluster).consumers?.findAbandoned?.(cluster, options, ctx)) ?? [],
     findStalledConsumers: ({ cluster, consumers, ...options }, ctx) =>
-      needed(deps.system(cluster), 'consumers').findStalled(cluster, consumers, options, ctx),
+      requireFacet(deps.system(cluster), 'consumers').findStalled(cluster, consumers, options, ctx),
 
     verifyArtifact: async (input, ctx) => {
       const node = nodeSpec(input.cluster, input.node);
@@ -62,7 +62,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
       const report = await deps.host(node).software.verify(input.version, artifact, ctx);
       // This activity runs immediately before the node is drained, so repeat its preflight checks here.
       const scope = { nodes: [node.id], versions: [input.version] };
-      await requireRehearsed(deps, input.cluster, nodeActivities, scope, ctx);
+      await requirePreflight(deps, input.cluster, nodeActivities, scope, ctx);
       return artifactVerdict(report, artifact?.sha256);
     },
 
@@ -76,7 +76,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
           `The node was not restarted. Install version ${version} on its host, then retry the step.`,
         );
       }
-      await requireRehearsed(deps, cluster, nodeActivities, { nodes: [node], versions: [] }, ctx);
+      await requirePreflight(deps, cluster, nodeActivities, { nodes: [node], versions: [] }, ctx);
     },
 
     readRouting: (input, ctx) =>
@@ -90,7 +90,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     },
 
     compareCopies: async (input, ctx) => {
-      const { verdict, observed, required } = await needed(deps.system(input.cluster), 'backup').compare(
+      const { verdict, observed, required } = await requireFacet(deps.system(input.cluster), 'backup').compare(
         input.cluster,
         ctx,
         input.without,

@@ -1,6 +1,6 @@
 import { asObstacle } from '../core/as-obstacle.js';
 import {
-  asidesOf,
+  specialReplicasOf,
   type ClusterSpec,
   type ClusterView,
   type EffectContext,
@@ -11,15 +11,15 @@ import {
   nodesOf,
   type NodeSpec,
   type Obstacle,
-  type Rehearsed,
+  type PreflightScope,
   RollgateError,
-  staying,
+  cascadingReplicas,
 } from '../core/index.js';
 import { whyUnreachable } from '../core/gates/facts.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
-import { type ActivityDependencies, type RehearsedActivities, sleep } from './effect.js';
+import { type ActivityDependencies, type CheckedActivities, sleep } from './effect.js';
 import { observed } from './observed.js';
-import { inRouting } from './routing-obstacles.js';
+import { checkRouting } from './routing-obstacles.js';
 
 /*
  * Preflight checks test what an activity will need without changing anything. They run during planning and
@@ -28,7 +28,7 @@ import { inRouting } from './routing-obstacles.js';
 
 type Dependencies = Pick<ActivityDependencies, 'host' | 'router' | 'system'>;
 /** The nodes and versions to check. `staying` lists replicas that keep their upstream after a switchover. */
-type CheckScope = Rehearsed & { readonly staying?: readonly NodeId[] | undefined };
+type CheckScope = PreflightScope & { readonly staying?: readonly NodeId[] | undefined };
 type Check = (
   deps: Dependencies,
   cluster: ClusterSpec,
@@ -42,12 +42,12 @@ const checks = {
   host: async (deps, cluster, { nodes }, ctx) => {
     const touched = cluster.nodes.filter((n) => nodes.includes(n.id));
     const obstacles = touched.flatMap((node) => [
-      onHost(deps, cluster, node, ctx),
+      checkHost(deps, cluster, node, ctx),
       checkModeFile(deps, node, ctx),
     ]);
     return (await Promise.all(obstacles)).flat();
   },
-  routing: (deps, cluster, _, ctx) => inRouting(deps, cluster, ctx),
+  routing: (deps, cluster, _, ctx) => checkRouting(deps, cluster, ctx),
   system: async ({ system }, cluster, scope, ctx) =>
     (await system(cluster).rehearse?.(cluster, scope, ctx)) ?? [],
   backup: async ({ system }, cluster, { versions }, ctx) =>
@@ -63,7 +63,7 @@ const checks = {
 
 type CheckName = keyof typeof checks;
 /** Maps each activity to its preflight checks, or to the reason why it needs none. */
-export type Rehearsals<A> = {
+export type PreflightChecks<A> = {
   readonly [K in keyof A]: readonly [CheckName, ...CheckName[]] | { readonly none: string };
 };
 
@@ -76,7 +76,7 @@ const undoes = {
 };
 
 /** The type requires an entry for every activity that makes changes. */
-const checksByActivity: Rehearsals<RehearsedActivities> = {
+const checksByActivity: PreflightChecks<CheckedActivities> = {
   holdData: ['host'],
   releaseData: undoes,
   createScratch: ['system'],
@@ -169,7 +169,7 @@ async function runChecks(
 }
 
 /** Runs all preflight checks. Returns the blockers of a switchover in `moving`, and the rest in `others`. */
-export async function rehearseAll(
+export async function runPreflight(
   deps: Dependencies,
   cluster: ClusterSpec,
   view: ClusterView,
@@ -178,9 +178,9 @@ export async function rehearseAll(
   savesBackup = true,
 ): Promise<{ readonly moving: readonly Obstacle[]; readonly others: readonly Obstacle[] }> {
   const nodes = cluster.nodes.map((n) => n.id);
-  const asides = asidesOf(nodesOf(view));
+  const asides = specialReplicasOf(nodesOf(view));
   // Check every promotable node, because a rollback may need a different candidate than the upgrade.
-  const candidates = { nodes: nodes.filter((id) => !asides[id]), versions, staying: staying(asides) };
+  const candidates = { nodes: nodes.filter((id) => !asides[id]), versions, staying: cascadingReplicas(asides) };
   const names = new Set(checksFor(Object.keys(checksByActivity) as ActivityName[]));
   names.delete('switchover');
   if (!savesBackup) names.delete('backup');
@@ -188,14 +188,14 @@ export async function rehearseAll(
     runChecks(deps, cluster, candidates, new Set(['switchover']), ctx),
     runChecks(deps, cluster, { nodes, versions }, names, ctx),
   ]);
-  return { moving: withoutEchoes(view, moving), others };
+  return { moving: withoutRedundant(view, moving), others };
 }
 
 /**
  * Removes duplicate blockers, and "could not check" blockers for nodes that the view already shows as
  * unreachable.
  */
-export const withoutEchoes = (view: ClusterView, obstacles: readonly Obstacle[]): readonly Obstacle[] =>
+export const withoutRedundant = (view: ClusterView, obstacles: readonly Obstacle[]): readonly Obstacle[] =>
   distinctObstacles(obstacles).filter((o) => {
     if (!isNotTried(o)) return true;
     const node = nodesOf(view).find((n) => n.id === o.node);
@@ -207,14 +207,14 @@ export const withoutEchoes = (view: ClusterView, obstacles: readonly Obstacle[])
  * software installation.
  * @throws The first blocker's error code, or `REHEARSAL_FAILED`.
  */
-export async function requireRehearsed(
+export async function requirePreflight(
   deps: Dependencies,
   cluster: ClusterSpec,
   activities: readonly ActivityName[],
   scope: CheckScope & { readonly accept?: readonly string[] },
   ctx: EffectContext,
 ): Promise<void> {
-  await requireNone(() => runChecks(deps, cluster, scope, checksFor(activities), ctx), ctx, scope.accept);
+  await requireNoBlockers(() => runChecks(deps, cluster, scope, checksFor(activities), ctx), ctx, scope.accept);
 }
 
 /**
@@ -222,7 +222,7 @@ export async function requireRehearsed(
  * @param accept The acknowledged risks. Pass them before a switchover, so that new risks block it.
  * @throws The first blocker's error code, or `REHEARSAL_FAILED`.
  */
-export async function requireNone(
+export async function requireNoBlockers(
   check: () => Promise<readonly Obstacle[]>,
   ctx: EffectContext,
   accept?: readonly string[],
@@ -269,7 +269,7 @@ const pollMs = 1000;
 const isErrorCode = (code: string): code is ErrorCode => code in errorCatalogue;
 
 /** Runs the preflight checks of a node's host. An unreachable host is itself a blocker. */
-export async function onHost(
+export async function checkHost(
   { host, system }: Pick<ActivityDependencies, 'host' | 'system'>,
   cluster: ClusterSpec,
   node: NodeSpec,

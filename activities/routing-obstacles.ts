@@ -7,7 +7,7 @@ import type { ActivityDependencies } from './effect.js';
  * Runs the preflight checks of the cluster's connection poolers and load balancers. An error is returned as a
  * blocker.
  */
-export async function inRouting(
+export async function checkRouting(
   { router }: Pick<ActivityDependencies, 'router'>,
   cluster: ClusterSpec,
   ctx: EffectContext,

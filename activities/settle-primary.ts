@@ -1,5 +1,5 @@
-import type { EffectContext, SettledPrimary, Settling } from '../core/index.js';
-import { clientsOf } from './clients.js';
+import type { EffectContext, ReconcileResult, ReconcileInput } from '../core/index.js';
+import { createClientControl } from './clients.js';
 import type { ActivityDependencies } from './effect.js';
 import { type Journal, timestamped } from './switchover/journal.js';
 import { runSwitchover } from './switchover/loop.js';
@@ -12,11 +12,11 @@ import { runSwitchover } from './switchover/loop.js';
  */
 export async function settlePrimary(
   deps: Pick<ActivityDependencies, 'system' | 'router'>,
-  input: Settling,
+  input: ReconcileInput,
   context: EffectContext,
   attemptMs: number,
   backupJournal?: Journal,
-): Promise<SettledPrimary> {
+): Promise<ReconcileResult> {
   const journal = backupJournal ?? { did: [] };
   // Clients read the events from the latest heartbeat, so heartbeats sent by hosts and proxies must include them too.
   const ctx: EffectContext = {
@@ -26,7 +26,7 @@ export async function settlePrimary(
   const { cluster, group, move, pollMs } = input;
   const system = deps.system(cluster);
   const { switchover } = system;
-  const clients = clientsOf(deps.router(cluster), cluster, ctx);
+  const clients = createClientControl(deps.router(cluster), cluster, ctx);
   if (switchover?.kind === 'fence') {
     const attempt = {
       ...input,

@@ -4,10 +4,10 @@ import type { EffectContext } from '../core/ports/context.js';
 import type { ChangingNode, StorageFacet } from '../core/ports/storage.js';
 import { withCalendars } from '../core/schedule/in-plans.js';
 import { type ClusterSpec, nodeSpec } from '../core/spec.js';
-import { type ActivityDependencies, changing, looking, needed } from './effect.js';
+import { type ActivityDependencies, changing, reading, requireFacet } from './effect.js';
 import { observed } from './observed.js';
-import { factsOf } from './plan-facts.js';
-import { requireNone } from './rehearsals.js';
+import { gatherFacts } from './plan-facts.js';
+import { requireNoBlockers } from './rehearsals.js';
 import { systemForPlan } from './required-ports.js';
 
 /**
@@ -16,7 +16,7 @@ import { systemForPlan } from './required-ports.js';
  * the node and its new settings. See R-MIG 6 in test/RULES.md.
  */
 export function createStorageActivities(deps: ActivityDependencies) {
-  const facetOf = (cluster: ClusterSpec): StorageFacet => needed(deps.system(cluster), 'storage');
+  const facetOf = (cluster: ClusterSpec): StorageFacet => requireFacet(deps.system(cluster), 'storage');
 
   /**
    * Registers the fencing token on the host, which rejects a superseded attempt, and returns the storage
@@ -45,12 +45,12 @@ export function createStorageActivities(deps: ActivityDependencies) {
   };
 
   return {
-    ...looking(deps, {
+    ...reading(deps, {
       makeStoragePlan: async ({ cluster, storageChange }, ctx) => {
         const system = systemForPlan(deps, cluster);
         const nodes = changingNodes({ cluster, storageChange });
         const [facts, prospect, storages] = await Promise.all([
-          factsOf(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),
+          gatherFacts(deps, cluster, await system.observe(cluster, ctx), undefined, ctx, false),
           system.storage?.inspect(cluster, nodes, ctx),
           observe(cluster, nodes, ctx),
         ]);
@@ -58,7 +58,7 @@ export function createStorageActivities(deps: ActivityDependencies) {
         return withCalendars(plan, [storageChange, cluster], Date.now());
       },
       rehearseStorage: ({ cluster, of }, ctx) =>
-        requireNone(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),
+        requireNoBlockers(async () => (await facetOf(cluster).inspect(cluster, [of], ctx)).obstacles, ctx),
       observeStorage: ({ cluster, nodes }, ctx) => observe(cluster, nodes, ctx),
       readWire: ({ cluster, node }, ctx) => facetOf(cluster).wire(cluster, node, ctx),
     }),

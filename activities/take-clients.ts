@@ -7,13 +7,13 @@ import {
   type NodeId,
   type Pair,
   senderOf,
-  type SentClients,
+  type RedirectResult,
   type SideFence,
   RollgateError,
   valueOf,
 } from '../core/index.js';
 import { isRoutingError } from '../core/switchover/failures.js';
-import { clientsOf } from './clients.js';
+import { createClientControl } from './clients.js';
 import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './effect.js';
 
 /*
@@ -26,7 +26,7 @@ import { type ActivityDependencies, pollInActivity, sleep, toFailure } from './e
  * clients. Returns `undefined` if no router can, in which case clients must find the writable cluster
  * themselves.
  */
-export function bothSides(
+export function combinedCluster(
   { router }: Pick<ActivityDependencies, 'router'>,
   { source, destination }: Pair,
 ): ClusterSpec | undefined {
@@ -52,9 +52,9 @@ export async function fenceSide(
   { pair, direction, ...limits }: Omit<Parameters<MigrationChangingActivities['fenceSide']>[0], 'runId'>,
   ctx: EffectContext,
 ): Promise<SideFence> {
-  const combined = bothSides(deps, pair);
+  const combined = combinedCluster(deps, pair);
   if (!combined) return facet.fence(pair, direction, limits, ctx);
-  const clients = clientsOf(deps.router(combined), combined, ctx);
+  const clients = createClientControl(deps.router(combined), combined, ctx);
   const deadline = performance.now() + limits.timeoutMs;
   for (let pauseMs = retryDelayMs; ; pauseMs *= 2) {
     const open: { primary?: NodeId } = {};
@@ -101,15 +101,15 @@ async function acceptsClients(
 const releaseTimeoutMs = 30_000;
 
 /** Routes the clients of the source cluster's routers to the node `to`, and resumes them. */
-export async function takeClients(
+export async function redirectClients(
   deps: Pick<ActivityDependencies, 'router' | 'secrets'>,
   pair: Pair,
   to: NodeId,
   ctx: EffectContext,
-): Promise<SentClients> {
-  const combined = bothSides(deps, pair);
+): Promise<RedirectResult> {
+  const combined = combinedCluster(deps, pair);
   if (!combined) return {};
-  const clients = clientsOf(deps.router(combined), combined, ctx);
+  const clients = createClientControl(deps.router(combined), combined, ctx);
   const release = async (): Promise<{ error?: string }> => {
     try {
       await clients.sendTo(to);

@@ -2,12 +2,12 @@ import { Context } from '@temporalio/activity';
 import { type ControlInput, type EffectContext, messageOf, type Plan, type RunInput } from '../core/index.js';
 import type { TrainActivities, TrainPorts, TrainRuns } from '../core/ports/train.js';
 import { calendarOf } from '../core/schedule/calendar.js';
-import { asksOf, startWithinMs } from '../core/train/decide/learn.js';
-import { decide, type TrainLook } from '../core/train/decide/next.js';
+import { runQueries, startWithinMs } from '../core/train/decide/learn.js';
+import { decide, type TrainObservation } from '../core/train/decide/next.js';
 import type { ReleaseTrainSpec } from '../core/train/spec.js';
-import { termsIn, upgradeOf } from '../core/train/upgrade.js';
-import type { ActionOutcome, RunMark, SeenRun, Train, TrainDecision } from '../core/train/state.js';
-import { clipped } from '../core/train/words.js';
+import { approvalTerms, buildUpgradeSpec } from '../core/train/upgrade.js';
+import type { ActionOutcome, RunMark, RunObservation, Train, TrainDecision } from '../core/train/state.js';
+import { clipText } from '../core/train/words.js';
 import { type ActivityDependencies, effect, pollInActivity } from './effect.js';
 import { makePlan } from './make-plan.js';
 import { sha256 } from './plan-facts.js';
@@ -27,7 +27,7 @@ const maxConcurrentQueries = 20;
  * All external dependencies of a train. They include the clock, so that tests can simulate weeks in
  * milliseconds.
  */
-export interface TrainMeans extends TrainPorts {
+export interface TrainDeps extends TrainPorts {
   now(): number;
   plan(input: RunInput): Promise<Plan>;
   redact(text: string): string;
@@ -39,7 +39,7 @@ export interface TrainMeans extends TrainPorts {
   readonly token: number;
 }
 
-const createTrainDeps = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainMeans => ({
+const createTrainDeps = (deps: ActivityDependencies, ports: TrainPorts, ctx: EffectContext): TrainDeps => ({
   ...ports,
   now: () => Date.now(),
   plan: (input) => makePlan(deps, { ...input, runId: ctx.runId }, ctx),
@@ -60,14 +60,14 @@ export const createTrainActivities = (deps: ActivityDependencies, ports: TrainPo
 });
 
 async function watch(
-  deps: TrainMeans,
+  deps: TrainDeps,
   state: Omit<Train, 'requests'>,
   ctx: EffectContext,
 ): Promise<TrainDecision | undefined> {
   const train = { ...state, requests: [] };
   ctx.heartbeat({ waitingFor: train.progress.waits.map((w) => w.text) });
   const check = async (): Promise<TrainDecision | undefined> =>
-    decide(train, await lookAt(deps, train), deps.now(), sha256);
+    decide(train, await observeTrain(deps, train), deps.now(), sha256);
   const limits = { timeoutMs: maxWatchMs, pollMs: train.spec.lookEvery };
   const decision = await pollInActivity(check, Boolean, limits, ctx);
   return decision && { ...decision, memo: memoOf(train, decision) };
@@ -89,19 +89,19 @@ const markOf = (trainId: string, { name: train, to }: ReleaseTrainSpec, attempt:
   attempt,
 });
 
-export async function lookAt(ports: TrainMeans, train: Train): Promise<TrainLook> {
+export async function observeTrain(ports: TrainDeps, train: Train): Promise<TrainObservation> {
   const { signal } = ports;
   if (train.progress.endedAt !== undefined) return { runs: {}, metrics: {} };
-  const queries = asksOf(train);
-  const runs: [string, SeenRun][] = [];
+  const queries = runQueries(train);
+  const runs: [string, RunObservation][] = [];
   const observeRuns = async (): Promise<void> => {
     for (let query = queries.shift(); query; query = queries.shift()) {
       signal.throwIfAborted();
       const run = await ports.runs
         .look(query, markOf(train.id, train.spec, query.attempt))
-        .catch((error: unknown): SeenRun => ({
+        .catch((error: unknown): RunObservation => ({
           kind: 'unknown',
-          why: clipped(ports.redact(messageOf(error))),
+          why: clipText(ports.redact(messageOf(error))),
         }));
       runs.push([query.cluster, run]);
     }
@@ -121,7 +121,7 @@ export async function lookAt(ports: TrainMeans, train: Train): Promise<TrainLook
 }
 
 export async function act(
-  ports: TrainMeans,
+  ports: TrainDeps,
   { runId: trainId, action, spec, pack = '' }: Parameters<TrainActivities['actForTrain']>[0],
 ): Promise<ActionOutcome> {
   const { runs, token } = ports;
@@ -137,7 +137,7 @@ export async function act(
   const inputOf = (name: string, isApproved: boolean): RunInput => {
     const cluster = ports.unpack(pack).find((c) => c.name === name);
     if (!cluster) throw new RangeError(`the release train has no definition for cluster ${name}`);
-    return { cluster, upgrade: upgradeOf(spec, name, isApproved) };
+    return { cluster, upgrade: buildUpgradeSpec(spec, name, isApproved) };
   };
   switch (action.kind) {
     case 'plan': {
@@ -182,6 +182,6 @@ export async function act(
 const planOutcome = (plan: Plan): ActionOutcome => ({
   kind: 'planned',
   plan: plan.kind,
-  ...termsIn(plan),
-  why: clipped(plan.refusals.map((r) => `${r.code}: ${r.message}`).join('; ')),
+  ...approvalTerms(plan),
+  why: clipText(plan.refusals.map((r) => `${r.code}: ${r.message}`).join('; ')),
 });

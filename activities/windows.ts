@@ -1,15 +1,15 @@
-import type { CalendarLook, ClusterView } from '../core/index.js';
+import type { CalendarStatus, ClusterView } from '../core/index.js';
 import { messageOf, nodesOf, valueOf } from '../core/index.js';
 import { type Calendar, timeZoneOf } from '../core/schedule/calendar.js';
-import { opennessAt, wallTime } from '../core/schedule/openings.js';
-import { type ActivityDependencies, looking, pollInActivity } from './effect.js';
+import { opennessAt, formatLocalTime } from '../core/schedule/openings.js';
+import { type ActivityDependencies, reading, pollInActivity } from './effect.js';
 
 /**
  * Creates the activities for maintenance windows. A run evaluates its calendars before each step that affects
  * clients, and watches for role changes while it waits for a window.
  */
 export const createWindowActivities = (deps: ActivityDependencies) =>
-  looking(deps, {
+  reading(deps, {
     lookAtCalendars: ({ calendars }) => Promise.resolve(evaluateCalendars(calendars, Date.now())),
 
     watchPrimaries: async ({ cluster, known, pollMs }, ctx) => {
@@ -19,7 +19,7 @@ export const createWindowActivities = (deps: ActivityDependencies) =>
     },
   });
 
-function evaluateCalendars(calendars: readonly Calendar[], now: number): CalendarLook {
+function evaluateCalendars(calendars: readonly Calendar[], now: number): CalendarStatus {
   try {
     const state = opennessAt(calendars, now);
     if (state.kind === 'open')
@@ -30,7 +30,7 @@ function evaluateCalendars(calendars: readonly Calendar[], now: number): Calenda
     return {
       kind: 'closed',
       why: reason,
-      ...(next && { opens: { at: next.from, text: wallTime(next.from, timeZoneOf(calendars)) } }),
+      ...(next && { opens: { at: next.from, text: formatLocalTime(next.from, timeZoneOf(calendars)) } }),
     };
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;

@@ -2,10 +2,10 @@ import { whyUnreachable, whyUnhealthy } from '../core/gates/facts.js';
 import type { ClusterView, NodeView, Observed } from '../core/index.js';
 import { nodesOf, searchAttributes, valueOf } from '../core/index.js';
 import { orAccept } from '../core/plan/input.js';
-import { addingSearchAttributes, missingSearchAttributes, temporalAddress } from '../temporal/connection.js';
+import { registrationCommands, missingSearchAttributes, temporalAddress } from '../temporal/connection.js';
 import { asRollgateError, noNamespace } from '../temporal/errors.js';
-import { otherRelease } from '../temporal/worker-identity.js';
-import { type Session, type SessionSource, workersOf } from './session.js';
+import { versionMismatch } from '../temporal/worker-identity.js';
+import { type Session, type SessionSource, listWorkers } from './session.js';
 
 /* The checks that `rollgate doctor` reports for Temporal, the workers and the nodes of a cluster. */
 
@@ -81,7 +81,7 @@ async function checkSearchAttributes(session: Session): Promise<Omit<Check, 'nam
   return {
     ok: true,
     observed: `not registered: ${missing.join(', ')} (runs still work, but you cannot filter them by these attributes)`,
-    remedy: `Start a worker that has permission to register search attributes, or register them manually: ${addingSearchAttributes(session.namespace, missing)}`,
+    remedy: `Start a worker that has permission to register search attributes, or register them manually: ${registrationCommands(session.namespace, missing)}`,
   };
 }
 
@@ -89,11 +89,11 @@ const secondsSince = (time: string): number =>
   Math.max(0, Math.round((Date.now() - Date.parse(time)) / 1000));
 
 async function checkWorkers(session: Session): Promise<Omit<Check, 'name'>> {
-  const workers = await workersOf(session);
+  const workers = await listWorkers(session);
   const remedy = `Start a worker with: rollgate worker --task-queue ${session.taskQueue}`;
   const alive = workers.filter((w) => Date.now() - Date.parse(w.lastSeen) < maxPollAgeMs);
   if (alive.length > 0) {
-    const mismatches = alive.flatMap((w) => otherRelease(w.identity) ?? []);
+    const mismatches = alive.flatMap((w) => versionMismatch(w.identity) ?? []);
     if (mismatches.length > 0) {
       return {
         ok: false,

@@ -1,6 +1,6 @@
 import type { ControlInput, NodeId, RunState } from '../core/index.js';
-import { drainedIn, failedWith, isOver, outcomeOf, RollgateError } from '../core/index.js';
-import { isByCaller } from '../core/plan/input.js';
+import { drainedNode, currentFailure, isOver, outcomeOf, RollgateError } from '../core/index.js';
+import { usesExternalUpdater } from '../core/plan/input.js';
 import { hasCode, isErrorCode } from '../temporal/errors.js';
 import { poll } from '../util/poll.js';
 import type { RunHandle, WaitOptions } from './run-handle.js';
@@ -44,7 +44,7 @@ export async function drainNode(
     if (isDrainOf(state, node) && !isOver(state)) return existing;
     throw error;
   });
-  const state = await waitForState(handle, (s) => drainedIn(s) === node, options);
+  const state = await waitForState(handle, (s) => drainedNode(s) === node, options);
   if (!isOver(state)) return handle;
   if (outcomeOf(state) === 'completed') {
     const remedy = 'If you still need to stop the node, drain it again.';
@@ -66,7 +66,7 @@ export async function rejoinNode(
   { by, reason, withinMs, ...options }: RejoinOptions = {},
 ): Promise<RunState> {
   const isInService = (state: RunState): boolean => {
-    const drainsNode = 'upgrade' in state.spec ? isByCaller(state.spec.upgrade) : isDrainOf(state, node);
+    const drainsNode = 'upgrade' in state.spec ? usesExternalUpdater(state.spec.upgrade) : isDrainOf(state, node);
     const progress = state.nodes.find((n) => n.id === node);
     return drainsNode && progress?.status === 'complete' && progress.withCaller === undefined;
   };
@@ -75,14 +75,14 @@ export async function rejoinNode(
   // The node is drained again if it fails to rejoin. For a drain, otherwise wait until the run finishes, so
   // that the caller can start the next run.
   const isSettled = (s: RunState): boolean =>
-    drainedIn(s) === node || (!isDrainOf(s, node) && isInService(s));
+    drainedNode(s) === node || (!isDrainOf(s, node) && isInService(s));
   const state = await waitForState(handle, isSettled, options);
   if (isInService(state)) return state;
   throw runFailureError(state, `${node} is still out of service`);
 }
 
 function runFailureError(state: RunState, summary: string): RollgateError {
-  const failure = failedWith(state) ?? state.cause;
+  const failure = currentFailure(state) ?? state.cause;
   const cleanup = state.leftUndone.map((l) => `; ${l.what}: ${l.command}`).join('');
   return new RollgateError(
     failure && isErrorCode(failure.code) ? failure.code : 'STUCK',

@@ -1,9 +1,9 @@
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 import type { ControlAction, ControlInput, ControlReply, RunState } from '../core/index.js';
-import { controlActions, failedWith, isOver } from '../core/index.js';
+import { controlActions, currentFailure, isOver } from '../core/index.js';
 import { hasCode } from '../temporal/errors.js';
-import { stateNow, waitForEnd } from './follow-workflow.js';
-import { type ToldRunState, withFormerNames } from './former-names.js';
+import { readCurrentState, waitForEnd } from './follow-workflow.js';
+import { type PublicRunState, withFormerNames } from './former-names.js';
 import { withLiveEvents } from './live-events.js';
 import { type RunHandle, type RunKey, sendControl, type WaitOptions } from './run-handle.js';
 import type { SessionSource } from './session.js';
@@ -12,10 +12,10 @@ import { storedStep } from './spec/former-spellings.js';
 /**
  * Creates the handle that monitors and controls a run. `run.runId` identifies its first workflow execution.
  */
-export function followRun(sessions: SessionSource, run: RunKey): RunHandle {
+export function createRunHandle(sessions: SessionSource, run: RunKey): RunHandle {
   const commands = { status: `rollgate status ${run.cluster}`, list: 'rollgate list' };
   const remedy = `The run continues in the background. To watch it, use: rollgate watch ${run.cluster}`;
-  const wait = async (options?: WaitOptions): Promise<ToldRunState> =>
+  const wait = async (options?: WaitOptions): Promise<PublicRunState> =>
     withFormerNames(await waitForEnd<RunState>(sessions, run, remedy, options));
   const control =
     (action: ControlAction) =>
@@ -27,7 +27,7 @@ export function followRun(sessions: SessionSource, run: RunKey): RunHandle {
   return {
     ...run,
     ...(controls as Record<ControlAction, ReturnType<typeof control>>),
-    status: async () => withFormerNames(await stateNow(sessions, run, markTerminated, withLiveEvents)),
+    status: async () => withFormerNames(await readCurrentState(sessions, run, markTerminated, withLiveEvents)),
     result: () => wait(),
     wait,
   };
@@ -54,7 +54,7 @@ export async function activeRun(
  */
 function markTerminated(state: RunState, description: WorkflowExecutionDescription): RunState {
   const at = (description.closeTime ?? new Date()).toISOString();
-  const earlierFailure = failedWith(state);
+  const earlierFailure = currentFailure(state);
   return {
     ...state,
     ...(state.pipeline && { pipeline: { ...state.pipeline, outcome: 'failed' } }),

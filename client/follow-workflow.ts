@@ -6,7 +6,7 @@ import { RollgateError, statusQuery } from '../core/index.js';
 import { asRollgateError, grpcCode, grpcErrorIn } from '../temporal/errors.js';
 import { isOpen, readState, stateAtEnd, type WorkflowKey } from '../temporal/executions.js';
 import { poll, sleep } from '../util/poll.js';
-import { answerMs, describeLatest, type WaitOptions } from './run-handle.js';
+import { responseTimeoutMs, describeLatest, type WaitOptions } from './run-handle.js';
 import { noWorker, requireWorker, type Session, type SessionSource } from './session.js';
 
 /*
@@ -27,7 +27,7 @@ const awaitFinalState = <S>(execution: WorkflowHandle): Promise<S> =>
  * @param markTerminated - Converts the last state to a final state if the workflow was closed externally.
  * @param whileOpen - Supplements the state of a workflow that is still running.
  */
-export async function stateNow<S>(
+export async function readCurrentState<S>(
   sessions: SessionSource,
   key: WorkflowKey,
   markTerminated: (state: S, description: WorkflowExecutionDescription) => S,
@@ -112,7 +112,7 @@ export async function waitForWorkflow<S>(
 async function queryState<S>(session: Session, execution: WorkflowHandle): Promise<S> {
   const finished = new AbortController();
   try {
-    const response = session.connection.withDeadline(Date.now() + answerMs, () =>
+    const response = session.connection.withDeadline(Date.now() + responseTimeoutMs, () =>
       execution.query<S>(statusQuery),
     );
     // Temporal queues a query until a worker appears. Fail before the deadline if no worker is polling.

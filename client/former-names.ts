@@ -1,13 +1,13 @@
 import {
   type AwaitedApproval,
-  type BorrowedSetting,
+  type TemporaryChange,
   type ClusterFormationSpec,
   type ClusterSpec,
   type Ending,
   endedAtOf,
-  failedWith,
+  currentFailure,
   type FormationState,
-  isToPause,
+  isPauseRequested,
   type MigrationState,
   outcomeOf,
   type Outcome,
@@ -18,7 +18,7 @@ import {
   type RunState,
   type StorageMigrationSpec,
   type SwitchoverRecord,
-  waitsFor,
+  awaitedApproval,
 } from '../core/index.js';
 
 /* Keeps the run state properties and phase names of earlier releases available to users of the library. */
@@ -63,7 +63,7 @@ interface FormerRunState {
   /** @deprecated Use `switchovers`. */
   readonly handovers?: readonly SwitchoverRecord[];
   /** @deprecated Use `borrowed`. */
-  readonly ledger?: readonly BorrowedSetting[];
+  readonly ledger?: readonly TemporaryChange[];
 }
 
 /**
@@ -73,19 +73,19 @@ interface FormerRunState {
  * Deprecated properties from earlier releases are non-enumerable getters, so copies and JSON output omit
  * them.
  */
-export type ToldRunState = RunState & FormerRunState;
+export type PublicRunState = RunState & FormerRunState;
 
 /** Adds the deprecated properties to `state` as non-enumerable getters, so that copies and JSON omit them. */
-export function withFormerNames(state: RunState): ToldRunState {
+export function withFormerNames(state: RunState): PublicRunState {
   const phase = (): FormerPhase => {
     const current = phaseOf(state);
     return isEnding(current) ? finished : current;
   };
   const extended = withGetters(state, {
     phase,
-    waiting: () => waitsFor(state),
-    failure: () => failedWith(state),
-    pauseRequested: () => isToPause(state),
+    waiting: () => awaitedApproval(state),
+    failure: () => currentFailure(state),
+    pauseRequested: () => isPauseRequested(state),
     handovers: () => state.switchovers,
     ledger: () => state.borrowed,
   });

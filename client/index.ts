@@ -16,7 +16,7 @@ export type {
   StartSwitchInput,
 } from './run-start.js';
 export type { RejoinOptions } from './drain.js';
-export type { ToldRunState as RunState } from './former-names.js';
+export type { PublicRunState as RunState } from './former-names.js';
 export type { RunHandle, WaitOptions } from './run-handle.js';
 export type { RunFilter, RunListing } from './run-list.js';
 export type { TrainSpecs } from './spec/train-problems.js';

@@ -1,6 +1,6 @@
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 import type { LoadedDataConverter } from '@temporalio/common';
-import type { Done, RunState, TimelineEvent } from '../core/index.js';
+import type { NodeChange, RunState, TimelineEvent } from '../core/index.js';
 import { changeText } from '../core/run/wording.js';
 
 /**
@@ -18,7 +18,7 @@ export async function withLiveEvents(
   for (const codec of payloadCodecs.toReversed()) payloads = await codec.decode(payloads);
   const events = payloads
     .flatMap(
-      (payload) => payloadConverter.fromPayload<{ changes?: Done[] } | undefined>(payload)?.changes ?? [],
+      (payload) => payloadConverter.fromPayload<{ changes?: NodeChange[] } | undefined>(payload)?.changes ?? [],
     )
     .flatMap((change): TimelineEvent[] =>
       change.at === undefined

@@ -27,8 +27,8 @@ import { describeIfExists, firstRunIdOf, isOpen } from '../temporal/executions.j
 import { attributeOf, kindsOfRuns, type RunStart, runStartOf } from '../temporal/runs.js';
 import { type Check, diagnose } from './diagnose.js';
 import { drainNode, rejoinNode, type RejoinOptions } from './drain.js';
-import { followRun } from './follow-run.js';
-import { type RunHandle, runToEnd, type WaitOptions } from './run-handle.js';
+import { createRunHandle } from './follow-run.js';
+import { type RunHandle, executeWorkflow, type WaitOptions } from './run-handle.js';
 import { listRuns, type RunFilter, type RunListing } from './run-list.js';
 import {
   drainRun,
@@ -43,13 +43,13 @@ import {
   type StartSwitchInput,
   submitRun,
 } from './run-start.js';
-import { createSessionSource, type WorkerSeen, workersOf } from './session.js';
+import { createSessionSource, type WorkerSeen, listWorkers } from './session.js';
 import type { TrainSpecs } from './spec/train-problems.js';
-import { followTrain, getTrain, type TrainHandle } from './train/handle.js';
+import { createTrainHandle, getTrain, type TrainHandle } from './train/handle.js';
 import { listTrains, type TrainListing } from './train/list.js';
 import { planTrain, type TrainPlan } from './train/plan.js';
-import { documentsOf, startTrain } from './train/start.js';
-import { requireNoRun, validationOf, type ValidationOptions } from './validation.js';
+import { validateAndPack, startTrain } from './train/start.js';
+import { requireNoRun, validationInput, type ValidationOptions } from './validation.js';
 
 /** Options for {@link createRollgateClient}. */
 export interface RollgateClientOptions {
@@ -304,7 +304,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
   const sessions = createSessionSource({ ...options, taskQueue: options.taskQueue ?? defaultTaskQueue });
 
   const start = async (run: RunStart): Promise<RunHandle> =>
-    followRun(sessions, await submitRun(await sessions.open(), run));
+    createRunHandle(sessions, await submitRun(await sessions.open(), run));
 
   /** Runs a short, read-only workflow that plans or inspects, and returns its result. */
   const request = async <T>(
@@ -312,7 +312,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     summary: string,
     input: object & { readonly cluster: ClusterSpec },
   ): Promise<T> =>
-    runToEnd<T>(await sessions.open(), {
+    executeWorkflow<T>(await sessions.open(), {
       type: workflowTypes[type],
       idPrefix: `rollgate-${type.startsWith('plan') ? 'plan' : 'inspect'}/${input.cluster.name}`,
       input,
@@ -332,7 +332,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     if (!kindsOfRuns.has(description.type)) throw notARun(subject, description.type);
     const cluster = attributeOf(description, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
     const { train } = (description.memo?.['train'] ?? {}) as Partial<RunMark>;
-    const handle = followRun(sessions, { cluster, workflowId, runId: firstRunIdOf(description) });
+    const handle = createRunHandle(sessions, { cluster, workflowId, runId: firstRunIdOf(description) });
     return train === undefined ? handle : { ...handle, train };
   };
 
@@ -392,8 +392,8 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
 
     validate: async (clusterOrWorkflowId, options) => {
       const handle = await get(clusterOrWorkflowId);
-      const input = validationOf(await handle.status(), options);
-      return runToEnd<Validation>(await sessions.open(), {
+      const input = validationInput(await handle.status(), options);
+      return executeWorkflow<Validation>(await sessions.open(), {
         type: workflowTypes.validateMigration,
         idPrefix: `rollgate-validate/${handle.cluster}`,
         input,
@@ -404,7 +404,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
 
     discardMigration: async ({ cluster, destination, migration }) => {
       await requireNoRun(get, cluster.name);
-      return runToEnd(await sessions.open(), {
+      return executeWorkflow(await sessions.open(), {
         type: workflowTypes.discardMigration,
         idPrefix: `rollgate-discard/${cluster.name}`,
         input: { cluster, destination, migration } satisfies MigrationInput,
@@ -417,8 +417,8 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
 
     planTrain: (input) => planTrain(input, { plan, isBusy }),
     startTrain: async (input) => {
-      const documents = documentsOf(input);
-      return followTrain(sessions, input.train.name, await startTrain(await sessions.open(), documents));
+      const documents = validateAndPack(input);
+      return createTrainHandle(sessions, input.train.name, await startTrain(await sessions.open(), documents));
     },
     getTrain: (name, runId) => getTrain(sessions, name, runId),
     listTrains: async ({ limit = 50 } = {}) => listTrains(await sessions.open(), limit),
@@ -433,7 +433,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
       );
     },
 
-    workers: () => sessions.open().then(workersOf).catch(rethrowFor('the list of workers')),
+    workers: () => sessions.open().then(listWorkers).catch(rethrowFor('the list of workers')),
     diagnose: () => diagnose(sessions),
     close: () => sessions.close(),
   };

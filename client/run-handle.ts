@@ -8,8 +8,8 @@ import {
 import { type ControlInput, type ControlReply, messageOf, RollgateError } from '../core/index.js';
 import { asRollgateError } from '../temporal/errors.js';
 import { firstRunIdOf, isOpen, sendUpdate, type WorkflowKey } from '../temporal/executions.js';
-import type { ToldRunState } from './former-names.js';
-import { noWorker, requireWorker, type Session, unclaimedTask } from './session.js';
+import type { PublicRunState } from './former-names.js';
+import { noWorker, requireWorker, type Session, detectStall } from './session.js';
 
 /*
  * Defines the public `RunHandle` interface, which `follow-run.ts` implements, and the requests that need a
@@ -52,7 +52,7 @@ export interface RunHandle {
    *
    * @throws A {@link RollgateError} with code `NO_WORKER` if no worker responds. You can retry the call.
    */
-  status(): Promise<ToldRunState>;
+  status(): Promise<PublicRunState>;
   /**
    * Waits for the run to finish and returns its final state. The wait continues through Temporal and worker
    * outages. The promise also resolves for a failed, aborted or rolled-back run, so check `status.outcome`.
@@ -60,13 +60,13 @@ export interface RunHandle {
    * @throws A {@link RollgateError} with code `INTERNAL` if the workflow closed without a final state, for
    * example because it was terminated in Temporal.
    */
-  result(): Promise<ToldRunState>;
+  result(): Promise<PublicRunState>;
   /**
    * Behaves like {@link RunHandle.result}, with an optional timeout or abort signal.
    *
    * @throws A {@link RollgateError} with code `WAIT_TIMED_OUT` if `timeoutMs` elapses. The run continues.
    */
-  wait(options?: WaitOptions): Promise<ToldRunState>;
+  wait(options?: WaitOptions): Promise<PublicRunState>;
   /**
    * Pauses the run at the next safe point between steps. An application can set `input.owner` to its own
    * name. Its pause is then tracked separately from other pauses, and does not block a rollback or recovery.
@@ -138,7 +138,7 @@ export async function sendControl(
   try {
     await requireOpen(session, run, action);
     await requireWorker(session);
-    return await session.connection.withDeadline(Date.now() + answerMs, () =>
+    return await session.connection.withDeadline(Date.now() + responseTimeoutMs, () =>
       sendUpdate(session.client, run, action, input),
     );
   } catch (error) {
@@ -173,7 +173,7 @@ function controlError(error: unknown, session: Session, run: ControlTarget, acti
   if (error instanceof WorkflowUpdateRPCTimeoutOrCancelledError) {
     return noWorker(
       session,
-      `the ${action} request received no response within ${answerMs / 1000} s. The request may still take effect when a worker is available, so check the status before you repeat it`,
+      `the ${action} request received no response within ${responseTimeoutMs / 1000} s. The request may still take effect when a worker is available, so check the status before you repeat it`,
     );
   }
   if (error instanceof WorkflowNotFoundError) {
@@ -194,7 +194,7 @@ const executionTimeout = '20m';
  * Runs a short workflow and returns its result. The workflow is terminated if no worker can execute it.
  * @throws `NO_WORKER`, or the error with which the workflow failed.
  */
-export async function runToEnd<T>(
+export async function executeWorkflow<T>(
   session: Session,
   workflow: {
     readonly type: string;
@@ -219,7 +219,7 @@ export async function runToEnd<T>(
       args: [workflow.input],
     });
     const result = handle.result();
-    const abandoned = unclaimedTask(session, handle, finished.signal).then(async (error) => {
+    const abandoned = detectStall(session, handle, finished.signal).then(async (error) => {
       if (finished.signal.aborted || !error) return;
       stall.error = error;
       await handle.terminate(error.message);
@@ -240,7 +240,7 @@ export interface RunKey extends WorkflowKey {
 /**
  * Workers respond within milliseconds. This timeout also allows another worker to take over after a crash.
  */
-export const answerMs = 10_000;
+export const responseTimeoutMs = 10_000;
 
 /**
  * Describes the latest execution of a run. If a later run has reused the workflow ID, this function describes
@@ -250,7 +250,7 @@ export async function describeLatest(
   session: Session,
   { workflowId, runId }: WorkflowKey,
 ): Promise<WorkflowExecutionDescription> {
-  return session.connection.withDeadline(Date.now() + answerMs, async () => {
+  return session.connection.withDeadline(Date.now() + responseTimeoutMs, async () => {
     const current = await session.client.workflow.getHandle(workflowId).describe();
     if (firstRunIdOf(current) === runId) return current;
     return session.client.workflow.getHandle(workflowId, runId).describe();

@@ -10,7 +10,7 @@ import {
 } from '../core/index.js';
 import { asRollgateError, hasCode, lacksSearchAttribute } from '../temporal/errors.js';
 import { attributeOf, kindsOfRuns } from '../temporal/runs.js';
-import { followRun } from './follow-run.js';
+import { createRunHandle } from './follow-run.js';
 import { endings, finished, type FormerPhase } from './former-names.js';
 import type { RunHandle } from './run-handle.js';
 import type { Session, SessionSource } from './session.js';
@@ -117,7 +117,7 @@ async function toListing(
     target: attributeOf(run, 'target') ?? fallback?.target ?? '',
     ...pipelineIn(run.memo),
     phase: fallback
-      ? await readPhase(followRun(sessions, { cluster, workflowId, runId }))
+      ? await readPhase(createRunHandle(sessions, { cluster, workflowId, runId }))
       : (attributeOf(run, 'phase') ?? ''),
     workflow: run.status.name.toLowerCase(),
     startedAt: run.startTime.toISOString(),

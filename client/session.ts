@@ -89,7 +89,7 @@ export interface WorkerSeen {
  * Lists the workers that polled the task queue recently. Temporal remembers a poller for five minutes, so a
  * listed worker may have stopped, but an empty list means that none is running.
  */
-export async function workersOf(session: Session): Promise<readonly WorkerSeen[]> {
+export async function listWorkers(session: Session): Promise<readonly WorkerSeen[]> {
   const { pollers } = await session.connection.workflowService.describeTaskQueue({
     namespace: session.namespace,
     taskQueue: { name: session.taskQueue },
@@ -115,7 +115,7 @@ const graceMs = 2000;
  * Throws `NO_WORKER` unless a worker has polled the task queue recently or does so within the grace period.
  */
 export async function requireWorker(session: Session): Promise<void> {
-  const isPolled = async (): Promise<boolean> => (await workersOf(session)).length > 0;
+  const isPolled = async (): Promise<boolean> => (await listWorkers(session)).length > 0;
   if (!(await waitUntil(isPolled, { pollMs: 200, timeoutMs: graceMs })))
     throw noWorker(session, 'the queue has not been polled recently');
 }
@@ -136,7 +136,7 @@ const failingAttempt = 3;
  * repeatedly fail to execute it. Only the local clock is used, so clock skew has no effect.
  * @returns The reason to abandon the workflow, or undefined if the signal was aborted.
  */
-export async function unclaimedTask(
+export async function detectStall(
   session: Session,
   handle: WorkflowHandle,
   signal: AbortSignal,

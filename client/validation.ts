@@ -1,5 +1,5 @@
 import { RollgateError, type RunState, type ValidationInput } from '../core/index.js';
-import { flowing } from '../core/kinds/major-upgrade/phases.js';
+import { replicationDirection } from '../core/kinds/major-upgrade/phases.js';
 import { activeRun } from './follow-run.js';
 import type { RunHandle } from './run-handle.js';
 
@@ -29,7 +29,7 @@ export interface ValidationOptions {
  * Builds the input of the workflow that compares the source and target clusters.
  * @throws `CONTROL_REFUSED` unless the run is a major upgrade that is replicating changes.
  */
-export function validationOf(state: RunState, overrides: ValidationOptions | number = {}): ValidationInput {
+export function validationInput(state: RunState, overrides: ValidationOptions | number = {}): ValidationInput {
   const options = typeof overrides === 'number' ? { sample: overrides } : overrides;
   const { run } = state;
   if (!('migration' in state)) {
@@ -39,7 +39,7 @@ export function validationOf(state: RunState, overrides: ValidationOptions | num
     );
   }
   const { spec, migration, status } = state;
-  const direction = status.kind === 'ended' ? undefined : flowing(migration);
+  const direction = status.kind === 'ended' ? undefined : replicationDirection(migration);
   if (direction === undefined) {
     throw refused(
       `cannot compare the source and target clusters in the current phase of the major upgrade of ${run.cluster} (${status.kind === 'ended' ? status.outcome : migration.phase})`,

@@ -7,7 +7,7 @@ import type { ClusterSpec, RollingUpgradeSpec } from '../core/spec.js';
  * checks, with the previous version as its target.
  * @throws `CONTROL_REFUSED` if the run cannot be rolled back by a downgrade.
  */
-export function wayBack(state: RunState): {
+export function buildDowngrade(state: RunState): {
   readonly cluster: ClusterSpec;
   readonly upgrade: RollingUpgradeSpec;
 } {

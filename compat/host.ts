@@ -4,7 +4,7 @@ import {
   bindHost,
   type DirectoryArtifact,
   type EffectContext,
-  type Errand,
+  type Watchdog,
   type Holder,
   type HostLookup,
   type HostStatus,
@@ -16,8 +16,8 @@ import {
   type NodeSpec,
   type Obstacle,
   type PortName,
-  type Quickened,
-  type Quickening,
+  type QuickackResult,
+  type QuickackRequest,
   type SystemDependencies as CurrentSystemDependencies,
   type ToolRun,
 } from '../core/index.js';
@@ -145,11 +145,11 @@ export interface Host {
   /** See `NodeCopies.removeScratch`. */
   removeScratch(node: NodeSpec, ctx: EffectContext): Promise<void>;
   /** See `NodeWatchdog.arm`. */
-  setErrand?(node: NodeSpec, errand: Errand, ctx: EffectContext): Promise<boolean>;
+  setErrand?(node: NodeSpec, errand: Watchdog, ctx: EffectContext): Promise<boolean>;
   /** See `NodeWatchdog.cancel`. */
   callOffErrand?(node: NodeSpec, name: string, ctx: EffectContext): Promise<boolean>;
   /** See `NodeNetwork.enableQuickack`. */
-  quicken?(node: NodeSpec, wanted: Quickening, ctx: EffectContext): Promise<Quickened>;
+  quicken?(node: NodeSpec, wanted: QuickackRequest, ctx: EffectContext): Promise<QuickackResult>;
   /** See `NodeExec.run`. */
   runTool(
     node: NodeSpec,

@@ -5,7 +5,7 @@ import { fails, type Finding } from './check.js';
 /**
  * Identifies the final result of `rollgate adapter test`, which is reported only if cleanup was incomplete.
  */
-export const asBefore = { name: 'as-before', claim: 'the cluster is back in its original state' };
+export const restoredCheck = { name: 'as-before', claim: 'the cluster is back in its original state' };
 
 /**
  * Compares the cluster before and after the conformance checks, and returns `undefined` if nothing changed. A
@@ -13,7 +13,7 @@ export const asBefore = { name: 'as-before', claim: 'the cluster is back in its 
  * is only reported.
  * @param leftovers Describes the test data that could not be removed.
  */
-export function notPutBack(
+export function compareWithOriginal(
   before: ClusterView,
   after: ClusterView,
   leftovers: string | undefined,

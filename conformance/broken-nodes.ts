@@ -2,8 +2,8 @@ import { whyLagExceeds, whyNotReplica, whyUnhealthy } from '../core/gates/facts.
 import type { ClusterView, NodeId } from '../core/index.js';
 import { findNode, nodesOf, RollgateError, valueOf } from '../core/index.js';
 import { comparesCopies } from '../core/plan/capabilities.js';
-import { type Check, CheckFailure, fails, type Finding, holds } from './check.js';
-import type { Trial } from './trial.js';
+import { type Check, CheckFailure, fails, type Finding, passes } from './check.js';
+import type { Harness } from './trial.js';
 
 /*
  * Conformance checks that freeze or kill a node and verify that the adapter reports the failure and the
@@ -30,7 +30,7 @@ function reportedFields(view: ClusterView, id: NodeId): string[] {
  * unknown, and report the other nodes as healthy.
  */
 async function checkOutageReport(
-  { observe, timeouts }: Trial,
+  { observe, timeouts }: Harness,
   id: NodeId,
   condition: string,
 ): Promise<Finding & { ms: number }> {
@@ -53,7 +53,7 @@ async function checkOutageReport(
               `other nodes were not reported as healthy while ${id} was ${condition}: ${unhealthy.join('; ')}`,
               'Make "observe" query only the requested node, so that one failed node does not affect the results for the others.',
             )
-          : holds(`${id} was reported as unknown and the other nodes as healthy (observed in ${ms} ms)`);
+          : passes(`${id} was reported as unknown and the other nodes as healthy (observed in ${ms} ms)`);
   return { ...finding, ms };
 }
 
@@ -107,7 +107,7 @@ export const frozenNode: Check = {
         );
       return ++verified === lagVerifications;
     });
-    if (recovered) return holds(`${finding.seen}; after resuming, ${id} caught up and had every test write`);
+    if (recovered) return passes(`${finding.seen}; after resuming, ${id} caught up and had every test write`);
     const node = findNode((await observe()).view, id);
     return fails(
       `${id} did not catch up after resuming: ${node?.lag.kind === 'unknown' ? node.lag.reason : `its lag is ${node?.lag.value ?? 'unknown'}`}`,
@@ -119,7 +119,7 @@ export const frozenNode: Check = {
 /** A comparison that wrongly skips the frozen node finishes within this time. */
 const compareMs = 3000;
 
-async function comparisonPasses({ system, cluster, ctx, offers }: Trial): Promise<boolean> {
+async function comparisonPasses({ system, cluster, ctx, offers }: Harness): Promise<boolean> {
   if (!system.backup || !comparesCopies(await offers())) return false;
   const signal = AbortSignal.any([ctx.signal, AbortSignal.timeout(compareMs)]);
   try {
@@ -161,7 +161,7 @@ export const deadNode: Check = {
         '';
       return problem === '';
     });
-    if (recovered) return holds(`${finding.seen}; after restarting, ${id} caught up`);
+    if (recovered) return passes(`${finding.seen}; after restarting, ${id} caught up`);
     const canAttach = (await harness.offers()).attaches === true;
     return fails(
       `${id} did not recover after a restart: ${problem}`,
@@ -208,7 +208,7 @@ export const deadPrimary: Check = {
     await harness.restoreNode(primary);
     await harness.waitHealthy();
     if (!(await harness.has(key))) return lostWrite(`${primary} was restarted`);
-    return holds(
+    return passes(
       newPrimary === undefined
         ? `${primary} restarted and still has the write`
         : `${newPrimary} took over and has the write`,

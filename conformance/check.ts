@@ -1,4 +1,4 @@
-import type { Trial } from './trial.js';
+import type { Harness } from './trial.js';
 
 /*
  * Types and result constructors for the conformance checks. `rollgate adapter test` runs these checks against
@@ -22,13 +22,13 @@ export interface Check {
   readonly claim: string;
   /** Describes how the check disrupts the cluster. Omitted if clients are not affected. */
   readonly breaks?: string;
-  readonly run: (harness: Trial) => Promise<Finding>;
+  readonly run: (harness: Harness) => Promise<Finding>;
 }
 
-export const holds = (seen: string): Finding => ({ kind: 'holds', seen });
+export const passes = (seen: string): Finding => ({ kind: 'holds', seen });
 export const fails = (seen: string, remedy: string): Finding => ({ kind: 'fails', seen, remedy });
-export const notOffered = (seen: string): Finding => ({ kind: 'not-offered', seen });
-export const notTried = (seen: string): Finding => ({ kind: 'not-tried', seen });
+export const unsupported = (seen: string): Finding => ({ kind: 'not-offered', seen });
+export const skipped = (seen: string): Finding => ({ kind: 'not-tried', seen });
 
 /** Fails the current check from inside a helper function. */
 export class CheckFailure extends Error {

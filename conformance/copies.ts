@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { comparesCopies } from '../core/plan/capabilities.js';
-import { type Check, fails, holds, notOffered } from './check.js';
+import { type Check, fails, passes, unsupported } from './check.js';
 
 /*
  * Conformance checks for the adapter's optional `compare` and `backup` operations. Each check calls the
@@ -15,7 +15,7 @@ export const copies: Check = {
   async run(harness) {
     const { system, cluster, ctx } = harness;
     if (!system.backup || !comparesCopies(await harness.offers()))
-      return notOffered('the adapter does not implement "compare"');
+      return unsupported('the adapter does not implement "compare"');
     const writer = { isOver: false };
     const writing = (async () => {
       while (!writer.isOver) await harness.write();
@@ -38,7 +38,7 @@ export const copies: Check = {
           "Compute the digest from all of the node's keys and values.",
         );
       }
-      return holds(second.observed);
+      return passes(second.observed);
     } finally {
       writer.isOver = true;
       await writing;
@@ -52,7 +52,7 @@ export const backup: Check = {
   async run(harness) {
     const { system, cluster, ctx } = harness;
     const offered = (await harness.offers()).backup;
-    if (!system.backup || offered === false) return notOffered('backups are not available for this cluster');
+    if (!system.backup || offered === false) return unsupported('backups are not available for this cluster');
     // `true` means that the system can also restore its backups.
     if (offered === true)
       return { kind: 'not-tried', seen: 'each run already verifies its backups with a test restore' };
@@ -67,6 +67,6 @@ export const backup: Check = {
         `Make "backup" save all of the node's current data.`,
       );
     }
-    return holds(`${second.content}, ${second.bytes} bytes`);
+    return passes(`${second.content}, ${second.bytes} bytes`);
   },
 };

@@ -1,5 +1,5 @@
 import { findNode, nodesOf, type NodeView, valueOf } from '../core/index.js';
-import { type Check, fails, holds, notOffered, notTried } from './check.js';
+import { type Check, fails, passes, unsupported, skipped } from './check.js';
 
 /** Returns the number of Raft groups or partitions that a node leads, if known. */
 const leaderCount = (node: NodeView | undefined): number | undefined => node?.leads && valueOf(node.leads);
@@ -16,7 +16,7 @@ export const drain: Check = {
     const { system, cluster, ctx, timeouts } = harness;
     const { leadership } = system;
     if (!leadership || (await harness.offers()).handsOver !== true)
-      return notOffered('the adapter does not implement "drain"');
+      return unsupported('the adapter does not implement "drain"');
     await harness.waitHealthy();
     const nodes = nodesOf((await harness.observe()).view);
     const unreported = nodes.find((n) => leaderCount(n) === undefined);
@@ -28,7 +28,7 @@ export const drain: Check = {
     const [node] = nodes.toSorted((a, b) => (leaderCount(b) ?? 0) - (leaderCount(a) ?? 0));
     const led = leaderCount(node) ?? 0;
     if (!node || led === 0)
-      return notTried('no node has leadership to transfer ("leads" is 0 on every node)');
+      return skipped('no node has leadership to transfer ("leads" is 0 on every node)');
     const { id } = node;
     const totalLeaders = (all: readonly NodeView[]): number =>
       all.reduce((sum, n) => sum + (leaderCount(n) ?? 0), 0);
@@ -43,7 +43,7 @@ export const drain: Check = {
       return totalAfter >= totalLeaders(nodes) && leaderCount(findNode(view, id)) === 0;
     });
     return transferred
-      ? holds(
+      ? passes(
           `the number of groups led by ${id} dropped from ${led} to 0; the other nodes now lead ${totalAfter}`,
         )
       : fails(

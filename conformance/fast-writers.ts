@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { GroupId, ProbeClient } from '../core/index.js';
 import { sleep, waitUntil } from '../util/poll.js';
-import { type Trial, Unfit, writesUnacknowledged } from './trial.js';
+import { type Harness, PreconditionError, writesUnacknowledged } from './trial.js';
 
 /*
  * Generates write load for the switchover conformance check, and counts the acknowledged writes that were
@@ -28,13 +28,13 @@ interface LoadResult<T> {
  * @throws {@link PreconditionError} if writes are not acknowledged.
  */
 export async function whileWriting<T>(
-  harness: Trial,
+  harness: Harness,
   group: GroupId,
   body: () => Promise<T>,
 ): Promise<LoadResult<T>> {
   const { system, cluster, ctx, timeouts } = harness;
   const { probe } = system;
-  if (!probe) throw new Unfit(`${system.name} does not support the write probe`, '');
+  if (!probe) throw new PreconditionError(`${system.name} does not support the write probe`, '');
   const unverified = new Set<string>();
   const counts = new Map<number, number>();
   const stop = new AbortController();

@@ -3,13 +3,13 @@ import type { ClusterSpec } from '../core/index.js';
 import { createAdapters } from '../registry/adapters.js';
 import { loadPlugins } from '../registry/plugins.js';
 import { createSecretResolver } from '../registry/secrets.js';
-import { type RunChecks, runChecks, type Tried } from './run-checks.js';
+import { type RunChecksOptions, runChecks, type CheckResult } from './run-checks.js';
 
-export type { Tried };
+export type { CheckResult };
 
 /** Options for {@link testAdapter}. */
 export type AdapterTestOptions = Pick<
-  RunChecks,
+  RunChecksOptions,
   'breakNodes' | 'signal' | 'onTried' | 'announce' | 'accept'
 > & {
   /** The cluster to test. */
@@ -30,7 +30,7 @@ export async function testAdapter({
   plugins = [],
   onTried,
   ...options
-}: AdapterTestOptions): Promise<readonly Tried[]> {
+}: AdapterTestOptions): Promise<readonly CheckResult[]> {
   const secrets = createSecretResolver();
   const slow: string[] = [];
   const { host, system: systemOf } = createAdapters({
@@ -38,7 +38,7 @@ export async function testAdapter({
     plugins: await loadPlugins(plugins),
     onSlow: (call) => void slow.push(call),
   });
-  const results: Tried[] = [];
+  const results: CheckResult[] = [];
   await runChecks({
     ...options,
     cluster,

@@ -1,6 +1,6 @@
 import { type EffectContext, nodesOf, type NodeView, valueOf } from '../core/index.js';
 import { compareVersions } from '../core/plan/version-path.js';
-import { type Check, fails, holds, notOffered, notTried } from './check.js';
+import { type Check, fails, passes, unsupported, skipped } from './check.js';
 
 /**
  * The conformance check for feature levels. A feature level is the cluster-wide version of the protocol and
@@ -15,12 +15,12 @@ export const level: Check = {
     const { system, cluster, ctx } = harness;
     const { versionSwitch } = system;
     const offers = await harness.offers();
-    if (!offers.versionSwitch || !versionSwitch) return notOffered('the system has no feature levels');
+    if (!offers.versionSwitch || !versionSwitch) return unsupported('the system has no feature levels');
     if (versionSwitch.kind !== 'by-command')
-      return notOffered(`${system.name} changes its feature level automatically`);
+      return unsupported(`${system.name} changes its feature level automatically`);
     const { raise, lower } = versionSwitch;
     if (!offers.versionSwitch.lowers || !lower)
-      return notTried(
+      return skipped(
         'the adapter does not implement "lower", so a feature level change could not be undone',
       );
     const { group } = await harness.waitHealthy();
@@ -30,7 +30,7 @@ export const level: Check = {
       (l) => l !== original && supported.every((levels) => levels.includes(l)),
     );
     if (original === undefined || other === undefined)
-      return notTried(
+      return skipped(
         `this check requires all nodes to support a second feature level in addition to ${original ?? 'the current level'}`,
       );
     harness.announce(`Changing the feature level from ${original} to ${other} and back`);
@@ -63,6 +63,6 @@ export const level: Check = {
       }
       entries.push(`${to}${entry === undefined ? '' : ` at ${entry}`}`);
     }
-    return holds(`all nodes switched to level ${entries.join(', then to level ')}`);
+    return passes(`all nodes switched to level ${entries.join(', then to level ')}`);
   },
 };

@@ -3,7 +3,7 @@ import { whyNotReplicatingFrom, whyUnhealthy } from '../core/gates/facts.js';
 import type { NodeView, Observed } from '../core/index.js';
 import { findNode, nodesOf, nodeSpec, otherServer, valueOf, wrongGroup } from '../core/index.js';
 import { obstacleRefusals } from '../core/plan/refusals.js';
-import { type Check, fails, holds, notTried } from './check.js';
+import { type Check, fails, passes, skipped } from './check.js';
 
 /*
  * Read-only conformance checks, which `rollgate adapter test` runs first. They verify that the adapter's
@@ -13,7 +13,7 @@ import { type Check, fails, holds, notTried } from './check.js';
 const liveValuesRemedy =
   'Make "observe" return values read directly from the node, not cached or generated values.';
 
-export const answersFit: Check = {
+export const requiredFields: Check = {
   name: 'answers',
   claim: 'every node responds in time and reports the required fields',
   async run({ observe, timeouts }) {
@@ -44,7 +44,7 @@ export const answersFit: Check = {
         `observing the cluster took ${ms} ms`,
         `Make "observe" finish within ${timeouts.requestMs} ms.`,
       );
-    return holds(`${nodesOf(view).map(describeNode).join(', ')} (observed in ${ms} ms)`);
+    return passes(`${nodesOf(view).map(describeNode).join(', ')} (observed in ${ms} ms)`);
   },
 };
 
@@ -57,7 +57,7 @@ const requiredValues = ({ reachable, role, version, serving, inSync, lag, epoch,
 const describeNode = ({ id, role, version }: NodeView): string =>
   `${id} ${valueOf(role) ?? ''} ${valueOf(version) ?? ''}`;
 
-export const steady: Check = {
+export const stableObservations: Check = {
   name: 'steady',
   claim: 'two consecutive observations are consistent',
   async run({ observe }) {
@@ -77,7 +77,7 @@ export const steady: Check = {
       });
     });
     return changed.length === 0
-      ? holds('the cluster ID, version, role and epoch of every node were unchanged')
+      ? passes('the cluster ID, version, role and epoch of every node were unchanged')
       : fails(changed.join('; '), liveValuesRemedy);
   },
 };
@@ -122,7 +122,7 @@ export const oneCluster: Check = {
         `${prefix}cluster ${[...identities].join()}, primary ${primary}, epoch ${valueOf(epoch) ?? ''}`,
       );
     }
-    return holds(summaries.join('; '));
+    return passes(summaries.join('; '));
   },
 };
 
@@ -147,6 +147,6 @@ export const sameProcess: Check = {
       }
       pids.push(`${id} ${status.pid}`);
     }
-    return blockers[0] ? notTried(`risk acknowledged: ${blockers[0].message}`) : holds(pids.join(', '));
+    return blockers[0] ? skipped(`risk acknowledged: ${blockers[0].message}`) : passes(pids.join(', '));
   },
 };

@@ -1,7 +1,7 @@
 import { type EffectContext, findNode, type NodeId, RollgateError, valueOf } from '../core/index.js';
 import { whyLagExceeds } from '../core/gates/facts.js';
-import { type Check, fails, holds, notOffered } from './check.js';
-import type { Trial } from './trial.js';
+import { type Check, fails, passes, unsupported } from './check.js';
+import type { Harness } from './trial.js';
 
 /**
  * How many times the member list is read after the removed node starts. A node that rejoins automatically
@@ -21,7 +21,7 @@ export const members: Check = {
     const { system, cluster, ctx, timeouts } = harness;
     const { membership } = system;
     if (!membership || !(await harness.offers()).membership)
-      return notOffered('the adapter does not support membership changes');
+      return unsupported('the adapter does not support membership changes');
     const { spareReplica } = await harness.waitHealthy();
     const id = spareReplica();
     const readRole = async (): Promise<string | undefined> =>
@@ -56,12 +56,12 @@ export const members: Check = {
     }
     await join(harness, id, ctx);
     await harness.waitHealthy();
-    return holds(`${id} was removed, added back as a learner, and promoted to voter`);
+    return passes(`${id} was removed, added back as a learner, and promoted to voter`);
   },
 };
 
 /** Adds the node as a learner, waits for it to catch up, and promotes it. Every step is idempotent. */
-async function join(harness: Trial, id: NodeId, ctx: EffectContext): Promise<void> {
+async function join(harness: Harness, id: NodeId, ctx: EffectContext): Promise<void> {
   const { system, cluster } = harness;
   await system.membership?.addLearner(cluster, id, ctx);
   await system.membership?.startMember(cluster, id, ctx);

@@ -3,17 +3,17 @@ import { hostname } from 'node:os';
 import { type ClusterView, type EffectContext, RollgateError } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
 import { poll } from '../util/poll.js';
-import { asBefore, notPutBack } from './as-before.js';
+import { restoredCheck, compareWithOriginal } from './as-before.js';
 import { deadNode, deadPrimary, frozenNode } from './broken-nodes.js';
-import { type Check, CheckFailure, fails, type Finding, notTried } from './check.js';
+import { type Check, CheckFailure, fails, type Finding, skipped } from './check.js';
 import { backup, copies } from './copies.js';
 import { drain } from './drain.js';
 import { level } from './level.js';
-import { answersFit, oneCluster, sameProcess, steady } from './looks.js';
+import { requiredFields, oneCluster, sameProcess, stableObservations } from './looks.js';
 import { members } from './members.js';
 import { storage } from './storage.js';
 import { switchover } from './switchover.js';
-import { createTrial, type Tested, type Trial, Unfit } from './trial.js';
+import { createHarness, type HarnessOptions, type Harness, PreconditionError } from './trial.js';
 import { ledger, writes } from './writes.js';
 
 /**
@@ -21,8 +21,8 @@ import { ledger, writes } from './writes.js';
  * nondisruptive checks failed.
  */
 const checks: readonly Check[] = [
-  answersFit,
-  steady,
+  requiredFields,
+  stableObservations,
   oneCluster,
   sameProcess,
   writes,
@@ -40,19 +40,19 @@ const checks: readonly Check[] = [
 ];
 
 /** The result of one adapter conformance check. */
-export type Tried = Pick<Check, 'name' | 'claim'> &
+export type CheckResult = Pick<Check, 'name' | 'claim'> &
   Finding & {
     /** Describes the last adapter call in this check that took more than half of its timeout. */
     readonly slow?: string;
   };
 
-export interface RunChecks extends Tested {
+export interface RunChecksOptions extends HarnessOptions {
   /** Enables the disruptive checks, which freeze and kill nodes and perform switchovers. */
   readonly breakNodes: boolean;
   /** Cancels the test. The test attempts to restore the cluster before it returns. */
   readonly signal: AbortSignal;
   /** Called with the result of each check. */
-  readonly onTried: (result: Tried) => void;
+  readonly onTried: (result: CheckResult) => void;
 }
 
 /**
@@ -69,12 +69,12 @@ const holderId = (): string => `${holderPrefix} ${process.pid}@${hostname()}`;
  * @throws `DATA_HELD` if a run or another test has locked the cluster.
  * @throws The abort reason if `signal` is aborted.
  */
-export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
+export async function runChecks(options: RunChecksOptions): Promise<readonly CheckResult[]> {
   const { cluster, system, host, signal, breakNodes } = options;
   const runId = `adapter-test-${randomUUID().slice(0, 8)}`;
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId };
-  const harness = createTrial(options, ctx);
-  const results: Tried[] = [];
+  const harness = createHarness(options, ctx);
+  const results: CheckResult[] = [];
   const report = ({ name, claim }: Pick<Check, 'name' | 'claim'>, finding: Finding): void => {
     const result = { name, claim, ...finding };
     results.push(result);
@@ -84,7 +84,7 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
     const failed = await harness.undoAll();
     if (failed.length > 0)
       report(
-        asBefore,
+        restoredCheck,
         fails(
           `the cluster was not restored to its state before the test: ${failed.join('; ')}`,
           'Perform the failed cleanup actions manually.',
@@ -108,10 +108,10 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
       signal.throwIfAborted();
       const failed = results.filter((t) => t.kind === 'fails' || t.kind === 'blocked');
       const prerequisite = failed.find(
-        (t) => t.name === answersFit.name || (check.breaks !== undefined && isNondisruptive(t)),
+        (t) => t.name === requiredFields.name || (check.breaks !== undefined && isNondisruptive(t)),
       );
       if (check.breaks !== undefined && !breakNodes)
-        report(check, notTried(`requires --break-nodes because this check ${check.breaks}`));
+        report(check, skipped(`requires --break-nodes because this check ${check.breaks}`));
       else if (prerequisite) report(check, blocked(`the "${prerequisite.name}" check must pass first`, ''));
       else {
         // Record the original state before the first check that modifies the cluster.
@@ -132,19 +132,19 @@ export async function runChecks(options: RunChecks): Promise<readonly Tried[]> {
     await cleanUp();
     const difference =
       before && (await verifyRestored(options, before, { ...ctx, signal: new AbortController().signal }));
-    if (difference) report(asBefore, difference);
+    if (difference) report(restoredCheck, difference);
   }
   return results;
 }
 
 /** Compares the cluster with its original state, allowing the nodes a short time to recover. */
 async function verifyRestored(
-  { system, cluster, timeouts }: RunChecks,
+  { system, cluster, timeouts }: RunChecksOptions,
   before: ClusterView,
   ctx: EffectContext,
 ): Promise<Finding | undefined> {
   const leftovers = await system.scratch.kept?.(cluster, ctx);
-  const compare = async () => notPutBack(before, await system.observe(cluster, ctx), leftovers);
+  const compare = async () => compareWithOriginal(before, await system.observe(cluster, ctx), leftovers);
   return poll(compare, (finding) => finding?.kind !== 'fails', {
     timeoutMs: timeouts.requestMs,
     pollMs: timeouts.pollMs,
@@ -153,15 +153,15 @@ async function verifyRestored(
 
 const blocked = (seen: string, remedy: string): Finding => ({ kind: 'blocked', seen, remedy });
 
-const isNondisruptive = ({ name }: Tried): boolean =>
+const isNondisruptive = ({ name }: CheckResult): boolean =>
   checks.find((c) => c.name === name)?.breaks === undefined;
 
-async function runCheck(check: Check, harness: Trial): Promise<Finding> {
+async function runCheck(check: Check, harness: Harness): Promise<Finding> {
   try {
     return await check.run(harness);
   } catch (error) {
     harness.ctx.signal.throwIfAborted();
-    if (error instanceof Unfit) return blocked(error.message, error.remedy);
+    if (error instanceof PreconditionError) return blocked(error.message, error.remedy);
     if (error instanceof CheckFailure || error instanceof RollgateError)
       return fails(error.message, error.remedy);
     throw error;
@@ -175,7 +175,7 @@ async function runCheck(check: Check, harness: Trial): Promise<Finding> {
  * false.
  */
 async function releaseStaleLocks(
-  { cluster, host, announce, breakNodes }: RunChecks,
+  { cluster, host, announce, breakNodes }: RunChecksOptions,
   ctx: EffectContext,
 ): Promise<boolean> {
   const entries = await Promise.all(

@@ -1,8 +1,8 @@
 import { type EffectContext, findNode, nodeSpec, type Position, valueOf } from '../core/index.js';
 import type { ChangingNode, StorageComparison, StorageFacet, WhichStorage } from '../core/ports/storage.js';
 import { waitUntil } from '../util/poll.js';
-import { type Check, fails, type Finding, holds, notOffered } from './check.js';
-import { type Trial, Unfit } from './trial.js';
+import { type Check, fails, type Finding, passes, unsupported } from './check.js';
+import { type Harness, PreconditionError } from './trial.js';
 
 /**
  * The conformance check for storage changes. It exercises the system's storage facet (the optional interface
@@ -15,7 +15,7 @@ export const storage: Check = {
   async run(harness) {
     const { system, cluster, ctx } = harness;
     const facet = system.storage;
-    const none = notOffered('no other storage engine is available');
+    const none = unsupported('no other storage engine is available');
     // Check for support first, so that a cluster without another engine is not required to have a spare
     // replica.
     const offers = await Promise.all(cluster.nodes.map(async ({ id }) => facet?.another?.(cluster, id, ctx)));
@@ -28,7 +28,7 @@ export const storage: Check = {
     if (obstacles[0]) return fails(obstacles[0].message, obstacles[0].remedy);
     // An operator may still need the inactive storage for a rollback, and this check would delete it.
     if ((await facet.look(cluster, target, ctx)).hasOther)
-      throw new Unfit(
+      throw new PreconditionError(
         `${node} has an unfinished storage change`,
         'Finalize or roll back the storage change first.',
       );
@@ -38,7 +38,7 @@ export const storage: Check = {
 };
 
 interface Change {
-  readonly harness: Trial;
+  readonly harness: Harness;
   readonly facet: StorageFacet;
   readonly target: ChangingNode;
   readonly stopsNode: boolean;
@@ -104,7 +104,7 @@ async function switchAndRevert(change: Change): Promise<Finding> {
   const { name } = await facet.look(cluster, target, ctx);
   await rollBack(change, ctx);
   await harness.waitHealthy();
-  return holds(
+  return passes(
     `${node} switched to ${name} and back; both engines had identical data in all three comparisons`,
   );
 }
@@ -146,7 +146,7 @@ async function write({ harness, target }: Change): Promise<Position> {
     return reached !== undefined;
   });
   if (reached) return reached;
-  throw new Unfit(
+  throw new PreconditionError(
     `a test write was not replicated to ${target.node}`,
     "Check the node's replication status, then run the test again.",
   );
@@ -171,7 +171,7 @@ async function start({ harness, target }: Change, ctx: EffectContext): Promise<v
   const responds = async (): Promise<boolean> =>
     findNode(await system.observe(cluster, ctx), target.node)?.role.kind === 'known';
   if (!(await waitUntil(responds, { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs }, ctx)))
-    throw new Unfit(`${target.node} was started but does not respond`, "Check the node's server log.");
+    throw new PreconditionError(`${target.node} was started but does not respond`, "Check the node's server log.");
 }
 
 async function cutOver(change: Change, use: WhichStorage, ctx: EffectContext): Promise<void> {

@@ -2,9 +2,9 @@ import { settlePrimary } from '../activities/settle-primary.js';
 import { checkReplicasFollow } from '../core/gates/primary.js';
 import { type EffectContext, type GroupId, groupsIn, type NodeId, valueOf } from '../core/index.js';
 import { createNoRouter } from '../routers/none.js';
-import { type Check, CheckFailure, type Finding, holds, notOffered } from './check.js';
+import { type Check, CheckFailure, type Finding, passes, unsupported } from './check.js';
 import { whileWriting } from './fast-writers.js';
-import type { Trial, Whole } from './trial.js';
+import type { Harness, HealthyGroup } from './trial.js';
 
 /*
  * The conformance check for switchovers. For each replication group, it switches to a replica and back under
@@ -29,15 +29,15 @@ export const switchover: Check = {
   breaks: 'switches each group over to a replica and back',
   async run(harness): Promise<Finding> {
     if ((await harness.offers()).switchover === undefined)
-      return notOffered('the adapter does not support switchover');
+      return unsupported('the adapter does not support switchover');
     const groups = groupsIn(harness.cluster);
     const summaries: string[] = [];
     for (const group of groups) summaries.push(await switchAndRevert(harness, group, groups.length));
-    return holds(summaries.join('; '));
+    return passes(summaries.join('; '));
   },
 };
 
-async function switchAndRevert(harness: Trial, group: GroupId, groups: number): Promise<string> {
+async function switchAndRevert(harness: Harness, group: GroupId, groups: number): Promise<string> {
   const before = await harness.waitHealthy(group);
   const { primary } = before;
   const other = before.spareReplica();
@@ -89,7 +89,7 @@ async function switchAndRevert(harness: Trial, group: GroupId, groups: number): 
 
 /** Brings the group to exactly one primary. With `move`, attempts that switchover. */
 const reconcile = (
-  { system, cluster }: Trial,
+  { system, cluster }: Harness,
   { group, move }: { group: string; move?: { from: NodeId; to: NodeId; epoch: number } },
   ctx: EffectContext,
 ) =>
@@ -112,8 +112,8 @@ const reconcile = (
 
 /** Performs one switchover and returns the new epoch. */
 async function switchOver(
-  harness: Trial,
-  { group, primary: from, epoch }: Whole,
+  harness: Harness,
+  { group, primary: from, epoch }: HealthyGroup,
   to: NodeId,
   prefix = '',
 ): Promise<number> {
@@ -131,7 +131,7 @@ async function switchOver(
 }
 
 /** Verifies that a completed switchover can be requested again, as happens after a worker crash. */
-async function requireIdempotent(harness: Trial, from: Whole, to: NodeId, epoch: number): Promise<void> {
+async function requireIdempotent(harness: Harness, from: HealthyGroup, to: NodeId, epoch: number): Promise<void> {
   const newEpoch = await switchOver(harness, from, to, 'repeating the switchover request failed: ');
   if (newEpoch === epoch) return;
   throw new CheckFailure(
@@ -141,7 +141,7 @@ async function requireIdempotent(harness: Trial, from: Whole, to: NodeId, epoch:
 }
 
 /** Waits until all replicas follow the new primary, using the same health check as a run. */
-async function requireFollowers(harness: Trial, { group }: Whole, primary: NodeId): Promise<void> {
+async function requireFollowers(harness: Harness, { group }: HealthyGroup, primary: NodeId): Promise<void> {
   let detached: { id: NodeId; reason: string }[] = [];
   const isFollowed = await harness.until(({ groups }) => {
     const current = groups.find((g) => g.id === group.id) ?? group;

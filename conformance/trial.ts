@@ -1,4 +1,4 @@
-import { offersOf } from '../activities/plan-facts.js';
+import { readCapabilities } from '../activities/plan-facts.js';
 import { whyNotInSync, whyNotReplica, whyUnhealthy } from '../core/gates/facts.js';
 import {
   type ClusterSpec,
@@ -35,7 +35,7 @@ interface Timeouts {
   readonly pollMs: number;
 }
 
-export interface Tested {
+export interface HarnessOptions {
   readonly cluster: ClusterSpec;
   readonly system: DataSystem;
   readonly host: HostLookup;
@@ -50,12 +50,12 @@ export interface Tested {
  * The operations available to a check. Methods throw {@link PreconditionError} if the cluster is not in the
  * state that they need.
  */
-export interface Trial extends Tested {
+export interface Harness extends HarnessOptions {
   readonly ctx: EffectContext;
   offers(): Promise<OfferedCapabilities>;
   observe(): Promise<{ readonly view: ClusterView; readonly ms: number }>;
   /** Waits until every node is serving and in sync, and returns the given group (by default, the first). */
-  waitHealthy(group?: GroupId): Promise<Whole>;
+  waitHealthy(group?: GroupId): Promise<HealthyGroup>;
   /** Polls the cluster until the condition is met. Returns false after `timeouts.recoveryMs`. */
   until(isMet: (view: ClusterView) => boolean | Promise<boolean>): Promise<boolean>;
   /** Sends SIGSTOP to all processes of a node, and registers an undo action. */
@@ -78,7 +78,7 @@ export interface Trial extends Tested {
   has(key: ProbeKey): Promise<boolean>;
 }
 
-export interface Whole {
+export interface HealthyGroup {
   readonly group: GroupView;
   readonly primary: NodeId;
   readonly epoch: number;
@@ -89,7 +89,7 @@ export interface Whole {
 /**
  * Indicates that the cluster does not meet a check's preconditions. The adapter is not necessarily at fault.
  */
-export class Unfit extends Error {
+export class PreconditionError extends Error {
   override readonly name = 'Unfit';
   constructor(
     message: string,
@@ -99,8 +99,8 @@ export class Unfit extends Error {
   }
 }
 
-export const writesUnacknowledged = (reason: string): Unfit =>
-  new Unfit(
+export const writesUnacknowledged = (reason: string): PreconditionError =>
+  new PreconditionError(
     `writes are not being acknowledged: ${reason}`,
     'Check that the cluster accepts writes, then run the test again.',
   );
@@ -110,18 +110,18 @@ interface Undo {
   readonly run: (ctx: EffectContext) => Promise<void>;
 }
 
-export function createTrial(options: Tested, ctx: EffectContext): Trial & { undoAll(): Promise<string[]> } {
+export function createHarness(options: HarnessOptions, ctx: EffectContext): Harness & { undoAll(): Promise<string[]> } {
   const { cluster, system, host, timeouts } = options;
   const undos: Undo[] = [];
   const recovery = { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs };
   let written = 0;
 
-  const observe: Trial['observe'] = async () => {
+  const observe: Harness['observe'] = async () => {
     const startedAt = performance.now();
     const view = await system.observe(cluster, ctx);
     return { view, ms: Math.round(performance.now() - startedAt) };
   };
-  const until: Trial['until'] = (isMet) =>
+  const until: Harness['until'] = (isMet) =>
     waitUntil(async () => isMet((await observe()).view), recovery, ctx);
   const locate = (node: NodeId) => {
     const spec = nodeSpec(cluster, node);
@@ -133,18 +133,18 @@ export function createTrial(options: Tested, ctx: EffectContext): Trial & { undo
   };
   const signal = async (node: NodeId, name: 'KILL' | 'STOP'): Promise<void> => {
     const state = await status(node, ctx);
-    if (state.kind !== 'running') throw new Unfit(`could not find the process of ${node} on its host`);
+    if (state.kind !== 'running') throw new PreconditionError(`could not find the process of ${node} on its host`);
     addUndo(`resume or restart ${node}`, async (callCtx) => {
       await restoreNode(node, callCtx);
     });
     await signalNode(locate(node).nodeHost, state.pid, name, ctx);
   };
-  const restoreNode: Trial['restoreNode'] = async (node, callCtx = ctx) => {
+  const restoreNode: Harness['restoreNode'] = async (node, callCtx = ctx) => {
     const { spec, nodeHost, launch } = locate(node);
     const state = await nodeHost.lifecycle.status(launch, callCtx);
     if (state.kind === 'running') await signalNode(nodeHost, state.pid, 'CONT', callCtx);
     else await nodeHost.lifecycle.start(launch, callCtx);
-    if (!system.attach || (await offersOf(system, cluster, callCtx)).attaches !== true) return false;
+    if (!system.attach || (await readCapabilities(system, cluster, callCtx)).attaches !== true) return false;
     const observeNode = async () => findNode(await system.observe(cluster, callCtx), node);
     const beforeAttach = await poll(
       observeNode,
@@ -160,14 +160,14 @@ export function createTrial(options: Tested, ctx: EffectContext): Trial & { undo
       !whyUnhealthy(beforeAttach)
     );
   };
-  const requireDown: Trial['requireDown'] = async (node) => {
+  const requireDown: Harness['requireDown'] = async (node) => {
     if ((await status(node, ctx)).kind === 'stopped') return;
-    throw new Unfit(
+    throw new PreconditionError(
       `${node} was restarted externally after the test killed it`,
       'Disable automatic restarts of the service during this test (for systemd, set Restart=no).',
     );
   };
-  const addUndo: Trial['addUndo'] = (description, run) => void undos.push({ description, run });
+  const addUndo: Harness['addUndo'] = (description, run) => void undos.push({ description, run });
 
   return {
     ...options,
@@ -175,11 +175,11 @@ export function createTrial(options: Tested, ctx: EffectContext): Trial & { undo
     observe,
     until,
     addUndo,
-    offers: () => offersOf(system, cluster, ctx),
+    offers: () => readCapabilities(system, cluster, ctx),
 
     async waitHealthy(id = groupsIn(cluster)[0]) {
       let problem = '';
-      let healthy: Whole | undefined;
+      let healthy: HealthyGroup | undefined;
       await until((view) => {
         const group = view.groups.find((g) => g.id === id);
         const [primary, ...others] = group?.primaries ?? [];
@@ -196,7 +196,7 @@ export function createTrial(options: Tested, ctx: EffectContext): Trial & { undo
         return healthy !== undefined;
       });
       if (healthy) return healthy;
-      throw new Unfit(problem);
+      throw new PreconditionError(problem);
     },
 
     freeze: (node) => signal(node, 'STOP'),
@@ -211,7 +211,7 @@ export function createTrial(options: Tested, ctx: EffectContext): Trial & { undo
 
     async write(group) {
       const client = system.probe?.connect(cluster, { name: 'adapter-test', group });
-      if (!client) throw new Unfit(`${system.name} does not support the write probe`, '');
+      if (!client) throw new PreconditionError(`${system.name} does not support the write probe`, '');
       try {
         const attempt = async () => {
           const key = { runId: ctx.runId, writer: 0, seq: ++written };
@@ -254,7 +254,7 @@ function pickSpareReplica({ nodes }: GroupView): NodeId {
   const spare = replicas.findLast((n) => n.stop.verdict === 'pass');
   if (spare) return spare.id;
   const reason = replicas.map((n) => n.stop.evidence)[0] ?? 'the group has no replica';
-  throw new Unfit(
+  throw new PreconditionError(
     `no replica can be stopped safely: ${reason}`,
     'Run the test on a cluster that tolerates the loss of one node, such as a three-node cluster.',
   );

@@ -1,7 +1,7 @@
 import { counted, plural } from '../core/format.js';
 import { groupsIn, type GroupView, messageOf, RollgateError, type WriteOutcome } from '../core/index.js';
-import { type Check, fails, type Finding, holds } from './check.js';
-import { type Trial, Unfit } from './trial.js';
+import { type Check, fails, type Finding, passes } from './check.js';
+import { type Harness, PreconditionError } from './trial.js';
 
 /*
  * Conformance checks for the two kinds of test writes that a run relies on. `writes` covers canary writes,
@@ -26,16 +26,16 @@ export const writes: Check = {
       if (finding.kind !== 'holds') return finding;
       summaries.push(finding.seen);
     }
-    return holds(summaries.join('; '));
+    return passes(summaries.join('; '));
   },
 };
 
 async function checkGroupWrites(
-  { cluster, system, timeouts, ctx }: Trial,
+  { cluster, system, timeouts, ctx }: Harness,
   group: GroupView,
 ): Promise<Finding> {
   const [primary] = group.primaries;
-  if (primary === undefined) throw new Unfit('the group has no primary');
+  if (primary === undefined) throw new PreconditionError('the group has no primary');
   const nodes = group.nodes.map((n) => n.id);
   const acceptedBy: string[] = [];
   for (const from of [primary, ...nodes.filter((id) => id !== primary)]) {
@@ -62,7 +62,7 @@ async function checkGroupWrites(
       if (from === primary) throw error;
     }
   }
-  return holds(`wrote to ${acceptedBy.join(', ')}; read on ${nodes.join(', ')}`);
+  return passes(`wrote to ${acceptedBy.join(', ')}; read on ${nodes.join(', ')}`);
 }
 
 export const ledger: Check = {
@@ -114,6 +114,6 @@ export const ledger: Check = {
         `no write was acknowledged: ${reason}`,
         'Check that the cluster accepts writes. In session mode, the adapter must print exactly one line per request and send all other output to standard error.',
       );
-    return holds(`${counted(count('acknowledged'), 'write')} acknowledged, none lost`);
+    return passes(`${counted(count('acknowledged'), 'write')} acknowledged, none lost`);
   },
 };

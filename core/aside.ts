@@ -1,5 +1,5 @@
 import type { ClusterSpec } from './spec.js';
-import type { Aside, ClusterView, NodeId } from './view.js';
+import type { SpecialReplica, ClusterView, NodeId } from './view.js';
 
 /*
  * Helpers for special-purpose replicas, such as delayed and cascading replicas, which are never promoted.
@@ -7,13 +7,13 @@ import type { Aside, ClusterView, NodeId } from './view.js';
  */
 
 /** The special-purpose replicas of a cluster, by node ID. */
-export type Asides = Readonly<Record<NodeId, Aside>>;
+export type SpecialReplicas = Readonly<Record<NodeId, SpecialReplica>>;
 
-export const asidesOf = (nodes: readonly { readonly id: NodeId; readonly aside?: Aside }[] = []): Asides =>
+export const specialReplicasOf = (nodes: readonly { readonly id: NodeId; readonly aside?: SpecialReplica }[] = []): SpecialReplicas =>
   Object.fromEntries(nodes.flatMap(({ id, aside }) => (aside ? [[id, aside]] : [])));
 
 /** Returns the nodes that the cluster file excludes from promotion. */
-export const declaredAside = ({ nodes }: Pick<ClusterSpec, 'nodes'>): Asides =>
+export const declaredSpecialReplicas = ({ nodes }: Pick<ClusterSpec, 'nodes'>): SpecialReplicas =>
   Object.fromEntries(
     nodes
       .filter((n) => n.promote === 'never')
@@ -24,7 +24,7 @@ export const declaredAside = ({ nodes }: Pick<ClusterSpec, 'nodes'>): Asides =>
  * Marks the given nodes as special-purpose replicas in a new observation. The observation alone is not
  * enough: a cascading replica looks like an ordinary one after its upstream node is promoted.
  */
-export const stillAside = (view: ClusterView, replicas: Asides): ClusterView => ({
+export const markSpecialReplicas = (view: ClusterView, replicas: SpecialReplicas): ClusterView => ({
   ...view,
   groups: view.groups.map((group) => ({
     ...group,
@@ -36,9 +36,9 @@ export const stillAside = (view: ClusterView, replicas: Asides): ClusterView => 
 });
 
 /** Returns the cascading replicas, which keep their upstream node in a switchover. */
-export const staying = (replicas: Asides = {}): NodeId[] =>
+export const cascadingReplicas = (replicas: SpecialReplicas = {}): NodeId[] =>
   Object.keys(replicas).filter((id) => replicas[id]?.follows !== undefined);
 
 /** Filters out the replicas that receive or apply changes with a delay. */
-export const prompt = (ids: readonly NodeId[], replicas: Asides): NodeId[] =>
+export const withoutDelayed = (ids: readonly NodeId[], replicas: SpecialReplicas): NodeId[] =>
   ids.filter((id) => replicas[id]?.late !== true);

@@ -43,9 +43,9 @@ export * from './spec.js';
 export * from './spec-kinds.js';
 export { ReleaseTrainSpec } from './train/spec.js';
 export {
-  type Closed,
+  type StoppedPrimary,
   type Guard,
-  isCutOff,
+  isInterrupted,
   type Move,
   type NodeState,
   type SwitchoverStep,

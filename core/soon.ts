@@ -3,5 +3,5 @@
  * at least 5 ms and at most `pollMs`, so that fast operations are detected quickly without polling slow ones
  * too often.
  */
-export const pauseAfter = (waitedMs: number, pollMs: number): number =>
+export const nextPollDelay = (waitedMs: number, pollMs: number): number =>
   Math.min(pollMs, Math.max(5, Math.round(waitedMs / 4)));

@@ -36,7 +36,7 @@ export interface Position {
 }
 
 /** A request to override a server setting temporarily, for example so that a node can be stopped. */
-export interface BorrowRequest {
+export interface OverrideRequest {
   readonly node: NodeId;
   readonly setting: string;
   /** The temporary value. */
@@ -67,7 +67,7 @@ export interface StopSafety {
   readonly window?: {
     readonly name: string;
     readonly risk: string;
-    readonly borrow: readonly BorrowRequest[];
+    readonly borrow: readonly OverrideRequest[];
   };
 }
 
@@ -75,7 +75,7 @@ export interface StopSafety {
  * Describes a special-purpose replica, such as a delayed or cascading one. It is upgraded after the other
  * replicas, is never promoted, and does not have to be in sync.
  */
-export interface Aside {
+export interface SpecialReplica {
   /** The reason, as a phrase that follows the node's name, such as `applies with a delay of 1 h`. */
   readonly reason: string;
   /** The upstream node of a cascading replica, which a switchover does not change. */
@@ -126,7 +126,7 @@ export interface NodeView {
   /** A warning that is set if the node's response nearly timed out. */
   readonly slow?: string;
   /** Set for a special-purpose replica. */
-  readonly aside?: Aside;
+  readonly aside?: SpecialReplica;
   /** The node's feature level, if the system has one. In etcd, this is the cluster and storage version. */
   readonly featureLevel?: Observed<string>;
   /** The feature levels that the running version supports, if the system reports them. */
@@ -193,7 +193,7 @@ export const notTried = (node: NodeId, reason: string): Obstacle => ({
 });
 
 /** The phrase with which a host reports that it could not run a script. */
-export const machineUnasked = 'could not run commands on the host';
+export const hostCommandFailure = 'could not run commands on the host';
 
 export const isNotTried = ({ code }: Obstacle): boolean => code === notTriedCode;
 
@@ -212,7 +212,7 @@ export interface WaitingWriter {
    * The temporary overrides (`borrow`) that would unblock the writes, and a description of their cost
    * (`price`).
    */
-  readonly relief?: { readonly borrow: readonly BorrowRequest[]; readonly price: string };
+  readonly relief?: { readonly borrow: readonly OverrideRequest[]; readonly price: string };
 }
 
 /**

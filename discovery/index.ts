@@ -1,11 +1,11 @@
 import { type ArtifactSpec, type EffectContext, messageOf, type SecretResolver } from '../core/index.js';
-import type { FindOwnAddress, FoundCluster } from '../core/ports/discovery.js';
-import { type FoundHost, lookAtMachine } from '../hosts/installed/discover.js';
-import { ownAddressOn } from '../hosts/installed/floating.js';
+import type { FindFixedAddress, DiscoveredCluster } from '../core/ports/discovery.js';
+import { type FoundHost, discoverHost } from '../hosts/installed/discover.js';
+import { findPermanentAddress } from '../hosts/installed/floating.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
-import { type FoundRouter, routersBeside } from '../routers/discover.js';
-import type { Reach } from '../shell/settings.js';
-import { discoverMajor, discoverSystem, type NewMachine, passwordIn } from './systems.js';
+import { type FoundRouter, detectRouters } from '../routers/discover.js';
+import type { HostConnection } from '../shell/settings.js';
+import { discoverMajor, discoverSystem, type TargetHostAddress, extractPassword } from './systems.js';
 import { createSecretResolver } from '../registry/secrets.js';
 
 /*
@@ -93,7 +93,7 @@ export interface DiscoveredUpgrade {
  * target hosts in `options.machines`. This function is read-only and does not require Temporal.
  */
 export async function discoverUpgrade(
-  options: Omit<DiscoverOptions, 'to'> & { readonly major: number; readonly machines: readonly NewMachine[] },
+  options: Omit<DiscoverOptions, 'to'> & { readonly major: number; readonly machines: readonly TargetHostAddress[] },
 ): Promise<DiscoveredUpgrade> {
   const { url, major } = options;
   const upgrade = await discoverMajor(await findCluster(options), options, secretsOf(url));
@@ -160,7 +160,7 @@ function flagDuplicateIds(destination: Discovered, source: Discovered): Discover
   return { ...destination, decide };
 }
 
-function connectionTo(address: string, { login, sshConfig: config }: DiscoverOptions): Reach {
+function connectionTo(address: string, { login, sshConfig: config }: DiscoverOptions): HostConnection {
   const host = hostPart(address);
   if (loopback.includes(host)) return { kind: 'local' };
   const destination = login === undefined ? host : `${login}@${host}`;
@@ -173,16 +173,16 @@ const contextOf = ({ signal }: DiscoverOptions): EffectContext => ({
   runId: 'discover',
 });
 
-function findCluster(options: DiscoverOptions): Promise<FoundCluster> {
+function findCluster(options: DiscoverOptions): Promise<DiscoveredCluster> {
   const { url, tls } = options;
-  const findOwnAddress: FindOwnAddress = (address, via) =>
-    ownAddressOn(connectionTo(via, options), address, contextOf(options));
+  const findOwnAddress: FindFixedAddress = (address, via) =>
+    findPermanentAddress(connectionTo(via, options), address, contextOf(options));
   return discoverSystem({ url, tls, secrets: secretsOf(url), findOwnAddress });
 }
 
 /** Returns a resolver in which the password from the URL, if any, overrides the environment. */
 function secretsOf(url: URL | string): SecretResolver {
-  const password = passwordIn(url);
+  const password = extractPassword(url);
   return createSecretResolver({
     ...process.env,
     ...(password !== '' && { PGPASSWORD: password, ETCD_PASSWORD: password }),
@@ -190,18 +190,18 @@ function secretsOf(url: URL | string): SecretResolver {
 }
 
 /** Completes the configuration with each node's host settings. A failed inspection becomes a review item. */
-async function inspectHosts(cluster: FoundCluster, options: DiscoverOptions): Promise<Discovered> {
+async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions): Promise<Discovered> {
   const { signal } = options;
   const ctx = contextOf(options);
   const artifacts: Record<string, ArtifactSpec> = {};
   const nodes = [];
   const decide: string[][] = [];
-  const proxies: Awaited<ReturnType<typeof routersBeside>>[number][] = [];
+  const proxies: Awaited<ReturnType<typeof detectRouters>>[number][] = [];
   for (const node of cluster.nodes) {
     const connection = connectionTo(node.address, options);
     const inspect = async (): Promise<FoundHost> => {
-      const inspection = await lookAtMachine(connection, { ...node, to: options.to }, ctx);
-      proxies.push(...(await routersBeside(connection, node.id, ctx)));
+      const inspection = await discoverHost(connection, { ...node, to: options.to }, ctx);
+      proxies.push(...(await detectRouters(connection, node.id, ctx)));
       return inspection;
     };
     const inspection = await inspect().catch((error: unknown): FoundHost => {

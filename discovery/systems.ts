@@ -1,10 +1,10 @@
 import { RollgateError, type SecretResolver } from '../core/index.js';
-import type { FindOwnAddress, FoundCluster } from '../core/ports/discovery.js';
+import type { FindFixedAddress, DiscoveredCluster } from '../core/ports/discovery.js';
 import { discoverEtcd } from '../systems/etcd/discover.js';
 import { discoverPatroni, isPatroni } from '../systems/postgres/patroni/discover.js';
-import { connectionIn, discoverPostgres } from '../systems/postgres/discover.js';
+import { requireConninfo, discoverPostgres } from '../systems/postgres/discover.js';
 
-export { discoverMajor, type NewMachine } from '../systems/postgres/discover-major.js';
+export { discoverMajor, type TargetHostAddress } from '../systems/postgres/discover-major.js';
 
 interface DiscoverOptions {
   /** The address of any node. A string is a libpq connection string. */
@@ -12,13 +12,13 @@ interface DiscoverOptions {
   /** Paths on the local host. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   readonly secrets: SecretResolver;
-  readonly findOwnAddress?: FindOwnAddress;
+  readonly findOwnAddress?: FindFixedAddress;
 }
 
 /** Returns the password in a URL or connection string, or an empty string if it has none. */
-export const passwordIn = (address: URL | string): string =>
+export const extractPassword = (address: URL | string): string =>
   typeof address === 'string'
-    ? (connectionIn(address).get('password') ?? '')
+    ? (requireConninfo(address).get('password') ?? '')
     : decodeURIComponent(address.password);
 
 /**
@@ -31,7 +31,7 @@ export async function discoverSystem({
   tls,
   secrets,
   findOwnAddress,
-}: DiscoverOptions): Promise<FoundCluster> {
+}: DiscoverOptions): Promise<DiscoveredCluster> {
   if (typeof url === 'string') return discoverPostgres(url, secrets, findOwnAddress);
   switch (url.protocol) {
     case 'postgres:':

@@ -50,14 +50,14 @@ export async function digestDirectory(path: string, onProgress?: () => void): Pr
     }),
   );
 
-  return digestOf(entries.map((entry, index) => ({ ...entry, content: contents[index] ?? '' })));
+  return digestEntries(entries.map((entry, index) => ({ ...entry, content: contents[index] ?? '' })));
 }
 
 export const sha256Hex = (content: string | Buffer): string =>
   createHash('sha256').update(content).digest('hex');
 
 /** Computes the digest from a listing, which may come from a remote host. Paths are sorted bytewise. */
-export function digestOf(entries: readonly DigestedEntry[]): string {
+export function digestEntries(entries: readonly DigestedEntry[]): string {
   const hash = createHash('sha256');
   const sorted = [...entries].sort((a, b) => Buffer.compare(Buffer.from(a.path), Buffer.from(b.path)));
   // Paths cannot contain NUL, so the encoding is unambiguous.

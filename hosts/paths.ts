@@ -36,7 +36,7 @@ export function requireSuffix({ node, dataDir }: DataDirectory, suffix: string):
   }
 }
 
-export const placeTaken = ({ node, dataDir }: DataDirectory, target: string): RollgateError =>
+export const targetExistsError = ({ node, dataDir }: DataDirectory, target: string): RollgateError =>
   pathRefused(
     node,
     `cannot move ${dataDir} to ${target}, which already exists`,

@@ -64,7 +64,7 @@ export function requireDirectory(
  * Throws unless the installation directory was verified successfully.
  * @throws ARTIFACT_ABSENT, ARTIFACT_MISMATCH, HOST_UNKNOWN
  */
-export function requireUnchanged(
+export function requireVerified(
   node: string,
   version: string,
   artifact: DirectoryArtifact,

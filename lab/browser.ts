@@ -4,7 +4,7 @@ import { type Browser, launch, type LaunchOptions } from 'puppeteer-core';
 import { messageOf } from '../core/index.js';
 import { withCondaPackage } from './conda-forge.js';
 import { onPath } from './found-program.js';
-import { keepArtifact } from './kept-artifact.js';
+import { cacheArtifact } from './kept-artifact.js';
 
 /**
  * Starts a headless browser from the PATH, or Firefox from conda-forge. The caller must close it.
@@ -36,7 +36,7 @@ const version = '157.0';
 const desktop = process.platform === 'linux' ? ' gtk3=3.24.52 alsa-lib=1.2.16.1' : '';
 
 const prepareFirefox = (onProgress: (line: string) => void) =>
-  keepArtifact(`firefox-${version}`, async (to, home) => {
+  cacheArtifact(`firefox-${version}`, async (to, home) => {
     const directory = join(dirname(to), 'package');
     await withCondaPackage(`firefox=${version}${desktop}`, { directory, home }, onProgress, () =>
       cp(directory, to, {

@@ -4,7 +4,7 @@ import { chmod, mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf } from '../core/index.js';
-import { cacheDirectory, onPath, works } from './found-program.js';
+import { cacheDirectory, onPath, isRunnable } from './found-program.js';
 
 /* Installs the third-party binaries for tests and demos from conda-forge, using micromamba. */
 
@@ -72,7 +72,7 @@ export async function withCondaPackage(
  * same binary.
  * @throws Error if micromamba or the package cannot be downloaded
  */
-export async function keepCondaProgram(
+export async function installCondaBinary(
   packages: string,
   name: string,
   file: string,
@@ -93,7 +93,7 @@ export async function keepCondaProgram(
 /** Returns the path of micromamba. If it is not on the PATH, downloads it to the user's cache. */
 async function findMicromamba(onProgress: (line: string) => void): Promise<string> {
   const cached = join(cacheDirectory(), `micromamba-${release}`);
-  const installed = (await onPath('micromamba')) ?? ((await works(cached)) ? cached : undefined);
+  const installed = (await onPath('micromamba')) ?? ((await isRunnable(cached)) ? cached : undefined);
   if (installed !== undefined) return installed;
   const file = files[`${process.platform}-${process.arch}`];
   if (!file) throw new Error(`no release of micromamba for ${process.platform} on ${process.arch}`);

@@ -2,7 +2,7 @@ import { outcomeOf } from '../core/run/status.js';
 import { parseArgs } from 'node:util';
 import { connectTemporal, registerSearchAttributes } from '../temporal/connection.js';
 import type { PlannedFault } from './faults.js';
-import { besideMachines } from './machines/machine.js';
+import { runWithMachines } from './machines/machine.js';
 import { crashScenarios, machineCrashScenarios } from './scenario/crash/index.js';
 import { type CrashScenario, everyBoundary } from './scenario/crash/scenario.js';
 import { startTemporal } from './temporal.js';
@@ -17,7 +17,7 @@ const killedAt = ({ at, activity, step, group }: PlannedFault): string =>
   `${at} ${step ?? activity}${group === undefined ? '' : ` in ${group}`}`;
 const hasMachines = process.env['LAB_SSH_CONFIG'] !== undefined;
 if (!hasMachines && Object.hasOwn(machineCrashScenarios, values.scenario ?? '')) {
-  process.exitCode = await besideMachines('dist/lab/crash-matrix.js', process.argv.slice(2));
+  process.exitCode = await runWithMachines('dist/lab/crash-matrix.js', process.argv.slice(2));
 } else {
   await runMatrix({ ...crashScenarios, ...(hasMachines && machineCrashScenarios) });
 }

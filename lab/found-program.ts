@@ -18,13 +18,13 @@ export function cacheDirectory(): string {
 export async function onPath(name: string): Promise<string | undefined> {
   for (const directory of (process.env['PATH'] ?? '').split(delimiter)) {
     const candidate = join(directory, name);
-    if (directory !== '' && (await works(candidate))) return candidate;
+    if (directory !== '' && (await isRunnable(candidate))) return candidate;
   }
   return undefined;
 }
 
 /** Returns true if `binary --version` succeeds. */
-export async function works(binary: string): Promise<boolean> {
+export async function isRunnable(binary: string): Promise<boolean> {
   try {
     await access(binary, constants.X_OK);
     await run(binary, ['--version'], { timeout: 30_000 });

@@ -4,7 +4,7 @@ import { cp, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { digestDirectory } from '../hosts/artifact-digest.js';
 import { withCondaPackage } from './conda-forge.js';
-import { keepArtifact, type KeptArtifact } from './kept-artifact.js';
+import { cacheArtifact, type CachedArtifact } from './kept-artifact.js';
 
 /** A Go module whose dependencies are all pinned by its go.mod and go.sum. */
 export interface GoModule {
@@ -40,13 +40,13 @@ const environment = { CGO_ENABLED: '0', GOWORK: 'off' };
 export async function prepareGoModule(
   module: GoModule,
   onProgress: (line: string) => void = () => undefined,
-): Promise<KeptArtifact> {
+): Promise<CachedArtifact> {
   const hash = createHash('sha256').update(await digestDirectory(module.sources));
   hash.update(
     JSON.stringify([module.programs, flagsOf(module), environment, process.platform, process.arch]),
   );
   const name = `${module.name}-${hash.digest('hex').slice(0, 12)}`;
-  return keepArtifact(name, (to) => build(module, to, onProgress));
+  return cacheArtifact(name, (to) => build(module, to, onProgress));
 }
 
 async function build(module: GoModule, to: string, onProgress: (line: string) => void): Promise<void> {
@@ -93,7 +93,7 @@ const goVersion = '1.26.3';
 async function findGo(onProgress: (line: string) => void): Promise<string> {
   const { status, stdout } = spawnSync('go', ['version'], { encoding: 'utf8' });
   if (status === 0 && Number(/go1\.(\d+)/.exec(stdout)?.[1]) >= 21) return 'go';
-  const cached = await keepArtifact(`go-${goVersion}`, (to, home) => {
+  const cached = await cacheArtifact(`go-${goVersion}`, (to, home) => {
     const directory = join(dirname(to), 'package');
     return withCondaPackage(`go-nocgo=${goVersion}`, { directory, home }, onProgress, async () => {
       await cp(join(directory, 'go'), join(to, 'go'), { recursive: true, dereference: true });

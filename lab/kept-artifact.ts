@@ -16,12 +16,12 @@ import { dirname, join } from 'node:path';
 import { digestDirectory } from '../hosts/artifact-digest.js';
 import { ifExists } from '../util/errors.js';
 
-export interface KeptArtifact {
+export interface CachedArtifact {
   readonly directory: string;
   readonly sha256: string;
 }
 
-const prepared = new Map<string, Promise<KeptArtifact>>();
+const prepared = new Map<string, Promise<CachedArtifact>>();
 
 /**
  * Returns a cached artifact, building it on first use. Each process verifies the digest before using the
@@ -30,10 +30,10 @@ const prepared = new Map<string, Promise<KeptArtifact>>();
  * @param make creates the artifact as a new directory at its first argument. The second argument is the
  * artifact's final path.
  */
-export function keepArtifact(
+export function cacheArtifact(
   name: string,
   make: (to: string, cached: string) => Promise<void>,
-): Promise<KeptArtifact> {
+): Promise<CachedArtifact> {
   const known = prepared.get(name);
   if (known) return known;
   const pending = findOrMake(name, make);
@@ -46,7 +46,7 @@ export function keepArtifact(
 async function findOrMake(
   name: string,
   make: (to: string, cached: string) => Promise<void>,
-): Promise<KeptArtifact> {
+): Promise<CachedArtifact> {
   const cached = join(await cacheRoot(), name);
   // Check this first, so that an artifact that another process has just finished is not mistaken for a
   // damaged one.
@@ -78,7 +78,7 @@ async function findOrMake(
   return built;
 }
 
-async function readVerified(cached: string): Promise<KeptArtifact | undefined> {
+async function readVerified(cached: string): Promise<CachedArtifact | undefined> {
   const sha256 = await ifExists(readFile(join(cached, 'sha256'), 'utf8'));
   const directory = join(cached, 'artifact');
   if (sha256 === undefined || !(await exists(directory))) return undefined;

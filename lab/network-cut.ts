@@ -20,7 +20,7 @@ export interface Link {
    * Ends the partition. Stalled connections continue, as after a short outage. With `reset`, they are reset,
    * as by a router that has lost their state.
    */
-  mend(options?: { reset?: boolean }): void;
+  heal(options?: { reset?: boolean }): void;
   /** Calls `act` once, immediately after forwarding client data that contains `text`. */
   whenPassed(text: string, act: () => void): void;
   close(): Promise<void>;
@@ -140,7 +140,7 @@ export async function openLink(address: string, latencyMs = 0): Promise<Link> {
       partition = options;
       for (const pair of [...pairs]) apply(pair);
     },
-    mend({ reset: shouldReset = false } = {}) {
+    heal({ reset: shouldReset = false } = {}) {
       const silent = [...pairs].filter(isCut);
       partition = undefined;
       for (const pair of silent) {

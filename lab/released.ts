@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { messageOf } from '../core/index.js';
 import { inCheckout } from './checkout.js';
-import { keepArtifact } from './kept-artifact.js';
+import { cacheArtifact } from './kept-artifact.js';
 
 const run = promisify(execFile);
 
@@ -13,7 +13,7 @@ const run = promisify(execFile);
  * @throws Error if the commit is missing, as in a shallow clone
  */
 export async function prepareRelease(commit: string, onProgress: (line: string) => void): Promise<string> {
-  const { directory } = await keepArtifact(`rollgate-${commit}`, async (to) => {
+  const { directory } = await cacheArtifact(`rollgate-${commit}`, async (to) => {
     onProgress(`Building rollgate ${commit} (first run only)`);
     await mkdir(to, { mode: 0o755 });
     const archive = `${to}.tar`;

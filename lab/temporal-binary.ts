@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf } from '../core/index.js';
 import { inCheckout } from './checkout.js';
-import { keepCondaProgram } from './conda-forge.js';
-import { cacheDirectory, onPath, works } from './found-program.js';
+import { installCondaBinary } from './conda-forge.js';
+import { cacheDirectory, onPath, isRunnable } from './found-program.js';
 
 const run = promisify(execFile);
 
@@ -21,11 +21,11 @@ export async function findTemporal(onProgress: (line: string) => void): Promise<
   if (installed !== undefined) return installed;
   const cached = join(cacheDirectory(), `temporal-${release}`);
   const binary = join(cached, 'temporal');
-  if (await works(binary)) return binary;
+  if (await isRunnable(binary)) return binary;
   await mkdir(cached, { recursive: true });
-  if ((await download(binary, onProgress)) && (await works(binary))) return binary;
+  if ((await download(binary, onProgress)) && (await isRunnable(binary))) return binary;
   await fromCondaForge(binary, onProgress);
-  if (await works(binary)) return binary;
+  if (await isRunnable(binary)) return binary;
   throw new Error(`${binary} does not run; check the output of "${binary} --version"`);
 }
 
@@ -61,7 +61,7 @@ async function download(binary: string, onProgress: (line: string) => void): Pro
 
 async function fromCondaForge(binary: string, onProgress: (line: string) => void): Promise<void> {
   try {
-    await keepCondaProgram(`temporalio-cli=${release}`, 'temporal', binary, onProgress);
+    await installCondaBinary(`temporalio-cli=${release}`, 'temporal', binary, onProgress);
   } catch (error) {
     throw new Error(
       `no Temporal server: TEMPORAL_ADDRESS is not set, "temporal" is not on the PATH, ${origin} is unreachable, and ${messageOf(error)}. Install it: https://docs.temporal.io/cli`,

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { messageOf, type ProbeClient, type WriteOutcome } from '../core/index.js';
 import { sleepUnlessAborted } from '../util/poll.js';
-import { type ProbeLayout, textOf } from './files.js';
-import type { Journal, Saw } from './journal.js';
+import { type ProbeLayout, readOptionalText } from './files.js';
+import type { Journal, RegisterValue } from './journal.js';
 
 /*
  * The request loop of a probe client, and the heartbeat file and clock of the probe process. The probe writes
@@ -13,7 +13,7 @@ import type { Journal, Saw } from './journal.js';
  */
 
 /** The result of a request. A successful register read also includes the value that it returned. */
-export type AttemptOutcome = WriteOutcome | { readonly kind: 'acknowledged'; readonly saw: Saw };
+export type AttemptOutcome = WriteOutcome | { readonly kind: 'acknowledged'; readonly saw: RegisterValue };
 
 export interface ClientLoop {
   readonly name: string;
@@ -47,7 +47,7 @@ export async function runClient(loop: ClientLoop): Promise<void> {
   while (!stop.aborted) {
     const sentAt = now();
     const seq = journal.intent(sentAt);
-    const outcome = await withinTime(loop.attempt(client, seq), loop.timeout + graceMs);
+    const outcome = await awaitOutcome(loop.attempt(client, seq), loop.timeout + graceMs);
     const endedAt = now();
     if (outcome === 'stuck') {
       journal.outcome('unknown', seq, endedAt);
@@ -79,7 +79,7 @@ export async function runClient(loop: ClientLoop): Promise<void> {
 }
 
 /** Awaits a request for at most `ms`. If the client throws, the outcome of the request is unknown. */
-export async function withinTime(
+export async function awaitOutcome(
   attempt: Promise<AttemptOutcome>,
   ms: number,
 ): Promise<AttemptOutcome | 'stuck'> {
@@ -110,13 +110,13 @@ function closeQuietly(client: ProbeClient, { log, name }: ClientLoop): void {
 export type Stage = 'opens' | 'works' | 'ended';
 
 /** The latest heartbeat of a session, which is one lifetime of the probe process. */
-export interface Beat {
+export interface ProbeHeartbeat {
   readonly stage: Stage;
   /** The time in epoch milliseconds. */
   readonly at: number;
 }
 
-export const beatEvery = 250;
+export const heartbeatIntervalMs = 250;
 
 const heartbeatPath = (layout: ProbeLayout, session: number): string =>
   join(layout.sessions, `${session}.beat`);
@@ -125,7 +125,7 @@ const heartbeatPath = (layout: ProbeLayout, session: number): string =>
  * Opens the heartbeat file, which is overwritten in place. All heartbeats have the same length, so no part of
  * the previous one remains.
  */
-export function openBeat(layout: ProbeLayout, session: number) {
+export function openHeartbeat(layout: ProbeLayout, session: number) {
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
   const file = openSync(heartbeatPath(layout, session), flags, 0o600);
   return {
@@ -135,9 +135,9 @@ export function openBeat(layout: ProbeLayout, session: number) {
 }
 
 /** Returns the session's latest heartbeat, or `undefined` if the session never opened its journals. */
-export async function readBeat(layout: ProbeLayout, session: number): Promise<Beat | undefined> {
+export async function readHeartbeat(layout: ProbeLayout, session: number): Promise<ProbeHeartbeat | undefined> {
   const match = /^(opens|works|ended) (\d+\.\d{3})\n/.exec(
-    (await textOf(heartbeatPath(layout, session))) ?? '',
+    (await readOptionalText(heartbeatPath(layout, session))) ?? '',
   );
   return match ? { stage: match[1] as Stage, at: Number(match[2]) } : undefined;
 }

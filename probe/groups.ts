@@ -14,7 +14,7 @@ export interface Assignment {
 }
 
 /** Gives each group at least one writer, if the system can bind a client to a group. */
-export function assign(
+export function assignClients(
   probe: Pick<ProbeFacet, 'byGroup'>,
   cluster: ClusterSpec,
   writers: number,
@@ -30,5 +30,5 @@ export function assign(
  * through the registers that the writers of its group update.
  * @param registers The number of registers, which must be a multiple of `readers`.
  */
-export const registerOf = (reader: number, seq: number, readers: number, registers: number): number =>
+export const registerForRead = (reader: number, seq: number, readers: number, registers: number): number =>
   reader + readers * (seq % (registers / readers));

@@ -3,7 +3,7 @@ import { Readable, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { z } from 'zod';
 import { type Linearizability, messageOf } from '../core/index.js';
-import { jsonIn } from '../util/json.js';
+import { tryParseJson } from '../util/json.js';
 import type { History, HistoryChecker, Operation } from './history.js';
 
 interface HistoryCheckerOptions {
@@ -46,7 +46,7 @@ export function createHistoryChecker(options: HistoryCheckerOptions = {}): Histo
     ctx.heartbeat({ probe: 'checking linearizability' });
     const result = await runChecker(binary, { timeoutMs, history, signal: ctx.signal });
     if (result.kind === 'failed') return unchecked(`${binary} ${result.reason}`);
-    const output = CheckerOutput.safeParse(jsonIn(result.output)).data;
+    const output = CheckerOutput.safeParse(tryParseJson(result.output)).data;
     if (!output) return unchecked(`could not parse the output of ${binary}`);
     if (output.operations !== result.sent) {
       return unchecked(`${binary} checked ${output.operations} of ${result.sent} operations`);

@@ -1,5 +1,5 @@
 import type { EffectContext, Linearizability } from '../core/index.js';
-import { registerOf } from './groups.js';
+import { registerForRead } from './groups.js';
 import type { Step } from './journal.js';
 import type { StepBatches } from './keys.js';
 
@@ -45,7 +45,7 @@ export interface Journals {
  * - A failed read is omitted.
  * @param timeOf Returns the time of a step in milliseconds, on a clock that all sessions share.
  */
-export function historyOf(journals: Journals, registers: number, timeOf: (step: Step) => number): History {
+export function buildProbeHistory(journals: Journals, registers: number, timeOf: (step: Step) => number): History {
   const { writers, readers } = journals;
   const micros = (step: Step): number => Math.round(timeOf(step) * 1000);
   return {
@@ -65,7 +65,7 @@ export function historyOf(journals: Journals, registers: number, timeOf: (step: 
             if (outcome?.kind !== 'acknowledged' || outcome.saw === undefined) continue;
             yield {
               client: writers.length + reader,
-              register: registerOf(reader, intent.seq, readers.length, registers),
+              register: registerForRead(reader, intent.seq, readers.length, registers),
               kind: 'read',
               value: outcome.saw === '-' ? '' : outcome.saw,
               call: micros(intent),

@@ -16,7 +16,7 @@ export type JournalEntry =
       readonly seq: number;
       readonly at: number;
       /** The value that a successful register read returned. */
-      readonly saw?: Saw;
+      readonly saw?: RegisterValue;
     }
   /** The client has completed its last request after a stop request. */
   | { readonly kind: 'end'; readonly at: number };
@@ -27,7 +27,7 @@ export type AttemptKind = 'intent' | 'acknowledged' | 'refused' | 'unknown';
  * The value read from a register (a key used to check linearizability): `writer:seq`, or `-` if this run has
  * not written to the register.
  */
-export type Saw = `${number}:${number}` | '-';
+export type RegisterValue = `${number}:${number}` | '-';
 
 const letters = { intent: 'i', acknowledged: 'a', refused: 'r', unknown: 'u' } as const;
 const kinds: Readonly<Record<string, AttemptKind>> = {
@@ -87,7 +87,7 @@ export interface Journal {
   /** Records the next request synchronously, and returns its sequence number, which starts at 1. */
   intent(at: number): number;
   /** @param value The value that a successful register read returned. */
-  outcome(kind: Exclude<AttemptKind, 'intent'>, seq: number, at: number, value?: Saw): void;
+  outcome(kind: Exclude<AttemptKind, 'intent'>, seq: number, at: number, value?: RegisterValue): void;
   end(at: number): void;
   close(): void;
 }
@@ -168,7 +168,7 @@ export interface Step {
   readonly seq: number;
   readonly at: number;
   /** The value that a successful register read returned. */
-  readonly saw?: Saw;
+  readonly saw?: RegisterValue;
 }
 
 const tornLinePattern = /^[siarue][ 0-9.:-]*;?$/;

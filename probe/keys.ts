@@ -94,7 +94,7 @@ function doubleCapacity(codesSoFar: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBu
 export type StepBatches = AsyncIterable<readonly Step[]>;
 
 /** Visits the steps of all clients in order of session, then time. Only one batch per client is in memory. */
-export async function inOrder(
+export async function mergeJournals(
   clients: readonly StepBatches[],
   visit: (client: number, step: Step) => void,
 ): Promise<void> {

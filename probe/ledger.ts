@@ -7,10 +7,10 @@ import {
   RollgateError,
   type WriteLedger,
 } from '../core/index.js';
-import { createSessionClock, type History, historyOf, type Journals } from './history.js';
+import { createSessionClock, type History, buildProbeHistory, type Journals } from './history.js';
 import type { Step } from './journal.js';
-import { createKeyTable, inOrder, type KeyTable, type Tally } from './keys.js';
-import { createBuckets, createPauses, gapOf, kept, lengthOf, type Span } from './pauses.js';
+import { createKeyTable, mergeJournals, type KeyTable, type Tally } from './keys.js';
+import { createBuckets, createPauses, spanToGap, maxReportedGaps, lengthOf, type Span } from './pauses.js';
 
 /*
  * Evaluates the journals of the probe, the process that writes to and reads from the cluster throughout a
@@ -63,7 +63,7 @@ export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
   const keys = createKeyTable(record.runId, record.writers.length);
   const view = createClientView(record);
   const clock = createSessionClock();
-  await inOrder([...record.writers, ...record.readers], (client, step) => {
+  await mergeJournals([...record.writers, ...record.readers], (client, step) => {
     if (client < record.writers.length && step.kind !== 'end') keys.record(client, step.seq, step.kind);
     view.addStep(client, step);
     clock.addStep(step);
@@ -84,7 +84,7 @@ export async function computeLedger(record: ProbeRecord): Promise<WriteLedger> {
   }
   const { history } = record;
   const linearizability =
-    history && (await history.check(historyOf(record, history.registers, clock.timeOf)));
+    history && (await history.check(buildProbeHistory(record, history.registers, clock.timeOf)));
   const tally = keys.tally();
   return {
     ...tally,
@@ -119,8 +119,8 @@ function summarizeGroups(
       acknowledged,
       lost,
       unknown,
-      writeGaps: writes.longest.slice(0, maxGaps).map(gapOf),
-      readGaps: reads.longest.slice(0, 1).map(gapOf),
+      writeGaps: writes.longest.slice(0, maxGaps).map(spanToGap),
+      readGaps: reads.longest.slice(0, 1).map(spanToGap),
       longestWait: longestWait && formatWait(longestWait),
     };
   });
@@ -166,7 +166,7 @@ function statsFor(groupStats: readonly GroupStats[], client: number): GroupStats
   return stats;
 }
 
-const formatWait = (wait: Wait) => ({ ...gapOf(wait), client: `writer-${wait.client}` });
+const formatWait = (wait: Wait) => ({ ...spanToGap(wait), client: `writer-${wait.client}` });
 const groupLabel = ({ group }: GroupStats): Pick<Gap, 'group'> => (group === undefined ? {} : { group });
 
 /** Returns the longest gaps across all groups, longest first. */
@@ -174,8 +174,8 @@ const longestGaps = (groupStats: readonly GroupStats[], kind: 'writes' | 'reads'
   groupStats
     .flatMap((stats) => stats[kind].longest.map((span) => ({ span, stats })))
     .sort((a, b) => lengthOf(b.span) - lengthOf(a.span))
-    .slice(0, kept)
-    .map(({ span, stats }) => ({ ...gapOf(span), ...groupLabel(stats) }));
+    .slice(0, maxReportedGaps)
+    .map(({ span, stats }) => ({ ...spanToGap(span), ...groupLabel(stats) }));
 
 /**
  * Accumulates gaps, the waits of individual writers and per-second counts from steps in chronological order.
@@ -296,7 +296,7 @@ function createClientView({ writers, readers, groups, seenAlive, until, running 
       writers: writers.length,
       startedAt: new Date(observed[0]?.from ?? until).toISOString(),
       endedAt: new Date(observed.at(-1)?.to ?? until).toISOString(),
-      unobserved: unobserved().map(gapOf),
+      unobserved: unobserved().map(spanToGap),
       buckets: buckets.list(),
     }),
   };

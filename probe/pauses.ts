@@ -11,7 +11,7 @@ export interface Span {
   readonly to: number;
 }
 
-export const gapOf = ({ from, to }: Span): Gap => ({
+export const spanToGap = ({ from, to }: Span): Gap => ({
   ms: Math.round(to - from),
   from: new Date(from).toISOString(),
   to: new Date(to).toISOString(),
@@ -19,7 +19,7 @@ export const gapOf = ({ from, to }: Span): Gap => ({
 
 export const lengthOf = ({ from, to }: Span): number => to - from;
 
-export const kept = 20;
+export const maxReportedGaps = 20;
 
 /** Collects the {@link maxReportedGaps} longest spans, longest first. */
 export function createLongest() {
@@ -27,11 +27,11 @@ export function createLongest() {
   return {
     spans: spans as readonly Span[],
     offer(span: Span): void {
-      const shortest = spans[kept - 1];
+      const shortest = spans[maxReportedGaps - 1];
       if (shortest && lengthOf(shortest) >= lengthOf(span)) return;
       const index = spans.findIndex((other) => lengthOf(other) < lengthOf(span));
       spans.splice(index === -1 ? spans.length : index, 0, span);
-      spans.length = Math.min(spans.length, kept);
+      spans.length = Math.min(spans.length, maxReportedGaps);
     },
   };
 }

@@ -14,16 +14,16 @@ import { sleep } from '../util/poll.js';
 import {
   anchoredClock,
   type AttemptOutcome,
-  beatEvery,
+  heartbeatIntervalMs,
   type ClientLoop,
-  openBeat,
-  readBeat,
+  openHeartbeat,
+  readHeartbeat,
   runClient,
   type Stage,
 } from './client.js';
 import { type ProbeConfig, type ProbeLayout, probeLayoutAt, readConfig } from './files.js';
-import { registerOf } from './groups.js';
-import { type Journal, openJournal, type Saw } from './journal.js';
+import { registerForRead } from './groups.js';
+import { type Journal, openJournal, type RegisterValue } from './journal.js';
 import { claimSession } from './sessions.js';
 
 /*
@@ -103,7 +103,7 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
   /** The indexes of the groups that have not acknowledged a write in this session. */
   const pendingGroups = new Set(readerJournals.keys());
   let stage: Stage = 'opens';
-  const heartbeat = openBeat(layout, session);
+  const heartbeat = openHeartbeat(layout, session);
   heartbeat.write(stage, now());
   const shutdown = new AbortController();
   const end = (reason: string): void => {
@@ -114,7 +114,7 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
     heartbeat.write(stage, now());
     const reason = reasonToStop(layout);
     if (reason !== undefined) end(reason);
-  }, beatEvery);
+  }, heartbeatIntervalMs);
   const onSignal = (): void => end('received a stop signal');
   stop.addEventListener('abort', onSignal, { once: true });
   const earlyStopReason = stop.aborted ? 'received a stop signal' : reasonToStop(layout);
@@ -158,7 +158,7 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
           await client.read(timeout, 0);
           return { kind: 'acknowledged' };
         }
-        const key = await client.read(timeout, registerOf(reader, seq, readerJournals.length, registers));
+        const key = await client.read(timeout, registerForRead(reader, seq, readerJournals.length, registers));
         return { kind: 'acknowledged', saw: toRegisterValue(key, runId) };
       },
       acknowledged: () => undefined,
@@ -182,7 +182,7 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
 }
 
 /** A value that another run left in a register counts as the initial value. */
-const toRegisterValue = (key: ProbeKey | undefined, runId: string): Saw =>
+const toRegisterValue = (key: ProbeKey | undefined, runId: string): RegisterValue =>
   key?.runId === runId ? `${key.writer}:${key.seq}` : '-';
 
 function reasonToStop(layout: ProbeLayout): string | undefined {
@@ -204,7 +204,7 @@ async function requireJournals(layout: ProbeLayout, session: number, writers: nu
   const absent = journals.filter((path) => !existsSync(path));
   if (absent.length === 0) return;
   for (let earlier = 1; earlier < session; earlier++) {
-    if (!(await readBeat(layout, earlier))) continue;
+    if (!(await readHeartbeat(layout, earlier))) continue;
     throw new RollgateError(
       'PROBE_FAILED',
       `journal files from probe session ${earlier} are missing: ${absent.join(', ')}`,

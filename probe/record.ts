@@ -1,8 +1,8 @@
 import { stat } from 'node:fs/promises';
 import { type GroupId, messageOf, RollgateError } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
-import { readBeat } from './client.js';
-import { type ProbeLayout, readConfig, textOf } from './files.js';
+import { readHeartbeat } from './client.js';
+import { type ProbeLayout, readConfig, readOptionalText } from './files.js';
 import { readJournal } from './journal.js';
 import type { StepBatches } from './keys.js';
 import type { ProbeRecord } from './ledger.js';
@@ -22,7 +22,7 @@ export async function readRecord(
   const running = latest !== undefined && latest.state !== 'gone';
   const seenAlive = new Map<number, number>();
   for (const session of await sessionNumbers(layout)) {
-    const beat = await readBeat(layout, session);
+    const beat = await readHeartbeat(layout, session);
     if (beat) seenAlive.set(session, beat.at);
   }
   if (seenAlive.size === 0) {
@@ -37,7 +37,7 @@ export async function readRecord(
   const readers = await Promise.all(layout.readers({ groups }).map(snapshotJournal));
   const paths = Array.from({ length: writers }, (_, writer) => layout.writer(writer));
   const journals = await Promise.all(paths.map(snapshotJournal));
-  const stopped = Number(await textOf(layout.stopped)) || now;
+  const stopped = Number(await readOptionalText(layout.stopped)) || now;
   return { writers: journals, readers, groups, seenAlive, running, until: stopped };
 }
 
@@ -45,7 +45,7 @@ export async function readRecord(
  * Returns the replication groups that have acknowledged no write in a session. The session must have opened
  * its journals.
  */
-export async function silentGroups(layout: ProbeLayout, session: number): Promise<GroupId[]> {
+export async function groupsWithoutWrites(layout: ProbeLayout, session: number): Promise<GroupId[]> {
   const { writers, groups } = await readConfig(layout);
   if (!groups) return [];
   const acknowledged = new Set<number>();

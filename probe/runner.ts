@@ -10,18 +10,18 @@ import {
   type EffectContext,
   messageOf,
   type ProbeOptions,
-  type ProbePlace,
+  type ProbeLocation,
   type ProbeRunner,
   RollgateError,
 } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
 import { poll, type PollContext, waitUntil } from '../util/poll.js';
-import { type ProbeLayout, probeLayout, readConfig, textOf, writeConfig, writeLease } from './files.js';
-import { assign } from './groups.js';
+import { type ProbeLayout, probeLayout, readConfig, readOptionalText, writeConfig, writeLease } from './files.js';
+import { assignClients } from './groups.js';
 import { createHistoryChecker } from './history-checker.js';
 import type { HistoryChecker } from './history.js';
 import { computeLedger } from './ledger.js';
-import { readRecord, silentGroups } from './record.js';
+import { readRecord, groupsWithoutWrites } from './record.js';
 import { latestSession, type Session } from './sessions.js';
 import { stalledGroups, tryWrites } from './stalls.js';
 
@@ -103,7 +103,7 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
 
 /** The heartbeat details of a previous activity attempt. `place` is the probe's host and directory. */
 interface HeartbeatDetails {
-  readonly place: ProbePlace;
+  readonly place: ProbeLocation;
 }
 
 /** @throws PROBE_FAILED if the probe's files are on another host. */
@@ -117,7 +117,7 @@ function localLayout({ host, directory }: { host?: string; directory: string }, 
 }
 
 interface StartRequest {
-  readonly place: ProbePlace;
+  readonly place: ProbeLocation;
   readonly cluster: ClusterSpec;
   readonly runId: string;
   readonly options: ProbeOptions;
@@ -149,7 +149,7 @@ async function startAndWait(
       // Existing journals keep their assignment of writers, even if another release created them.
       const { writers, groups } = existsSync(layout.config)
         ? await readConfig(layout)
-        : assign(probe, cluster, options.writers);
+        : assignClients(probe, cluster, options.writers);
       await writeConfig(layout, { cluster, also, runId, writers, groups, interval, timeout });
       launched = await launchProbe(deps, layout);
     }
@@ -163,7 +163,7 @@ async function startAndWait(
     heartbeatOnly(ctx),
   );
   if (isWriting(last)) return;
-  const silent = last?.beat ? await silentGroups(layout, last.session) : [];
+  const silent = last?.beat ? await groupsWithoutWrites(layout, last.session) : [];
   const shards = silent.length === 0 ? '' : ` by ${plural(silent.length, 'shard')} ${silent.join(', ')}`;
   throw await startError(layout, `no write was acknowledged${shards} within ${readyWithin} ms`);
 }
@@ -281,6 +281,6 @@ const shownLines = 5;
 
 /** Returns the end of the probe's log for an error message. */
 async function readLogTail(layout: ProbeLayout): Promise<string> {
-  const text = (await textOf(layout.log)) ?? '';
+  const text = (await readOptionalText(layout.log)) ?? '';
   return text.trimEnd().split('\n').slice(-shownLines).join('\n');
 }

@@ -3,9 +3,9 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { RollgateError } from '../core/index.js';
-import { processFacts } from '../hosts/local/process-facts.js';
+import { inspectProcess } from '../hosts/local/process-facts.js';
 import { errorCode, ifExists } from '../util/errors.js';
-import { type Beat, readBeat } from './client.js';
+import { type ProbeHeartbeat, readHeartbeat } from './client.js';
 import type { ProbeLayout } from './files.js';
 
 /*
@@ -25,7 +25,7 @@ const Claim = z.object({
 
 /** One lifetime of the probe process, with its latest heartbeat. */
 export interface Session extends z.infer<typeof Claim> {
-  readonly beat: Beat | undefined;
+  readonly beat: ProbeHeartbeat | undefined;
   /** `elsewhere` means that heartbeats show a process running on another host or in another container. */
   readonly state: 'alive' | 'elsewhere' | 'gone';
 }
@@ -49,25 +49,25 @@ export async function latestSession(layout: ProbeLayout): Promise<Session | unde
   const latest = (await sessionNumbers(layout)).at(-1);
   if (latest === undefined) return undefined;
   const claim = Claim.parse(JSON.parse(await readFile(claimPath(layout, latest), 'utf8')));
-  const beat = await readBeat(layout, latest);
+  const beat = await readHeartbeat(layout, latest);
   return { ...claim, beat, state: await checkLiveness(claim, beat) };
 }
 
 async function checkLiveness(
   claim: z.infer<typeof Claim>,
-  beat: Beat | undefined,
+  beat: ProbeHeartbeat | undefined,
 ): Promise<Session['state']> {
   if (claim.host !== hostname()) {
     const recent = beat !== undefined && Date.now() - beat.at < remoteTimeoutMs;
     return recent && beat.stage !== 'ended' ? 'elsewhere' : 'gone';
   }
-  return (await inspectProcess(claim.pid))?.token === claim.token ? 'alive' : 'gone';
+  return (await inspectProbeProcess(claim.pid))?.token === claim.token ? 'alive' : 'gone';
 }
 
 /** @throws PROBE_FAILED if the process cannot be inspected, so that its state is unknown. */
-async function inspectProcess(pid: number) {
+async function inspectProbeProcess(pid: number) {
   try {
-    return await processFacts(pid);
+    return await inspectProcess(pid);
   } catch (error) {
     throw new RollgateError(
       'PROBE_FAILED',
@@ -84,7 +84,7 @@ async function inspectProcess(pid: number) {
  * @returns The session number, or `undefined` if another process still owns the journals.
  */
 export async function claimSession(layout: ProbeLayout, timeout: number): Promise<number | undefined> {
-  const self = await inspectProcess(process.pid);
+  const self = await inspectProbeProcess(process.pid);
   if (!self) throw new Error('the probe could not read its own process information');
   const tempPath = join(layout.sessions, `claim-${process.pid}.tmp`);
   try {

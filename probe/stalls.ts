@@ -3,9 +3,9 @@ import { open } from 'node:fs/promises';
 import type { ClusterSpec, GroupId, ProbeFacet } from '../core/index.js';
 import type { UnwritableGroup } from '../core/ports/probe.js';
 import { poll } from '../util/poll.js';
-import { withinTime } from './client.js';
+import { awaitOutcome } from './client.js';
 import { type ProbeLayout, readConfig } from './files.js';
-import { assign } from './groups.js';
+import { assignClients } from './groups.js';
 import { parseLine } from './journal.js';
 import { latestSession } from './sessions.js';
 
@@ -72,8 +72,8 @@ export async function tryWrites(
   const tryGroup = async (group: GroupId | undefined, writer: number): Promise<UnwritableGroup[]> => {
     const client = probe.connect(cluster, { name: 'final write', group });
     let seq = 0;
-    const write = (): ReturnType<typeof withinTime> =>
-      withinTime(client.write({ runId, writer, seq: ++seq }, Math.ceil(timeoutMs / minAttempts)), timeoutMs);
+    const write = (): ReturnType<typeof awaitOutcome> =>
+      awaitOutcome(client.write({ runId, writer, seq: ++seq }, Math.ceil(timeoutMs / minAttempts)), timeoutMs);
     const isExhausted = (): boolean => seq >= minAttempts && performance.now() >= deadline;
     try {
       const outcome = await poll(
@@ -88,6 +88,6 @@ export async function tryWrites(
       await client.close();
     }
   };
-  const { groups = [undefined] } = assign(probe, cluster, 1);
+  const { groups = [undefined] } = assignClients(probe, cluster, 1);
   return (await Promise.all(groups.map(tryGroup))).flat();
 }

@@ -2,7 +2,7 @@ import type { ZodType } from 'zod';
 import { RollgateError } from '../core/index.js';
 
 /** The host or router implementations that plugins provide, keyed by `kind`. */
-export type AddedKinds<T> = Readonly<
+export type PluginKinds<T> = Readonly<
   Record<string, { readonly settings: ZodType; readonly create: () => T }>
 >;
 
@@ -16,7 +16,7 @@ export type AddedKinds<T> = Readonly<
 export function adaptersByKind<K extends string, T>(
   settings: Readonly<Record<K, ZodType>>,
   create: Readonly<Record<K, () => T>>,
-  pluginKinds: AddedKinds<T>,
+  pluginKinds: PluginKinds<T>,
 ): (value: { readonly kind: string }, label: string) => T {
   const kinds = new Map(Object.entries(pluginKinds));
   for (const kind of Object.keys(create) as K[]) {

@@ -1,5 +1,5 @@
 import type { HostLookup } from '../core/index.js';
-import { type AddedKinds, adaptersByKind } from './by-kind.js';
+import { type PluginKinds, adaptersByKind } from './by-kind.js';
 import { createLocalHost } from '../hosts/local/host.js';
 import { createInstalledHost } from '../hosts/installed/host.js';
 import { hostSettings } from './settings.js';
@@ -23,7 +23,7 @@ const builtInHosts = (
  */
 export function createHosts(
   deps: HostDependencies = {},
-  pluginKinds: AddedKinds<HostLookup> = {},
+  pluginKinds: PluginKinds<HostLookup> = {},
 ): HostLookup {
   const hostOf = adaptersByKind(hostSettings, builtInHosts(deps), pluginKinds);
   return (node) => hostOf(node.host, `the host settings of node ${node.id}`)(node);

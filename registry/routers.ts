@@ -2,25 +2,25 @@ import type { ClusterSpec, Router } from '../core/index.js';
 import { InstalledHostSettings } from '../hosts/installed/settings.js';
 import { createScripts } from '../shell/scripts.js';
 import { createPgbouncer } from '../routers/pgbouncer/router.js';
-import { adaptersByKind, type AddedKinds } from './by-kind.js';
+import { adaptersByKind, type PluginKinds } from './by-kind.js';
 import { routingSettings } from './settings.js';
 import { createCommandRouter } from '../routers/command/router.js';
 import { createHaproxy } from '../routers/haproxy/router.js';
-import { inARow } from '../routers/in-a-row.js';
+import { chainRouters } from '../routers/in-a-row.js';
 import { createNoRouter } from '../routers/none.js';
-import { unnamedRouters } from '../routers/unnamed.js';
+import { checkUndeclaredRouters } from '../routers/unnamed.js';
 
 /** Creates the router for one `routing` entry of a cluster file. */
-export type FromSettings = (settings: unknown) => Router;
+export type RouterFactory = (settings: unknown) => Router;
 
 /** The built-in router kinds. To add a kind, register it here and its schema in settings.ts. */
 const builtInRouters = (
   scriptsOn: ReturnType<typeof createScripts>,
-): Readonly<Record<keyof typeof routingSettings, () => FromSettings>> => ({
+): Readonly<Record<keyof typeof routingSettings, () => RouterFactory>> => ({
   none: () => () => ({
     ...createNoRouter(),
     obstacles: (cluster, ctx) =>
-      unnamedRouters(
+      checkUndeclaredRouters(
         scriptsOn,
         ({ host }) => InstalledHostSettings.safeParse(host).data?.machine,
         cluster,
@@ -37,12 +37,12 @@ const builtInRouters = (
  * front of the cluster. Several `routing` entries are combined into one router. The lookup throws
  * SPEC_INVALID for an unknown kind or invalid settings.
  */
-export function createRouters(pluginKinds: AddedKinds<FromSettings> = {}): (cluster: ClusterSpec) => Router {
+export function createRouters(pluginKinds: PluginKinds<RouterFactory> = {}): (cluster: ClusterSpec) => Router {
   const routerOf = adaptersByKind(routingSettings, builtInRouters(createScripts()), pluginKinds);
   return ({ name, routing }) => {
     const [first = createNoRouter(), ...rest] = [routing]
       .flat()
       .map((settings) => routerOf(settings, `the routing settings of cluster ${name}`)(settings));
-    return rest.length === 0 ? first : inARow([first, ...rest]);
+    return rest.length === 0 ? first : chainRouters([first, ...rest]);
   };
 }

@@ -50,7 +50,7 @@ export function formatRole(node: Summary['nodes'][number]): string {
   return untouched || roleAfter === roleBefore ? roleBefore : `${roleBefore} → ${roleAfter}`;
 }
 
-export const byManager = 'performed by the cluster manager, without fencing by rollgate';
+export const managedSwitchoverLabel = 'performed by the cluster manager, without fencing by rollgate';
 
 /**
  * Returns whether the old primary was stopped before the promotion. Plans that record no method date from
@@ -63,7 +63,7 @@ export const wasFenced = ({ how }: Summary['switchovers'][number]): boolean =>
  * Describes the goal of a run for the report heading, such as `17.5 → 17.10`, `17.10 → 18.4 on orders-18`,
  * `3.6.16, convert etcd-1 to a cluster` or `feature level 1 → 2`.
  */
-export function formatAim(summary: Summary): string {
+export function formatGoal(summary: Summary): string {
   const { seed, run, direction, migration } = summary;
   if (migration) {
     const versions = (['source', 'destination'] as const).map((side) => versionsOn(side, summary));
@@ -76,7 +76,7 @@ export function formatAim(summary: Summary): string {
       direction === 'forward' ? `convert ${seed} to a cluster` : `revert ${seed} to a standalone node`;
     return `${run.target}, ${goal}`;
   }
-  const custom = kindNamed(run.kind)?.targetWords?.(run.target, summary.switches[0]);
+  const custom = kindNamed(run.kind)?.formatTarget?.(run.target, summary.switches[0]);
   if (custom !== undefined) return custom;
   const from = [...new Set(summary.nodes.map((n) => n.from))].filter((v) => v !== summary.run.target);
   return from.length === 0 ? summary.run.target : `${from.join(', ')} → ${summary.run.target}`;
@@ -117,7 +117,7 @@ export function whyNotMeasured(measurement: Summary['measurement']): string {
 }
 
 /** Labels for the methods by which a version switch changes the cluster's feature level. */
-export const switchWords: Readonly<Record<Summary['switches'][number]['how'], string>> = {
+export const switchMethodLabels: Readonly<Record<Summary['switches'][number]['how'], string>> = {
   'by-last-node': 'raised automatically by upgrading the last node',
   'by-command': 'changed by command',
   lower: 'lowered by command',

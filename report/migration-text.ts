@@ -2,7 +2,7 @@ import { aligned, counted, formatBytes, formatCount, formatMs, plural } from '..
 import { receiverOf, senderOf, type Validation } from '../core/index.js';
 import { asynchronousText, indexesText } from '../core/kinds/major-upgrade/view.js';
 import { formatClock, formatElapsed, formatTime, formatValue, sideLabel } from './format.js';
-import { cutOf } from './summarize-writes.js';
+import { summarizeValidation } from './summarize-writes.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 
 /*
@@ -35,7 +35,7 @@ function copyLine({ rows, bytes, ms, ranges, done }: NonNullable<MigrationSummar
 }
 
 /** States what was verified for all clients and what only for the probe, as pairs of scope and statement. */
-export function evidenceOf({ migration, writes }: Summary): (readonly [string, string])[] {
+export function describeEvidence({ migration, writes }: Summary): (readonly [string, string])[] {
   if (!migration) return [];
   const { source, cuts, switches, sourceVerifiedBy, asynchronousSince, foreignWrites = [] } = migration;
   const completed = switches.filter((s) => s.result === 'done');
@@ -72,7 +72,7 @@ export function evidenceOf({ migration, writes }: Summary): (readonly [string, s
 }
 
 /** Describes each validation and the differences that it found. */
-export const cutLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(validationText);
+export const validationLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(validationText);
 
 const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
   `${result.name}  ${formatEquality(result)}: compared ${counted(result.rows, 'row')} in ${counted(result.tables, 'table')} at ${result.position}, writes paused for ${formatMs(result.writePauseMs)}`,
@@ -81,7 +81,7 @@ const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
       `  ${table}: ${counted(rows.source, 'row')} on the source, ${formatCount(rows.destination)} on the target`,
   ),
   ...result.differences.flatMap((d) => [
-    `    ${d.table} ${formatKey(d.key)}: ${differenceWords[d.kind]}`,
+    `    ${d.table} ${formatKey(d.key)}: ${differenceLabels[d.kind]}`,
     ...d.columns.map((c) =>
       c.source === undefined && c.destination === undefined
         ? `      ${c.name}`
@@ -91,11 +91,11 @@ const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
 ];
 
 /** Describes each cutover and rollback, and how long it paused writes. */
-export function moveLines({ migration }: Summary): string[] {
+export function cutoverLines({ migration }: Summary): string[] {
   if (!migration) return [];
   return migration.switches.map((s) =>
     [
-      `${formatMove(s, migration)}  ${moveWords[s.result]}${s.openedAt === undefined ? '' : ` at ${formatClock(s.openedAt)}`}`,
+      `${formatCutover(s, migration)}  ${cutoverLabels[s.result]}${s.openedAt === undefined ? '' : ` at ${formatClock(s.openedAt)}`}`,
       ...(s.writeGapMs === undefined ? [] : [`writes paused for ${Math.round(s.writeGapMs)} ms`]),
       ...(s.measuredGapMs === undefined ? [] : [`probe write gap ${Math.round(s.measuredGapMs)} ms`]),
     ].join('  '),
@@ -104,15 +104,15 @@ export function moveLines({ migration }: Summary): string[] {
 
 /** Describes one validation, including the differing rows and columns, in the format of the text report. */
 export const describeValidation = (validation: Validation): string =>
-  validationText(cutOf(validation)).join('\n');
+  validationText(summarizeValidation(validation)).join('\n');
 
 /** Formats the direction of a cutover or rollback, as in `orders → orders-18`. */
-export const formatMove = (
+export const formatCutover = (
   { direction }: MigrationSummary['switches'][number],
   pair: MigrationSummary,
 ): string => `${pair[senderOf(direction)]} → ${pair[receiverOf(direction)]}`;
 
-export const moveWords: Readonly<Record<MigrationSummary['switches'][number]['result'], string>> = {
+export const cutoverLabels: Readonly<Record<MigrationSummary['switches'][number]['result'], string>> = {
   'in-progress': 'in progress',
   done: 'done',
   undone: 'canceled',
@@ -150,7 +150,7 @@ export const formatKey = (key: Readonly<Record<string, string | null>>): string 
 export const formatCell = (value: string | null | undefined): string =>
   value === undefined ? 'not shown' : value === null ? 'NULL' : formatValue(value);
 
-export const differenceWords: Readonly<
+export const differenceLabels: Readonly<
   Record<MigrationSummary['cuts'][number]['differences'][number]['kind'], string>
 > = {
   missing: 'only on the source',

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { StageRunState } from '../core/index.js';
 import { runKinds } from '../core/kinds/registry.js';
-import { Count, type Frozen, Ms, Summary, Time } from './summary-schema.js';
+import { Count, type DeepReadonly, Ms, Summary, Time } from './summary-schema.js';
 
 /*
  * The schema of `summary.json` for a pipeline, which is a sequence of runs called stages. A chapter is the
@@ -109,4 +109,4 @@ export const PipelineSummary = z.strictObject({
     .describe('Instructions for continuing the pipeline. Empty after the pipeline has ended.'),
   chapters: z.array(Summary).describe('A summary of each stage and rollback, in execution order.'),
 });
-export type PipelineSummary = Frozen<z.infer<typeof PipelineSummary>>;
+export type PipelineSummary = DeepReadonly<z.infer<typeof PipelineSummary>>;

@@ -4,7 +4,7 @@ import { formatDuring, formatElapsed, formatTime, kindTitle } from './format.js'
 import type { PipelineSummary } from './pipeline-schema.js';
 import type { Summary } from './summary-schema.js';
 import { bold, chip, lostCount, type Row, textTable } from './table.js';
-import { alarm, joinBlocks, labelled, periodLine, renderText } from './text.js';
+import { alarm, joinBlocks, labeled, periodLine, renderText } from './text.js';
 
 /*
  * The text report of a pipeline (a sequence of runs called stages), and the parts that it shares with the
@@ -31,11 +31,11 @@ export function renderPipelineText(pipeline: PipelineSummary): string {
     alarms(rows),
     heading(pipeline),
     textTable(stageTable(rows), stageColumns),
-    labelled('Failure', rows.flatMap(failureLines)),
-    labelled('Waiting', rows.flatMap(waitingLines)),
-    labelled('Writes', totals(pipeline)),
+    labeled('Failure', rows.flatMap(failureLines)),
+    labeled('Waiting', rows.flatMap(waitingLines)),
+    labeled('Writes', totals(pipeline)),
     [formatOnFailure(pipeline)],
-    pipeline.resumeHint === '' ? [] : labelled('Next', [pipeline.resumeHint]),
+    pipeline.resumeHint === '' ? [] : labeled('Next', [pipeline.resumeHint]),
   ];
   const chapters = rows.flatMap((row) =>
     row.chapter ? [chapterText(row, row.chapter, pipeline, started)] : [],

@@ -34,7 +34,7 @@ export const formatSwitchover = (s: Summary['switchovers'][number], summary: Sum
  * Formats a switchover's write gap as `431 ms` or `at most 12 ms`. Returns `undefined` if it was not
  * measured.
  */
-export function formatGapOf({
+export function formatSwitchoverGap({
   writeGapMs,
   writeGapAtMostMs,
 }: Summary['switchovers'][number]): string | undefined {

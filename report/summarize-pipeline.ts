@@ -4,7 +4,7 @@ import {
   isOver,
   outcomeOf,
   type PipelineState,
-  placeOf,
+  findChapterStage,
   type RunState,
 } from '../core/index.js';
 import { msBetween } from './format.js';
@@ -50,7 +50,7 @@ export function summarizePipeline(state: StageState): PipelineSummary {
     asOf: last.asOf,
     onFailure: pipeline.onFailure,
     stages: pipeline.stages.map(({ name, kind, to, runId, outcome }, i) => {
-      const stageRuns = states.filter((s) => placeOf(s, pipeline).stage === i);
+      const stageRuns = states.filter((s) => findChapterStage(s, pipeline).stage === i);
       const latest = stageRuns.at(-1);
       return {
         name,

@@ -41,7 +41,7 @@ function neverProbed(state: RunState): boolean {
   return direction === 'back' || plan?.steps.every((s) => s.action.kind !== 'prepare') === true;
 }
 
-export function writesOf(
+export function summarizeWrites(
   writes: WriteLedger,
   { steps }: RunState,
   asOf: string,
@@ -156,7 +156,7 @@ function gapDuring(
  * Summarizes a major upgrade, including its validations (`cuts`) and its cutovers and rollbacks (`switches`).
  * Returns `undefined` for other runs.
  */
-export function migrationOf(state: RunState, asOf: string): MigrationSummary | undefined {
+export function summarizeMigration(state: RunState, asOf: string): MigrationSummary | undefined {
   if (!('migration' in state)) return undefined;
   const { migration, spec } = state;
   return {
@@ -167,7 +167,7 @@ export function migrationOf(state: RunState, asOf: string): MigrationSummary | u
     phases: migration.phases,
     copy: summarizeCopy(migration),
     standby: migration.standby && { node: migration.standby.node, indexes: checkedIndexes(migration) },
-    cuts: migration.validations.map(cutOf),
+    cuts: migration.validations.map(summarizeValidation),
     switches: migration.switches.map((s) => summarizeCutover(s, state, asOf)),
     lossWindow: lossWindowOf(state),
     foreignWrites:
@@ -193,7 +193,7 @@ function summarizeCopy({ copy }: MigrationState): MigrationSummary['copy'] {
   );
 }
 
-export function cutOf(v: Validation): MigrationSummary['cuts'][number] {
+export function summarizeValidation(v: Validation): MigrationSummary['cuts'][number] {
   return {
     name: v.cut,
     position: v.position.text,

@@ -1,8 +1,8 @@
 import { type FormationRunState, migrationIn, type NodeProgress, type RunState } from '../core/index.js';
 import { kindOfSpec } from '../core/kinds/registry.js';
-import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from '../core/run/status.js';
+import { endedAtOf, currentFailure, outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from '../core/run/status.js';
 import { withStructuredFields } from './legacy-events.js';
-import { gapOfSwitchover, measurementOf, migrationOf, writesOf } from './summarize-writes.js';
+import { gapOfSwitchover, measurementOf, summarizeMigration, summarizeWrites } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';
 
 /**
@@ -57,20 +57,20 @@ export function summarize(state: RunState): Summary {
     switches,
     backups: state.backups,
     ...summarizeFormation(state),
-    migration: migrationOf(state, asOf),
+    migration: summarizeMigration(state, asOf),
     gates: state.gates,
     measurement: measurementOf(state),
-    writes: state.writes && writesOf(state.writes, state, asOf),
+    writes: state.writes && summarizeWrites(state.writes, state, asOf),
     stall: stallOf(state),
-    waiting: waitsFor(state),
-    waitingForWindow: windowAwaited(state),
+    waiting: awaitedApproval(state),
+    waitingForWindow: awaitedWindow(state),
     windowWaits: state.waits,
     decisions: state.decisions,
     borrowed: state.borrowed,
     leftUndone: state.leftUndone,
     followUps: state.followUps,
     windows: plan?.windows ?? [],
-    failure: failedWith(state),
+    failure: currentFailure(state),
     cause: state.cause,
     resumeHint: state.resumeHint,
     faults: state.faults,

@@ -612,8 +612,8 @@ export const Summary = z.strictObject({
     }),
   ),
 });
-export type Summary = Frozen<z.infer<typeof Summary>>;
+export type Summary = DeepReadonly<z.infer<typeof Summary>>;
 export type MigrationSummary = NonNullable<Summary['migration']>;
 
 /** Makes a type read-only at every level. */
-export type Frozen<T> = T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T;
+export type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;

@@ -1,13 +1,13 @@
 import { aligned, formatBytes, formatMs, plural } from '../core/format.js';
-import { comparisonsIn } from '../core/kinds/storage-change/kind.js';
+import { storageComparisons } from '../core/kinds/storage-change/kind.js';
 import { stepName } from '../core/plan/step-name.js';
 import { lostByGroup } from '../core/run/ledger.js';
 import { takeoverText } from '../core/run/view.js';
 import { describeChange, describeLeftUndone } from '../core/run/wording.js';
 import {
-  byManager,
+  managedSwitchoverLabel,
   failureLocation,
-  formatAim,
+  formatGoal,
   formatClock,
   formatDuring,
   formatElapsed,
@@ -19,14 +19,14 @@ import {
   formatValue,
   type Period,
   switchoverLabels,
-  switchWords,
+  switchMethodLabels,
   verdictLabels,
   wasFenced,
   whyNotMeasured,
 } from './format.js';
-import { cutLines, evidenceOf, formatLossWindow, migrationLines, moveLines } from './migration-text.js';
+import { validationLines, describeEvidence, formatLossWindow, migrationLines, cutoverLines } from './migration-text.js';
 import { nodeTable, shardTable } from './run-tables.js';
-import { formatGapOf, formatSwitchover } from './shards.js';
+import { formatSwitchoverGap, formatSwitchover } from './shards.js';
 import type { Summary } from './summary-schema.js';
 import { textTable } from './table.js';
 import { windowLines } from './window-waits.js';
@@ -35,7 +35,7 @@ const labelWidth = 11;
 const shardColumns = ['Shard', 'Acknowledged', 'Lost', 'Unknown', 'Longest write gap', 'Longest read gap'];
 
 /** Indents a block of lines and puts the label in the margin of the first. An empty block stays empty. */
-export function labelled(label: string, lines: readonly string[]): string[] {
+export function labeled(label: string, lines: readonly string[]): string[] {
   return lines.map((line, i) => `${(i === 0 ? label : '').padEnd(labelWidth)}${line}`);
 }
 
@@ -48,30 +48,30 @@ export function renderText(summary: Summary): string {
   const blocks = [
     alarm(summary),
     heading(summary),
-    labelled('WRITES', stallLines(summary)),
+    labeled('WRITES', stallLines(summary)),
     failureLines('Failure', summary.failure),
     failureLines('Cause', summary.cause),
-    labelled('Waiting', waitingLines(summary)),
-    labelled('Schedule', windowLines(summary)),
+    labeled('Waiting', waitingLines(summary)),
+    labeled('Schedule', windowLines(summary)),
     textTable(nodeTable(summary), ['Shard', 'Node', 'Cluster', 'Role', 'Version', 'Status', 'Duration', '']),
-    labelled('Compared', comparisonsIn(summary.gates)),
-    labelled('Formation', formationLines(summary)),
-    labelled('Upgrade', migrationLines(summary)),
-    labelled('Validation', cutLines(summary)),
-    labelled('Cutover', moveLines(summary)),
-    labelled(
+    labeled('Compared', storageComparisons(summary.gates)),
+    labeled('Formation', formationLines(summary)),
+    labeled('Upgrade', migrationLines(summary)),
+    labeled('Validation', validationLines(summary)),
+    labeled('Cutover', cutoverLines(summary)),
+    labeled(
       'Evidence',
-      evidenceOf(summary).map(([scope, statement]) => `${scope}: ${statement}`),
+      describeEvidence(summary).map(([scope, statement]) => `${scope}: ${statement}`),
     ),
-    labelled(
+    labeled(
       'Switchover',
       summary.switchovers.flatMap((s) => switchoverLines(s, summary)),
     ),
-    labelled('Level', switchLines(summary)),
-    labelled('Backups', backupLines(summary)),
-    labelled('Writes', writeLines(summary)),
+    labeled('Level', switchLines(summary)),
+    labeled('Backups', backupLines(summary)),
+    labeled('Writes', writeLines(summary)),
     textTable(shardTable(summary), shardColumns),
-    labelled(
+    labeled(
       'Gates',
       summary.gates
         .filter((g) => g.verdict !== 'pass')
@@ -80,22 +80,22 @@ export function renderText(summary: Summary): string {
             `${g.name}${g.node === undefined ? '' : ` on ${g.node}`} ${verdictLabels[g.verdict]}: ${g.observed} (required: ${g.required})`,
         ),
     ),
-    labelled(
+    labeled(
       'Risks',
       summary.windows.map((w) => `${w.name} (acknowledged): ${w.risk}`),
     ),
-    labelled(
+    labeled(
       'Requests',
       summary.decisions.map(
         (d) =>
           `${formatClock(d.at)} ${d.action}${d.step === undefined ? '' : ` ${stepName(d.step)}`} by ${d.by}${d.reason === '' ? '' : `: ${d.reason}`}${d.accepted ? '' : ` (request rejected${d.note === undefined ? '' : `: ${d.note}`})`}`,
       ),
     ),
-    labelled(
+    labeled(
       'Faults',
       summary.faults.map((f) => `${formatClock(f.at)} ${f.kind} during ${f.during}`),
     ),
-    labelled(
+    labeled(
       'Temporary',
       summary.borrowed.length === 0
         ? ['no temporary changes remain']
@@ -104,15 +104,15 @@ export function renderText(summary: Summary): string {
               `${describeChange(b.id) ?? b.name}: ${formatValue(b.value)}. Manual cleanup: ${b.giveBack}`,
           ),
     ),
-    labelled(
+    labeled(
       'Cleanup',
       summary.leftUndone.flatMap((l) => [
         `ACTION REQUIRED: ${describeLeftUndone(l.what)}${l.error === '' ? '' : ` (${l.error})`}`,
         `  Fix: ${l.command}`,
       ]),
     ),
-    labelled('To do', summary.followUps?.flatMap(({ what, command }) => [`${what}:`, `  ${command}`]) ?? []),
-    summary.resumeHint === '' ? [] : labelled('Next', [summary.resumeHint]),
+    labeled('To do', summary.followUps?.flatMap(({ what, command }) => [`${what}:`, `  ${command}`]) ?? []),
+    summary.resumeHint === '' ? [] : labeled('Next', [summary.resumeHint]),
   ];
   return joinBlocks(blocks);
 }
@@ -168,7 +168,7 @@ function heading(summary: Summary): string[] {
       ? ` (${summary.phase}${summary.direction === 'back' ? ', rolling back' : ''})`
       : '';
   return [
-    `${run.cluster}: ${run.system} ${formatAim(summary)}  ${run.outcome.toUpperCase()}${phase}`,
+    `${run.cluster}: ${run.system} ${formatGoal(summary)}  ${run.outcome.toUpperCase()}${phase}`,
     `Run ${run.id}  plan ${summary.plan?.hash ?? 'none'}`,
     periodLine(run, asOf),
   ];
@@ -178,7 +178,7 @@ function heading(summary: Summary): string[] {
 function failureLines(label: 'Failure' | 'Cause', failed: Summary['failure']): string[] {
   if (!failed) return [];
   const location = failureLocation(failed);
-  return labelled(label, [
+  return labeled(label, [
     `${failed.code}${location === '' ? '' : ` in ${location}`}: ${failed.message}`,
     `Fix: ${failed.remedy}`,
   ]);
@@ -197,7 +197,7 @@ const waitingLines = ({ waiting: w }: Summary): string[] =>
 
 function switchoverLines(s: Summary['switchovers'][number], summary: Summary): string[] {
   const epoch = s.epochBefore === undefined ? '' : `  epoch ${s.epochBefore} → ${s.epochAfter ?? '?'}`;
-  const measured = formatGapOf(s);
+  const measured = formatSwitchoverGap(s);
   const gap = measured === undefined ? '' : `  write gap ${measured}`;
   const waited =
     s.clientsWaitedMs === undefined ? '' : `  clients paused for at most ${s.clientsWaitedMs} ms`;
@@ -206,7 +206,7 @@ function switchoverLines(s: Summary['switchovers'][number], summary: Summary): s
       ? wasFenced(s) || s.promotedAt === undefined
         ? []
         : [
-            `leadership transferred at ${formatClock(s.promotedAt)} (${s.how === 'transfer' ? 'no node was stopped' : byManager})`,
+            `leadership transferred at ${formatClock(s.promotedAt)} (${s.how === 'transfer' ? 'no node was stopped' : managedSwitchoverLabel})`,
           ]
       : [
           `old primary fenced at ${s.fencePosition}; ${s.candidatePosition === undefined ? "the promotion candidate's position is unknown" : `the promotion candidate had replayed up to ${s.candidatePosition}`}`,
@@ -272,7 +272,7 @@ function formationLines(summary: Summary): string[] {
 function switchLines(summary: Summary): string[] {
   return summary.switches.flatMap((s) => [
     `${formatLevels(s, summary)}  ${levelStatus(s, summary)}`,
-    `${switchWords[s.how]}, ${s.clearedAt === undefined ? 'preconditions not met' : `preconditions met at ${formatClock(s.clearedAt)}`}${s.position === undefined ? '' : `, log position ${s.position}`}`,
+    `${switchMethodLabels[s.how]}, ${s.clearedAt === undefined ? 'preconditions not met' : `preconditions met at ${formatClock(s.clearedAt)}`}${s.position === undefined ? '' : `, log position ${s.position}`}`,
     ...aligned(s.predicates.map((p) => ['', formatClock(p.at), p.name, p.observed])),
   ]);
 }

@@ -1,8 +1,8 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { type EffectContext, type Errand, messageOf, type Obstacle, RollgateError } from '../core/index.js';
-import { callOffErrand, setErrand } from '../shell/watchdog.js';
+import { type EffectContext, type Watchdog, messageOf, type Obstacle, RollgateError } from '../core/index.js';
+import { cancelWatchdog, armWatchdog } from '../shell/watchdog.js';
 import type { RunScript } from '../shell/scripts.js';
-import type { Answer } from '../shell/shell.js';
+import type { ScriptResult } from '../shell/shell.js';
 
 /*
  * Script execution, watchdogs and errors that all routers share. A router controls a proxy, which is a
@@ -15,7 +15,7 @@ interface RouterHost {
   /** Runs a script that must succeed, and returns its trimmed output. @throws ROUTER_REFUSED */
   query(...script: Parameters<RunScript>): Promise<string>;
   /** Returns false if the watchdog's action is currently running. */
-  armWatchdog(watchdog: Errand, ctx: EffectContext): Promise<boolean>;
+  armWatchdog(watchdog: Watchdog, ctx: EffectContext): Promise<boolean>;
   cancelWatchdog(name: string, ctx: EffectContext): Promise<boolean>;
 }
 
@@ -31,8 +31,8 @@ export function routerHost(router: string, runScript: RunScript): RouterHost {
   return {
     run,
     query: async (...script) => requireOutput(router, await run(...script)),
-    armWatchdog: (watchdog, ctx) => orUnreachable(setErrand(runScript, watchdog, ctx), ctx.signal),
-    cancelWatchdog: (name, ctx) => orUnreachable(callOffErrand(runScript, name, ctx), ctx.signal),
+    armWatchdog: (watchdog, ctx) => orUnreachable(armWatchdog(runScript, watchdog, ctx), ctx.signal),
+    cancelWatchdog: (name, ctx) => orUnreachable(cancelWatchdog(runScript, name, ctx), ctx.signal),
   };
 }
 
@@ -51,7 +51,7 @@ export const refused = (router: string, message: string): RollgateError =>
     'Check that the routing section of the cluster file matches the proxy configuration, then retry.',
   );
 
-export const notHeld = (router: string, reason: string, remedy: string): RollgateError =>
+export const pauseFailed = (router: string, reason: string, remedy: string): RollgateError =>
   new RollgateError(
     'CLIENTS_NOT_HELD',
     `could not pause clients through ${router}: ${reason}`,
@@ -62,7 +62,7 @@ export const notHeld = (router: string, reason: string, remedy: string): Rollgat
  * Returns the trimmed output of a script.
  * @throws ROUTER_REFUSED if the script failed.
  */
-function requireOutput(router: string, { code, stdout, stderr }: Answer): string {
+function requireOutput(router: string, { code, stdout, stderr }: ScriptResult): string {
   const output = stdout.toString('utf8').trim();
   if (code === 0) return output;
   const reason = stderr || output || `exit code ${code}`;
@@ -78,19 +78,19 @@ function requireOutput(router: string, { code, stdout, stderr }: Answer): string
  * Returns a watchdog name that is unique to a cluster and its router settings. Changed settings need a new
  * name, because an armed watchdog keeps its original arguments.
  */
-export const errandName = (cluster: string, settings: unknown): string =>
+export const routerWatchdogName = (cluster: string, settings: unknown): string =>
   `clients-${cluster}-${createHash('sha256').update(JSON.stringify(settings)).digest('hex').slice(0, 8)}`;
 
 /** Arms and cancels a watchdog that does nothing, and returns a blocker if the proxy's host cannot run it. */
-export async function withoutErrands(
+export async function checkWatchdogSupport(
   router: string,
   run: RunScript,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
   const name = `trial-${randomUUID()}`;
   try {
-    await setErrand(run, { name, afterMs: 60_000, script: ':', args: [] }, ctx);
-    await callOffErrand(run, name, ctx);
+    await armWatchdog(run, { name, afterMs: 60_000, script: ':', args: [] }, ctx);
+    await cancelWatchdog(run, name, ctx);
     return [];
   } catch (error) {
     ctx.signal.throwIfAborted();

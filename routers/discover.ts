@@ -1,13 +1,13 @@
 import type { EffectContext, NodeId } from '../core/index.js';
 import { routerHost } from './ask-router.js';
-import { program } from '../shell/load-script.js';
+import { loadScript } from '../shell/load-script.js';
 import { createScripts } from '../shell/scripts.js';
-import type { Reach } from '../shell/settings.js';
+import type { HostConnection } from '../shell/settings.js';
 
 /** A proposed `routing` entry, derived from the proxy's configuration. Default values are omitted. */
 export type FoundRouter = Readonly<Record<string, unknown>> & { readonly kind: 'pgbouncer' | 'haproxy' };
 
-const findScript = program(import.meta.url, './find-routers.sh');
+const findScript = loadScript(import.meta.url, './find-routers.sh');
 
 interface DetectedRouter {
   readonly router: FoundRouter;
@@ -21,8 +21,8 @@ interface DetectedRouter {
  * Detects the PgBouncer and HAProxy instances on the host of a node, for `rollgate discover` and for
  * preflight checks. This function is read-only.
  */
-export async function routersBeside(
-  machine: Reach,
+export async function detectRouters(
+  machine: HostConnection,
   node: NodeId,
   ctx: EffectContext,
   scriptsOn = createScripts(),
@@ -45,7 +45,7 @@ export async function routersBeside(
 }
 
 /** Returns true for a loopback address or a Unix socket directory. */
-export const isHere = (host: string): boolean => /^(\/|localhost$|127\.|::1$)/.test(host);
+export const isLocalHost = (host: string): boolean => /^(\/|localhost$|127\.|::1$)/.test(host);
 
 /** Derives routing settings from pgbouncer.ini. See https://www.pgbouncer.org/config.html. */
 function parsePgbouncerConfig(
@@ -66,7 +66,7 @@ function parsePgbouncerConfig(
     ...(socket !== undefined && socket !== '/var/run/postgresql' && { sockets: [socket] }),
     writes: entries.length > 0 ? entries.map(({ name }) => name) : ['*'],
     // If every entry is local, this instance serves only this node.
-    ...(entries.length > 0 && entries.every(({ host }) => isHere(host)) && { beside: node }),
+    ...(entries.length > 0 && entries.every(({ host }) => isLocalHost(host)) && { beside: node }),
   };
   return { settings, hosts: entries.map(({ host }) => host) };
 }

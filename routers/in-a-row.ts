@@ -1,5 +1,5 @@
 import type { Router } from '../core/index.js';
-import { together } from './together.js';
+import { combineStates } from './together.js';
 
 /**
  * Combines a chain of proxies, such as PgBouncer in front of HAProxy, into one router. A node is drained
@@ -7,7 +7,7 @@ import { together } from './together.js';
  * proxy that can pause clients does so, and resumes them after the other proxies have been redirected.
  * @param routers The routers in the order in which client connections pass through them.
  */
-export function inARow(routers: readonly Router[]): Router {
+export function chainRouters(routers: readonly Router[]): Router {
   const innermostFirst = routers.toReversed();
   const pausable = routers.filter((r) => r.hold);
   const releaseInOrder = async (releaseOf: (router: Router) => Promise<void> | undefined): Promise<void> => {
@@ -34,7 +34,7 @@ export function inARow(routers: readonly Router[]): Router {
       for (const router of innermostFirst) await router.restore(cluster, node, ctx);
     },
     state: async (cluster, node, ctx) =>
-      together(await Promise.all(routers.map((r) => r.state(cluster, node, ctx)))),
+      combineStates(await Promise.all(routers.map((r) => r.state(cluster, node, ctx)))),
     obstacles: async (cluster, ...input) =>
       (await Promise.all(routers.map(async (r) => (await r.obstacles?.(cluster, ...input)) ?? []))).flat(),
     ...(routers.some((r) => r.waiting) && {

@@ -1,7 +1,7 @@
 import type { ClusterSpec, EffectContext, NodeSpec, Obstacle } from '../core/index.js';
 import type { createScripts } from '../shell/scripts.js';
-import type { Reach } from '../shell/settings.js';
-import { isHere, routersBeside } from './discover.js';
+import type { HostConnection } from '../shell/settings.js';
+import { isLocalHost, detectRouters } from './discover.js';
 
 /**
  * The preflight check for clusters without `routing`. Reports each PgBouncer on a node's host that points
@@ -9,9 +9,9 @@ import { isHere, routersBeside } from './discover.js';
  * @param connectionOf Returns the connection to a node's host, or undefined if that host is not to be
  * inspected.
  */
-export async function unnamedRouters(
+export async function checkUndeclaredRouters(
   scriptsOn: ReturnType<typeof createScripts>,
-  connectionOf: (node: NodeSpec) => Reach | undefined,
+  connectionOf: (node: NodeSpec) => HostConnection | undefined,
   { system, nodes }: ClusterSpec,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
@@ -20,11 +20,11 @@ export async function unnamedRouters(
   const checks = nodes.map(async (node): Promise<readonly Obstacle[]> => {
     const connection = connectionOf(node);
     if (!connection) return [];
-    const detected = await routersBeside(connection, node.id, ctx, scriptsOn);
+    const detected = await detectRouters(connection, node.id, ctx, scriptsOn);
     const pointsToNode = detected.some(
       ({ router, hosts }) =>
         router.kind === 'pgbouncer' &&
-        (hosts.length === 0 || hosts.some((host) => isHere(host) || nodeHosts.includes(host))),
+        (hosts.length === 0 || hosts.some((host) => isLocalHost(host) || nodeHosts.includes(host))),
     );
     if (!pointsToNode) return [];
     return [

@@ -5,14 +5,14 @@ import { readFileSync } from 'node:fs';
  * './hold.sh')`. rollgate installs no files on hosts, so each line of the form `. ./other.sh` is replaced
  * with the text of that file. Comment lines and blank lines are removed.
  */
-export function program(moduleUrl: string, path: string): string {
+export function loadScript(moduleUrl: string, path: string): string {
   const file = new URL(path, moduleUrl);
   return readFileSync(file, 'utf8')
     .split('\n')
     .filter((line) => !/^\s*(#|$)/.test(line))
     .map((line) => {
       const [, included] = /^\. (\S+\.sh)$/.exec(line) ?? [];
-      return included === undefined ? line : program(file.href, included);
+      return included === undefined ? line : loadScript(file.href, included);
     })
     .join('\n');
 }

@@ -1,5 +1,5 @@
 import { environment } from './environment.js';
-import type { Reach } from './settings.js';
+import type { HostConnection } from './settings.js';
 
 /** A command for the worker to spawn. */
 export interface Invocation {
@@ -15,7 +15,7 @@ export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`
 const sshOptions = ['BatchMode=yes', 'ConnectTimeout=5', 'ServerAliveInterval=2', 'ServerAliveCountMax=3'];
 
 /** Returns the local command that runs `argv` on a host and forwards its standard input and output. */
-export function reach(connection: Reach, argv: readonly [string, ...string[]]): Invocation {
+export function buildInvocation(connection: HostConnection, argv: readonly [string, ...string[]]): Invocation {
   switch (connection.kind) {
     case 'local':
       return { program: argv[0], args: argv.slice(1), env: environment({}) };

@@ -1,10 +1,10 @@
 import { tracingChannel } from 'node:diagnostics_channel';
 import { setMaxListeners } from 'node:events';
 import type { EffectContext } from '../core/index.js';
-import { program } from './load-script.js';
-import { quoted, reach } from './reach.js';
-import type { Reach } from './settings.js';
-import { type Answer, ConnectionLost, openShell, type Shell } from './shell.js';
+import { loadScript } from './load-script.js';
+import { quoted, buildInvocation } from './reach.js';
+import type { HostConnection } from './settings.js';
+import { type ScriptResult, ConnectionLost, openShell, type Shell } from './shell.js';
 
 /*
  * Runs scripts on hosts through a pool of persistent shells, so that a script does not pay for an SSH login.
@@ -19,7 +19,7 @@ export type RunScript = (
   args: readonly string[],
   ctx: Pick<EffectContext, 'signal'>,
   timeoutMs?: number,
-) => Promise<Answer>;
+) => Promise<ScriptResult>;
 
 /** Runs scripts on one host. */
 export interface Scripts {
@@ -37,7 +37,7 @@ export interface Scripts {
  */
 export const scriptChannel = 'rollgate.script';
 export interface ScriptRun {
-  readonly at: Reach;
+  readonly at: HostConnection;
   readonly script: string;
   readonly args: readonly string[];
 }
@@ -52,9 +52,9 @@ const idleMs = 60_000;
  */
 const maxShells = 5;
 
-const become = program(import.meta.url, './become.sh');
-const environment = program(import.meta.url, './environment.sh');
-const sudoHelpers = program(import.meta.url, './rights.sh');
+const become = loadScript(import.meta.url, './become.sh');
+const environment = loadScript(import.meta.url, './environment.sh');
+const sudoHelpers = loadScript(import.meta.url, './rights.sh');
 
 interface IdleShell {
   readonly user: string;
@@ -87,7 +87,7 @@ const waitForSlot = ({ waiting }: Pool, signal: AbortSignal): Promise<void> =>
 /**
  * Returns a lookup that keeps one pool for each host. A full pool evicts its oldest idle shell if necessary.
  */
-export function createScripts(): (connection: Reach) => Scripts {
+export function createScripts(): (connection: HostConnection) => Scripts {
   const pools = new Map<string, Pool>();
 
   const removeIdle = (pool: Pool, idle: IdleShell): void => {
@@ -132,9 +132,9 @@ export function createScripts(): (connection: Reach) => Scripts {
       (user: string, argv: readonly [string, ...string[]], prelude: string): RunScript =>
       async (script, args, { signal }, timeoutMs = defaultTimeoutMs) => {
         signal.throwIfAborted();
-        const shell = await acquire(pool, user, () => openShell(reach(connection, argv)), signal);
+        const shell = await acquire(pool, user, () => openShell(buildInvocation(connection, argv)), signal);
         try {
-          const execute = (): Promise<Answer> =>
+          const execute = (): Promise<ScriptResult> =>
             shell.run(`${prelude}\n${script}`, args, { timeoutMs, signal });
           return await traced.tracePromise(execute, { at: connection, script, args });
         } catch (error) {

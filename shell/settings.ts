@@ -25,7 +25,7 @@ export const Word = z
 export const Command = z.array(z.string().min(1)).min(1);
 
 /** The `machine` setting, which specifies how the worker connects to a host. */
-export const Reach = z.discriminatedUnion('kind', [
+export const HostConnection = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('local').describe('Run commands directly on the worker host.') }),
   z.strictObject({
     kind: z.literal('ssh').describe("Connect with OpenSSH, using the worker's SSH configuration and keys."),
@@ -43,4 +43,4 @@ export const Reach = z.discriminatedUnion('kind', [
     ),
   }),
 ]);
-export type Reach = z.infer<typeof Reach>;
+export type HostConnection = z.infer<typeof HostConnection>;

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { messageOf } from '../core/index.js';
 import { type Invocation, quoted } from './reach.js';
 
-export interface Answer {
+export interface ScriptResult {
   readonly code: number;
   readonly stdout: Buffer;
   readonly stderr: string;
@@ -21,7 +21,7 @@ export interface Shell {
     script: string,
     args: readonly string[],
     options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-  ): Promise<Answer>;
+  ): Promise<ScriptResult>;
   readonly ended: boolean;
   /**
    * Resolves when the shell can run another script or has exited. Canceling a call leaves the shell open,
@@ -95,7 +95,7 @@ export function openShell({ program, args, env }: Invocation): Shell {
       const marker = randomBytes(16).toString('hex');
       // Output before this marker, such as a login banner, is discarded.
       const begin = `${marker} begin\n`;
-      const takeResult = (): Answer | undefined => {
+      const takeResult = (): ScriptResult | undefined => {
         const errorsEnd = state.err.indexOf(`${marker} end\n`);
         if (errorsEnd < 0) return undefined;
         const out = Buffer.concat(state.out);
@@ -122,7 +122,7 @@ export function openShell({ program, args, env }: Invocation): Shell {
         timedOut = true;
         wake();
       }, timeoutMs);
-      const awaitResult = async (): Promise<Answer> => {
+      const awaitResult = async (): Promise<ScriptResult> => {
         for (;;) {
           const result = takeResult();
           if (result) return result;

@@ -1,7 +1,7 @@
-import type { Errand } from '../core/index.js';
-import { program } from './load-script.js';
+import type { Watchdog } from '../core/index.js';
+import { loadScript } from './load-script.js';
 import type { RunScript } from './scripts.js';
-import type { Answer } from './shell.js';
+import type { ScriptResult } from './shell.js';
 
 /*
  * A watchdog is a detached timer process on a host. It runs an action, such as resuming paused clients,
@@ -10,20 +10,20 @@ import type { Answer } from './shell.js';
 
 const actionRunningCode = 45;
 
-const armScript = program(import.meta.url, './arm-watchdog.sh');
-const timerScript = program(import.meta.url, './run-watchdog.sh');
-const cancelScript = program(import.meta.url, './cancel-watchdog.sh');
+const armScript = loadScript(import.meta.url, './arm-watchdog.sh');
+const timerScript = loadScript(import.meta.url, './run-watchdog.sh');
+const cancelScript = loadScript(import.meta.url, './cancel-watchdog.sh');
 /** Defines the shell function `lasts`, which succeeds if background processes survive a logout. */
-export const lasts = program(import.meta.url, './lasts.sh');
+export const logoutCheckScript = loadScript(import.meta.url, './lasts.sh');
 
 /**
  * Arms a watchdog. If it is already armed, only its deadline changes.
  * @returns false if the action is currently running.
  * @throws Error if the script fails or the host does not respond.
  */
-export async function setErrand(
+export async function armWatchdog(
   run: RunScript,
-  { name, afterMs, script, args }: Errand,
+  { name, afterMs, script, args }: Watchdog,
   ctx: Parameters<RunScript>[2],
 ): Promise<boolean> {
   return wasApplied(
@@ -37,7 +37,7 @@ export async function setErrand(
  * @returns false if the action is currently running.
  * @throws Error if the script fails or the host does not respond.
  */
-export async function callOffErrand(
+export async function cancelWatchdog(
   run: RunScript,
   name: string,
   ctx: Parameters<RunScript>[2],
@@ -45,7 +45,7 @@ export async function callOffErrand(
   return wasApplied(name, await run(cancelScript, [name], ctx));
 }
 
-function wasApplied(name: string, { code, stderr }: Answer): boolean {
+function wasApplied(name: string, { code, stderr }: ScriptResult): boolean {
   if (code === 0 || code === actionRunningCode) return code === 0;
   throw new Error(`could not set or cancel watchdog timer ${name}: ${stderr || `exit code ${code}`}`);
 }

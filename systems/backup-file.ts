@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { z } from 'zod';
 import { type Backup, type ClusterSpec, type EffectContext, RollgateError } from '../core/index.js';
 import { errorCode, ifExists } from '../util/errors.js';
-import { jsonIn } from '../util/json.js';
+import { tryParseJson } from '../util/json.js';
 
 /*
  * Stores backups on the worker host so that a retried activity can reuse them. A backup is written under a
@@ -17,7 +17,7 @@ import { jsonIn } from '../util/json.js';
  * Returns the backup that an earlier attempt in this run saved at `path`, or undefined if there is no file.
  * @throws BACKUP_UNVERIFIED if `path` contains a different file.
  */
-export async function keptBackup(
+export async function findExistingBackup(
   cluster: ClusterSpec,
   path: string,
   ctx: EffectContext,
@@ -51,7 +51,7 @@ export async function publishBackup(
 ): Promise<Backup> {
   const { sha256, bytes, content } = backup;
   await writeJson(`${path}.json`, { cluster: cluster.name, runId: ctx.runId, sha256, bytes, content });
-  await publish(partial, path);
+  await renameDurably(partial, path);
   return { path, sha256, bytes, content };
 }
 
@@ -67,7 +67,7 @@ const BackupRecord = z.strictObject({
 /** Reads a JSON file. Returns undefined if the file is missing, malformed or does not match the schema. */
 export async function readJson<T>(path: string, schema: z.ZodType<T>): Promise<T | undefined> {
   const text = await ifExists(readFile(path, 'utf8'));
-  return text === undefined ? undefined : schema.safeParse(jsonIn(text)).data;
+  return text === undefined ? undefined : schema.safeParse(tryParseJson(text)).data;
 }
 
 /** Replaces a JSON file atomically and flushes it to disk. */
@@ -81,7 +81,7 @@ export async function writeJson(path: string, value: unknown): Promise<void> {
   } finally {
     await file.close();
   }
-  await publish(partial, path);
+  await renameDurably(partial, path);
 }
 
 /** Returns the SHA-256 digest of a file in hexadecimal, or undefined if the file does not exist. */
@@ -101,7 +101,7 @@ export async function digestFile(path: string, ctx: EffectContext): Promise<stri
 }
 
 /** Renames a file atomically and flushes its directory, so that the new name survives a crash. */
-export async function publish(partial: string, path: string): Promise<void> {
+export async function renameDurably(partial: string, path: string): Promise<void> {
   await rename(partial, path);
   await flush(dirname(path));
 }

@@ -16,7 +16,7 @@ import {
   RollgateError,
   valueOf,
 } from '../core/index.js';
-import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../core/ports/growth.js';
+import type { GrowthFacet, GrowthPreflight, GrowthRequest } from '../core/ports/growth.js';
 
 interface Dependencies extends Pick<DataSystem, 'observe' | 'launch'> {
   readonly host: HostLookup;
@@ -25,10 +25,10 @@ interface Dependencies extends Pick<DataSystem, 'observe' | 'launch'> {
   /** Runs system-specific preflight checks. It is called only if the member list could be read. */
   readonly inspect?: (
     cluster: ClusterSpec,
-    wanted: WantedGrowth,
+    wanted: GrowthRequest,
     state: ClusterState,
     ctx: EffectContext,
-  ) => Promise<Partial<Pick<GrowthProspect, 'obstacles' | 'notes' | 'cures' | 'effects'>>>;
+  ) => Promise<Partial<Pick<GrowthPreflight, 'obstacles' | 'notes' | 'cures' | 'effects'>>>;
   /**
    * The name of a file in the data directory that prevents the node's service from starting. The file stays
    * in place when the data is moved aside, unless the node is removed permanently (`forGood`).
@@ -184,10 +184,10 @@ async function moveDataAside(
 async function inspect(
   deps: Dependencies,
   cluster: ClusterSpec,
-  wanted: WantedGrowth,
+  wanted: GrowthRequest,
   ctx: EffectContext,
-): Promise<GrowthProspect> {
-  const prospect: GrowthProspect = {
+): Promise<GrowthPreflight> {
+  const prospect: GrowthPreflight = {
     joinsAs: 'learner',
     before: {},
     cures: [],
@@ -228,7 +228,7 @@ function clusterSizeObstacles({ nodes }: ClusterSpec): Obstacle[] {
   ];
 }
 
-function planNotes({ nodes }: ClusterSpec, { members, maxRate, synchronous }: WantedGrowth): string[] {
+function planNotes({ nodes }: ClusterSpec, { members, maxRate, synchronous }: GrowthRequest): string[] {
   const notes: string[] = [];
   if (members.length < minVoters)
     notes.push(
@@ -247,7 +247,7 @@ function planNotes({ nodes }: ClusterSpec, { members, maxRate, synchronous }: Wa
   return notes;
 }
 
-function memberListObstacles({ members, rebuild }: WantedGrowth, state: ClusterState): Obstacle[] {
+function memberListObstacles({ members, rebuild }: GrowthRequest, state: ClusterState): Obstacle[] {
   const obstacles: Obstacle[] = [];
   for (const { id, node, role } of state.listed) {
     if (node === undefined) {

@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
 import proto from '@temporalio/proto';
-import type { Ahead, LookAhead } from '../activities/switchover/stand-by.js';
+import type { AttemptStatus, ReadAttemptStatus } from '../activities/switchover/stand-by.js';
 import { workerIdentity, workerName } from './worker-identity.js';
 
 /*
@@ -26,13 +26,13 @@ const maxBackupWorkers = 3;
  * Returns a worker's private task queue. On the shared queue, all backup tasks could go to the worker that
  * crashes.
  */
-export const standByQueue = (taskQueue: string, identity: string): string =>
+export const backupQueue = (taskQueue: string, identity: string): string =>
   `${taskQueue}-stand-by-${workerName(identity)}`;
 
 /**
  * Returns the private queues of the workers that polled most recently, or none if there is only one worker.
  */
-export async function standBysOf(
+export async function listBackupQueues(
   connection: Connection,
   namespace: string,
   taskQueue: string,
@@ -47,12 +47,12 @@ export async function standBysOf(
   const latest = pollers
     .toSorted((a, b) => toMs(b.lastAccessTime) - toMs(a.lastAccessTime))
     .slice(0, maxBackupWorkers);
-  return latest.length < 2 ? [] : latest.map(({ identity }) => standByQueue(taskQueue, identity ?? ''));
+  return latest.length < 2 ? [] : latest.map(({ identity }) => backupQueue(taskQueue, identity ?? ''));
 }
 
 /** Creates the function with which a `standBy` activity reads the status of its workflow's switchover. */
-export const lookAhead =
-  (connection: Connection, namespace: string): LookAhead =>
+export const attemptStatusReader =
+  (connection: Connection, namespace: string): ReadAttemptStatus =>
   async () => {
     const { activityId, workflowExecution: execution } = Context.current().info;
     const { pendingActivities, workflowExecutionInfo } = await connection.withDeadline(
@@ -61,7 +61,7 @@ export const lookAhead =
     );
     // A terminated workflow still lists its pending activities.
     if (workflowExecutionInfo?.closeTime) return 'over';
-    return aheadOf(Number(activityId), pendingActivities, workerIdentity());
+    return attemptStatusOf(Number(activityId), pendingActivities, workerIdentity());
   };
 
 /**
@@ -72,7 +72,7 @@ export const lookAhead =
  * earlier. The fencing token is greater than theirs, but less than that of Temporal's next attempt.
  * @param ownId - The ID of the calling activity. A workflow numbers its activities in scheduling order.
  */
-export function aheadOf(ownId: number, pending: readonly Pending[], worker: string): Ahead {
+export function attemptStatusOf(ownId: number, pending: readonly Pending[], worker: string): AttemptStatus {
   const earlier = pending.filter((a) => Number(a.activityId) < ownId);
   const switchover = earlier.find((a) => a.activityType?.name === 'settlePrimary');
   if (switchover?.state === scheduled) return 'queued';

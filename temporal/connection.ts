@@ -111,7 +111,7 @@ function connectionError(address: string, error: unknown): RollgateError {
  * Returns the ID of a namespace. Unlike its name and address, the ID is unique across Temporal servers.
  * @throws `TEMPORAL_UNREACHABLE` if the server does not return an ID.
  */
-export async function namespaceId(connection: Connection, namespace: string): Promise<string> {
+export async function readNamespaceId(connection: Connection, namespace: string): Promise<string> {
   const { namespaceInfo } = await connection.workflowService.describeNamespace({ namespace });
   const id = namespaceInfo?.id ?? '';
   if (id !== '') return id;
@@ -146,7 +146,7 @@ export async function missingSearchAttributes(
 }
 
 /** Returns the commands with which an administrator can register the search attributes. */
-export function addingSearchAttributes(namespace: string, names: readonly string[]): string {
+export function registrationCommands(namespace: string, names: readonly string[]): string {
   const flags = names.map((name) => `--name ${name} --type Keyword`).join(' ');
   const cloudFlags = names.map((name) => `--search-attribute ${name}=Keyword`).join(' ');
   return [

@@ -1,6 +1,6 @@
 import { type Client, WorkflowExecutionAlreadyStartedError, type WorkflowOptions } from '@temporalio/client';
 import { defineSearchAttributeKey, type TypedSearchAttributes } from '@temporalio/common';
-import type { ClusterSpec, InputOfEvery, PipelineInput, RunSpec, RunState } from '../core/index.js';
+import type { ClusterSpec, CommonInput, PipelineInput, RunSpec, RunState } from '../core/index.js';
 import { searchAttributes, withoutSearchAttributes, workflowIdOf, workflowTypes } from '../core/index.js';
 import { kindOfSpec, runKinds } from '../core/kinds/registry.js';
 import { type RunMark, trainAttribute } from '../core/train/state.js';
@@ -32,10 +32,10 @@ export interface RunStart {
   readonly target: string;
   readonly summary: string;
   readonly memo: Readonly<Record<string, unknown>>;
-  readonly input: InputOfEvery | PipelineInput;
+  readonly input: CommonInput | PipelineInput;
 }
 
-export function runStartOf(input: RunSpec & InputOfEvery & { readonly rollback?: boolean }): RunStart {
+export function runStartOf(input: RunSpec & CommonInput & { readonly rollback?: boolean }): RunStart {
   const { cluster } = input;
   const { workflow: type, start } = kindOfSpec(input);
   const { target, aim, memo } = start(input, input.rollback);

@@ -24,7 +24,7 @@ export const workerName = (identity: string | null | undefined): string => ident
  * Describes a version mismatch with a worker. Returns undefined if the versions match or the identity has
  * none.
  */
-export function otherRelease(identity: string): string | undefined {
+export function versionMismatch(identity: string): string | undefined {
   const [, workerVersion] = / rollgate\/(\S+)$/.exec(identity) ?? [];
   if (workerVersion === undefined || workerVersion === version) return undefined;
   return `worker ${workerName(identity)} runs rollgate ${workerVersion}, but this client is version ${version}`;

@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { messageOf, type SecretResolver } from '../core/index.js';
 import type { TrainPorts } from '../core/ports/train.js';
-import { receiverOf } from '../core/train/decide/messages.js';
+import { describeReceiver } from '../core/train/decide/messages.js';
 import type { TrainMessage } from '../core/train/state.js';
 
 const requestTimeoutMs = 10_000;
@@ -36,9 +36,9 @@ export const createNotify =
         '[redacted URL]',
       );
       // Omit the cause, because it can contain the URL, which is a secret.
-      throw new Error(`could not reach ${receiverOf(to)}: ${reason}`);
+      throw new Error(`could not reach ${describeReceiver(to)}: ${reason}`);
     }
-    if (!response.ok) throw new Error(`${receiverOf(to)} returned HTTP status ${response.status}`);
+    if (!response.ok) throw new Error(`${describeReceiver(to)} returned HTTP status ${response.status}`);
   };
 
 /**

@@ -7,11 +7,11 @@ import {
   WorkflowUpdateFailedError,
 } from '@temporalio/client';
 import type { RunState } from '../core/index.js';
-import { failedWith, phaseOf, waitingPhases, waitsFor, windowAwaited } from '../core/index.js';
+import { currentFailure, phaseOf, waitingPhases, awaitedApproval, awaitedWindow } from '../core/index.js';
 import { workflowIdOf } from '../core/index.js';
 import type { TrainRuns } from '../core/ports/train.js';
 import { isRunEndingRejection } from '../core/run/control.js';
-import type { RunMark, RunWait, SeenRun } from '../core/train/state.js';
+import type { RunMark, RunWait, RunObservation } from '../core/train/state.js';
 import { describeIfExists, firstRunIdOf, isOpen, readState, sendUpdate } from '../temporal/executions.js';
 import { attributeOf, runStartOf, type StartContext, startRun } from '../temporal/runs.js';
 import { poll } from '../util/poll.js';
@@ -65,7 +65,7 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
   };
   return {
     look: ({ cluster, runId, since }, mark) =>
-      withTimeout(async (): Promise<SeenRun> => {
+      withTimeout(async (): Promise<RunObservation> => {
         const latest = await describe(cluster);
         const noTrainRun = { kind: latest && isOpen(latest) ? 'busy' : 'none' } as const;
         if (runId !== undefined) {
@@ -113,7 +113,7 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
 /**
  * Summarizes a run for the train. The outcome `cut-off` means that the workflow closed without a final state.
  */
-async function observeRun(client: Client, run: WorkflowExecutionDescription): Promise<SeenRun> {
+async function observeRun(client: Client, run: WorkflowExecutionDescription): Promise<RunObservation> {
   const runId = firstRunIdOf(run);
   const startedAt = run.startTime.toISOString();
   if (isOpen(run)) {
@@ -157,13 +157,13 @@ async function observeRun(client: Client, run: WorkflowExecutionDescription): Pr
 function describeWait(state: RunState): RunWait | undefined {
   const phase = phaseOf(state);
   if (!waitingPhases.includes(phase)) return undefined;
-  const approval = waitsFor(state);
-  const failure = phase === 'blocked' ? failedWith(state) : undefined;
+  const approval = awaitedApproval(state);
+  const failure = phase === 'blocked' ? currentFailure(state) : undefined;
   const reason = approval
     ? `the run is waiting for approval: ${approval.title}`
     : failure
       ? `the run is blocked: ${failure.code}: ${failure.message}`
-      : (windowAwaited(state)?.text ??
+      : (awaitedWindow(state)?.text ??
         `the run is ${phase === 'waiting-for-caller' ? 'waiting for a node to rejoin' : phase}`);
   return { phase, why: reason };
 }

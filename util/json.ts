@@ -1,5 +1,5 @@
 /** Parses JSON, or returns undefined if the text is malformed. Callers validate the result with a schema. */
-export function jsonIn(text: string): unknown {
+export function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

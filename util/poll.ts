@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { pauseAfter } from '../core/soon.js';
+import { nextPollDelay } from '../core/soon.js';
 
 /*
  * Sleeping and polling with cancellation and heartbeats. These helpers use real timers, so workflow code
@@ -46,7 +46,7 @@ export async function poll<T>(
     const elapsedMs = performance.now() - startedAt;
     if (isDone(observed) || elapsedMs >= timeoutMs) return observed;
     ctx.heartbeat?.(details?.(observed));
-    await sleep(soon ? pauseAfter(elapsedMs, pollMs) : pollMs, ctx.signal);
+    await sleep(soon ? nextPollDelay(elapsedMs, pollMs) : pollMs, ctx.signal);
   }
 }
 

@@ -4,25 +4,25 @@ import type { WorkerInterceptors } from '@temporalio/worker';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { type Logger, pino } from 'pino';
 import { createActivities } from '../activities/index.js';
-import { createStandBy } from '../activities/switchover/stand-by.js';
+import { createBackupWorkerActivities } from '../activities/switchover/stand-by.js';
 import { createTrainActivities } from '../activities/train.js';
 import { defaultTaskQueue, messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { trainAttribute } from '../core/train/state.js';
 import {
-  addingSearchAttributes,
+  registrationCommands,
   connectTemporal,
   missingSearchAttributes,
-  namespaceId,
+  readNamespaceId,
   nativeConnectOptions,
   registerSearchAttributes,
 } from '../temporal/connection.js';
 import { loadCodec } from '../registry/codec.js';
-import { countOpen } from './metrics.js';
+import { publishMetrics } from './metrics.js';
 import { loadPlugins } from '../registry/plugins.js';
-import { lookAhead, standByQueue, standBysOf } from '../temporal/backup-workers.js';
+import { attemptStatusReader, backupQueue, listBackupQueues } from '../temporal/backup-workers.js';
 import { createTrainPorts } from '../trains/ports.js';
 import { workerIdentity } from '../temporal/worker-identity.js';
-import { wire } from './wiring.js';
+import { wireDependencies } from './wiring.js';
 import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
 
 /*
@@ -30,7 +30,7 @@ import { createWorkflowLookup } from '../temporal/workflow-lookup.js';
  * and a backup worker on a private queue that can take over a switchover from a crashed process.
  */
 
-export { testAdapter, type Tried } from '../conformance/index.js';
+export { testAdapter, type CheckResult as Tried } from '../conformance/index.js';
 export {
   type Discovered,
   type DiscoveredUpgrade,
@@ -115,11 +115,11 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   let native: NativeConnection | undefined;
   try {
     const missing = await ensureSearchAttributes(connection, namespace, logger);
-    const temporal = await namespaceId(connection, namespace);
+    const temporal = await readNamespaceId(connection, namespace);
     const deps = {
-      ...wire({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal }),
+      ...wireDependencies({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal }),
       workflows: createWorkflowLookup(connection, namespace),
-      standBys: () => standBysOf(connection, namespace, taskQueue),
+      standBys: () => listBackupQueues(connection, namespace, taskQueue),
     };
     const dataConverter = payloadCodecs && {
       payloadCodecs,
@@ -151,14 +151,14 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     });
     const backupWorker = await Worker.create({
       ...common,
-      taskQueue: standByQueue(taskQueue, common.identity),
-      activities: createStandBy(deps, lookAhead(connection, namespace)),
+      taskQueue: backupQueue(taskQueue, common.identity),
+      activities: createBackupWorkerActivities(deps, attemptStatusReader(connection, namespace)),
     });
     logger.info({ taskQueue, namespace }, 'worker started');
     const shutdown = new AbortController();
     const metricsLoop =
       options.metrics !== undefined &&
-      countOpen(client, taskQueue, Runtime.instance().metricMeter, logger, shutdown.signal);
+      publishMetrics(client, taskQueue, Runtime.instance().metricMeter, logger, shutdown.signal);
     const stopped = Promise.race([whenAborted(options.signal), whenAborted(shutdown.signal)]);
     const running = [worker, backupWorker].map((instance) => instance.runUntil(stopped));
     try {
@@ -189,7 +189,7 @@ async function ensureSearchAttributes(
       await registerSearchAttributes(connection, namespace, names);
     } catch (error) {
       const missing = await missingSearchAttributes(connection, namespace, names);
-      const fields = { missing, reason: messageOf(error), add: addingSearchAttributes(namespace, missing) };
+      const fields = { missing, reason: messageOf(error), add: registrationCommands(namespace, missing) };
       if (missing.includes(trainAttribute))
         logger.info(
           fields,

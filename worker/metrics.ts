@@ -19,7 +19,7 @@ const statuses = ['running', 'waiting', 'waiting-for-person', 'paused', 'halted'
  * Updates the Prometheus gauges of active runs and release trains until the signal is aborted. The counts
  * come from Temporal, because a worker's local state becomes stale when another worker takes over a run.
  */
-export async function countOpen(
+export async function publishMetrics(
   client: Client,
   taskQueue: string,
   meter: MetricMeter,

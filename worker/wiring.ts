@@ -25,7 +25,7 @@ interface WiringOptions {
  * Creates the dependencies of the activities: the system, host and router adapters, the runner of the write
  * probe, and the storage for reports and backups.
  */
-export function wire(options: WiringOptions): ActivityDependencies {
+export function wireDependencies(options: WiringOptions): ActivityDependencies {
   const directory = resolve(options.artifacts);
   const checker = options.historyChecker ?? process.env['ROLLGATE_HISTORY_CHECKER'] ?? '';
   const secrets = createSecretResolver();

@@ -1,6 +1,6 @@
 import { clusterFormation as form } from './cluster-formation/cluster-formation.js';
 import { clusterGrowth as grow } from './cluster-growth/cluster-growth.js';
-import { toTheEnd } from './engine/to-the-end.js';
+import { nonCancellable } from './engine/to-the-end.js';
 import { nodeDrain as drain } from './node-drain/node-drain.js';
 import { pipeline as runStages } from './pipeline.js';
 import { releaseTrain as train } from './release-train/release-train.js';
@@ -27,12 +27,12 @@ export {
 } from './plan.js';
 export { discardMigration, validateMigration } from './major-upgrade/procedure.js';
 
-export const clusterFormation = toTheEnd(form);
-export const clusterGrowth = toTheEnd(grow);
-export const nodeDrain = toTheEnd(drain);
-export const pipeline = toTheEnd(runStages);
-export const releaseTrain = toTheEnd(train);
-export const rollingUpgrade = toTheEnd(upgrade);
-export const storageChange = toTheEnd(changeStorage);
-export const storageMigration = toTheEnd(migrate);
-export const versionSwitch = toTheEnd(switchLevel);
+export const clusterFormation = nonCancellable(form);
+export const clusterGrowth = nonCancellable(grow);
+export const nodeDrain = nonCancellable(drain);
+export const pipeline = nonCancellable(runStages);
+export const releaseTrain = nonCancellable(train);
+export const rollingUpgrade = nonCancellable(upgrade);
+export const storageChange = nonCancellable(changeStorage);
+export const storageMigration = nonCancellable(migrate);
+export const versionSwitch = nonCancellable(switchLevel);

@@ -9,9 +9,9 @@ import type { RunState, StageRunState, StageSpec, UndoableRunState } from '../co
 import { actToPlan } from './engine/activities.js';
 import { installControls } from './engine/controls.js';
 import { finish } from './engine/finish.js';
-import { outcome } from './engine/outcome.js';
+import { workflowResult } from './engine/outcome.js';
 import { planChanged } from './engine/prepare.js';
-import { type Run, runOf } from './engine/run.js';
+import { type Run, createRun } from './engine/run.js';
 import type { Stage } from './engine/stage.js';
 import { setFailure } from './engine/status.js';
 import { upgradeStage } from './rolling-upgrade/rolling-upgrade.js';
@@ -36,13 +36,13 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
       planInput,
     );
     if (hash !== expectPlan)
-      return failChangedPlan(runOf(state, stageOf(state).procedure, nextInput), hash, expectPlan);
+      return failChangedPlan(createRun(state, stageOf(state).procedure, nextInput), hash, expectPlan);
   }
   for (;;) {
     await runStage(state, nextInput);
     const next = nextStage(state);
     const { pipeline: progress } = state;
-    if (!next || !progress) return outcome(state);
+    if (!next || !progress) return workflowResult(state);
     progress.direction = next.direction;
     progress.stage = next.stage;
     const fresh =
@@ -79,7 +79,7 @@ async function runStage(
   nextInput: (state: StageRunState) => PipelineInput,
 ): Promise<void> {
   const { procedure, run: execute, undo } = stageOf(state);
-  const run = runOf(state, procedure, nextInput);
+  const run = createRun(state, procedure, nextInput);
   const needsUndo = state.pipeline?.direction === 'back' && state.direction === 'forward';
   await (needsUndo && undo ? undo : execute)(run);
 }
@@ -141,5 +141,5 @@ async function failChangedPlan(run: Run, hash: string, expected: string): Promis
   installControls(run);
   setFailure(run.state, planChanged(hash, expected, 'plan'));
   await finish(run, 'failed');
-  return outcome(run.state);
+  return workflowResult(run.state);
 }

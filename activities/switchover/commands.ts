@@ -4,8 +4,8 @@ import {
   type FencedSwitchover,
   type NodeId,
   RollgateError,
-  type Settling,
-  staying,
+  type ReconcileInput,
+  cascadingReplicas,
 } from '../../core/index.js';
 import type {
   ChangeCommand,
@@ -26,7 +26,7 @@ import { type Journal, recordEvent, timestamped } from './journal.js';
 export interface SwitchoverDeps {
   readonly switchover: FencedSwitchover;
   readonly clients: Clients;
-  readonly input: Settling;
+  readonly input: ReconcileInput;
   readonly ctx: EffectContext;
   readonly journal: Journal;
 }
@@ -110,7 +110,7 @@ async function applyChange(
     // This comes last so that its checks of the candidate are still valid at the fence.
     await switchover.makeReady?.(cluster, command.node, command.candidate, ctx);
   } else if (command.kind === 'clean-up') {
-    await Promise.all(command.replicas.map((node) => switchover.tidy(cluster, node, ctx, staying(asides))));
+    await Promise.all(command.replicas.map((node) => switchover.tidy(cluster, node, ctx, cascadingReplicas(asides))));
     journal.did.push(...timestamped(await switchover.reconcile?.(cluster, command.primary, ctx)));
   } else if (command.kind === 'release') await releaseClients(deps, command.node);
   else await changeNode(deps, command);
@@ -146,7 +146,7 @@ async function changeNode(
     }
     case 'promote': {
       const { old, begun: wasInterrupted } = command;
-      const options = { ...limits, begun: wasInterrupted, staying: staying(asides) };
+      const options = { ...limits, begun: wasInterrupted, staying: cascadingReplicas(asides) };
       // Fencing is idempotent, so after a crash it returns the existing fence.
       const fence =
         command.fence ??
@@ -178,7 +178,7 @@ async function changeNode(
         cluster,
         node,
         upstream,
-        { timeoutMs, stopMs, pollMs, staying: staying(asides) },
+        { timeoutMs, stopMs, pollMs, staying: cascadingReplicas(asides) },
         ctx,
       );
       record(`Configured ${node} to replicate from ${upstream}`);

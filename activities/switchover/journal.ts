@@ -1,12 +1,12 @@
-import type { Done, NodeId, SettledPrimary } from '../../core/index.js';
+import type { NodeChange, NodeId, ReconcileResult } from '../../core/index.js';
 
 /**
  * The events (`did`) and timings of a switchover attempt. The journal is updated in place, so that it can be
  * reported even if the attempt throws.
  */
 export interface Journal {
-  readonly did: Done[];
-  fenced?: SettledPrimary['fenced'];
+  readonly did: NodeChange[];
+  fenced?: ReconcileResult['fenced'];
   promotedAt?: string;
   clientsWaitedMs?: number;
 }
@@ -17,10 +17,10 @@ export function recordEvent(journal: Journal, node: NodeId, text: string): void 
 }
 
 /** Adds the current time to the changes that a system has just reported. */
-export const timestamped = (changes: readonly Done[] = []): Done[] =>
+export const timestamped = (changes: readonly NodeChange[] = []): NodeChange[] =>
   changes.map((change) => ({ ...change, at: change.at ?? new Date().toISOString() }));
 
-export const reportOf = ({ did, fenced, promotedAt, clientsWaitedMs }: Journal): SettledPrimary => ({
+export const reportOf = ({ did, fenced, promotedAt, clientsWaitedMs }: Journal): ReconcileResult => ({
   did,
   ...(fenced && { fenced }),
   ...(promotedAt !== undefined && { promotedAt }),

@@ -1,11 +1,11 @@
-import type { SettledPrimary } from '../../core/index.js';
+import type { ReconcileResult } from '../../core/index.js';
 import { reduceSwitchover, startSwitchover } from '../../core/switchover/reducer.js';
 import type { Attempt } from '../../core/switchover/state.js';
 import { execute, type SwitchoverDeps } from './commands.js';
 import { recordEvent, reportOf } from './journal.js';
 
 /** Runs one attempt of the state machine in `core/switchover/reducer.ts`, which makes every decision. */
-export async function runSwitchover(deps: SwitchoverDeps, attempt: Attempt): Promise<SettledPrimary> {
+export async function runSwitchover(deps: SwitchoverDeps, attempt: Attempt): Promise<ReconcileResult> {
   const { ctx, journal } = deps;
   const startedAt = performance.now();
   const elapsedMs = (): number => performance.now() - startedAt;

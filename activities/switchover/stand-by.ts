@@ -2,10 +2,10 @@ import { Context } from '@temporalio/activity';
 import {
   type EffectContext,
   messageOf,
-  type SettledPrimary,
-  type Settling,
-  type StandByActivities,
-  type StoodIn,
+  type ReconcileResult,
+  type ReconcileInput,
+  type BackupWorkerActivities,
+  type TakeoverResult,
 } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import { type ActivityDependencies, effect, sleep, withToken } from '../effect.js';
@@ -22,7 +22,7 @@ import { type Journal, reportOf } from './journal.js';
  * The first attempt of the switchover, as Temporal reports it. Times are in milliseconds on Temporal's clock.
  */
 interface RunningAttempt {
-  readonly workers: Pick<StoodIn, 'silent' | 'by'>;
+  readonly workers: Pick<TakeoverResult, 'silent' | 'by'>;
   /** The latest heartbeat of that attempt, or of a backup worker with higher priority. */
   readonly heardAt: number;
   /**
@@ -36,8 +36,8 @@ interface RunningAttempt {
  * The status of the monitored attempt. `queued` means that no worker is running it. `over` means that it has
  * finished, is being canceled, was superseded by a retry, or runs on this same worker.
  */
-export type Ahead = RunningAttempt | 'queued' | 'over';
-export type LookAhead = () => Promise<Ahead>;
+export type AttemptStatus = RunningAttempt | 'queued' | 'over';
+export type ReadAttemptStatus = () => Promise<AttemptStatus>;
 
 type Dependencies = Pick<ActivityDependencies, 'system' | 'router' | 'secrets'>;
 
@@ -50,7 +50,7 @@ const takeOverAfterMs = 750;
 /** The polling interval once a heartbeat is overdue. */
 const pollMs = 100;
 
-export const createStandBy = (deps: Dependencies, readStatus: LookAhead): StandByActivities => ({
+export const createBackupWorkerActivities = (deps: Dependencies, readStatus: ReadAttemptStatus): BackupWorkerActivities => ({
   standBy: (input) =>
     effect(input, deps.secrets, async (ctx) => {
       const { info, log } = Context.current();
@@ -70,11 +70,11 @@ export const createStandBy = (deps: Dependencies, readStatus: LookAhead): StandB
  */
 export async function standBy(
   deps: Dependencies,
-  input: Settling,
-  readStatus: LookAhead,
+  input: ReconcileInput,
+  readStatus: ReadAttemptStatus,
   ctx: EffectContext,
   attemptMs: number,
-): Promise<StoodIn | undefined> {
+): Promise<TakeoverResult | undefined> {
   const startedAt = performance.now();
   await sleep(checkAfterMs, ctx.signal);
   for (;;) {
@@ -98,7 +98,7 @@ export async function standBy(
 /** Returns the attempt once it has sent no heartbeat for `ms`, or `undefined` if it is over first. */
 async function awaitSilence(
   ms: number,
-  readStatus: LookAhead,
+  readStatus: ReadAttemptStatus,
   ctx: EffectContext,
 ): Promise<RunningAttempt | undefined> {
   for (;;) {
@@ -116,7 +116,7 @@ async function awaitSilence(
  */
 async function isPastFence(
   { system }: Dependencies,
-  { cluster, group, move }: Settling,
+  { cluster, group, move }: ReconcileInput,
   ctx: EffectContext,
 ): Promise<boolean> {
   const { switchover } = system(cluster);
@@ -127,11 +127,11 @@ async function isPastFence(
 
 async function takeOver(
   deps: Dependencies,
-  input: Settling,
-  readStatus: LookAhead,
+  input: ReconcileInput,
+  readStatus: ReadAttemptStatus,
   ctx: EffectContext & { readonly token: number },
   attemptMs: number,
-): Promise<SettledPrimary> {
+): Promise<ReconcileResult> {
   const journal: Journal = { did: [] };
   const controller = new AbortController();
   const signal = AbortSignal.any([ctx.signal, controller.signal]);

@@ -131,7 +131,7 @@ export function paintFor(stream: OutputStream, env: CliContext['env']): Paint {
 export const plain: Paint = (_, text) => text;
 
 /** Returns the user name, or the UID if the user has no passwd entry. */
-export function whoAmI(): string {
+export function currentUser(): string {
   try {
     return userInfo().username;
   } catch (error) {

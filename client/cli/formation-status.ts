@@ -12,10 +12,10 @@ import {
   unknown,
 } from '../../core/index.js';
 import { line, type ViewBlock, type ViewLine } from '../../core/run/view-block.js';
-import { viewOf } from '../../core/run/view.js';
+import { buildRunView } from '../../core/run/view.js';
 import type { Paint } from './cli.js';
-import { type NamedFiles, stateWithFiles, withFiles } from './options.js';
-import { frameOf, linesOf } from './run-frame.js';
+import { type FileOptions, stateWithFiles, withFiles } from './options.js';
+import { renderView, linesOf } from './run-frame.js';
 
 /*
  * Builds and renders the output of `rollgate form status`. A cluster formation converts a standalone etcd
@@ -75,15 +75,15 @@ export interface FormationStatus {
   readonly run: RunState | null;
 }
 
-export type RunLook = Observed<RunState | undefined>;
+export type ObservedRun = Observed<RunState | undefined>;
 
 /** Combines the observations of the nodes and of the active run into a status. */
 export function formationStatus(input: {
   readonly cluster: ClusterSpec;
   readonly formation: ClusterFormationSpec;
   readonly view: FormationView;
-  readonly observedRun: RunLook;
-  readonly files: NamedFiles;
+  readonly observedRun: ObservedRun;
+  readonly files: FileOptions;
 }): FormationStatus {
   const { cluster, formation, view, observedRun, files } = input;
   const unknowns: { what: string; reason: string }[] = [];
@@ -146,7 +146,7 @@ export function formationStatus(input: {
 }
 
 /** Returns whether the essential facts are known: the mode and, for a cluster, its members and leader. */
-export const isLearned = ({ mode, members, leader }: FormationStatus): boolean =>
+export const isConclusive = ({ mode, members, leader }: FormationStatus): boolean =>
   mode !== 'unknown' && (mode !== 'cluster' || (members !== null && leader !== null));
 
 function leaderOf({ view }: FormationView): Observed<NodeId> {
@@ -183,7 +183,7 @@ export function formationFrame(status: FormationStatus, paint: Paint): string {
   const blocks = sections.flatMap((lines): ViewBlock[] =>
     lines.length > 0 ? [{ kind: 'lines', lines }] : [],
   );
-  return frameOf([...blocks, ...(status.run ? viewOf(status.run, new Date().toISOString()) : [])], paint);
+  return renderView([...blocks, ...(status.run ? buildRunView(status.run, new Date().toISOString()) : [])], paint);
 }
 
 function headerLines(status: FormationStatus): ViewLine[] {

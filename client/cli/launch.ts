@@ -11,7 +11,7 @@ import { clusterFormation } from '../../core/kinds/cluster-formation/kind.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { describePipelinePlan, describePlan } from '../../core/plan/describe.js';
 import { approveCommand, decisionText } from '../../core/run/view.js';
-import { otherRelease } from '../../temporal/worker-identity.js';
+import { versionMismatch } from '../../temporal/worker-identity.js';
 import { activeRun } from '../follow-run.js';
 import type { RollgateClient } from '../rollgate-client.js';
 import type { RunHandle } from '../run-handle.js';
@@ -19,7 +19,7 @@ import type { StartFormationInput, StartPipelineInput } from '../run-start.js';
 import { storedStep } from '../spec/former-spellings.js';
 import { checkCluster, loadSpecs } from '../spec/index.js';
 import type { Invocation } from './cli.js';
-import { fileArguments, type FollowOptions, type NamedFiles, verboseOption } from './options.js';
+import { fileArguments, type FollowOptions, type FileOptions, verboseOption } from './options.js';
 import { exitCodeOfPlan, exitCodes } from './print-error.js';
 import { outcomeLine } from './run-lines.js';
 import { watchRun } from './watch-run.js';
@@ -27,14 +27,14 @@ import { watchRun } from './watch-run.js';
 // Every command that plans or starts a run uses this module: plan, confirm, start and watch.
 
 /** The options of commands that show a plan and prompt before they start a run. */
-export interface AskedOptions {
+export interface ConfirmOptions {
   readonly accept?: readonly string[];
   readonly approveBefore?: readonly string[];
   readonly verbose?: boolean;
   readonly yes?: boolean;
 }
 
-export const addAskedOptions = (command: Command): Command =>
+export const addConfirmOptions = (command: Command): Command =>
   command
     .option('--accept <name...>', 'Acknowledge risks, using the names shown in the plan')
     .option(
@@ -48,7 +48,7 @@ export const addAskedOptions = (command: Command): Command =>
 /**
  * Loads the only cluster in a file. If there are several, the error suggests writing a document of `kind`.
  */
-export const clusterIn = async (run: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
+export const loadCluster = async (run: Invocation, file: string, kind: Kind): Promise<ClusterSpec> =>
   checkCluster(
     await loadSpecs([file], run.plugins),
     `Pass a file with exactly one Cluster, or write a ${kind} document that specifies the cluster and run it with "rollgate start".`,
@@ -99,7 +99,7 @@ export async function confirmAndLaunch(
   run: Invocation,
   input: Operation,
   question: string,
-  { yes, verbose }: AskedOptions,
+  { yes, verbose }: ConfirmOptions,
   nextSteps: (plan: Plan) => readonly string[] = () => [],
 ): Promise<number> {
   const active = await activeRun(run.client.get, input.cluster.name);
@@ -126,7 +126,7 @@ export async function launch(
   run: Invocation,
   input: Launchable,
   options: LaunchOptions,
-  files?: NamedFiles,
+  files?: FileOptions,
 ): Promise<number> {
   const handle = await start(run.client, { ...input, expectPlan: options.planHash });
   const { cluster, workflowId, runId } = handle;
@@ -142,7 +142,7 @@ export async function launch(
 
   if (options.wait === true) run.log(`Started ${workflowId} (run ID ${runId})`);
   else run.data({ cluster, workflowId, runId, taskQueue: run.taskQueue }, lines.join('\n'));
-  await warnOfWorkers(run);
+  await warnAboutWorkers(run);
   return options.wait === true ? watchRun(run, handle, options, 'log', files) : exitCodes.done;
 }
 
@@ -150,10 +150,10 @@ export async function launch(
  * Warns if no worker is polling, or if a worker runs a different rollgate version. Neither is an error,
  * because a started run waits for a worker.
  */
-export async function warnOfWorkers(run: Invocation, noun = 'run'): Promise<void> {
+export async function warnAboutWorkers(run: Invocation, noun = 'run'): Promise<void> {
   const workers = await run.client.workers();
   for (const { identity } of workers) {
-    const mismatch = otherRelease(identity);
+    const mismatch = versionMismatch(identity);
     if (mismatch !== undefined)
       run.log(
         `Warning: ${mismatch}. The worker may reject or ignore settings that its version does not support.`,

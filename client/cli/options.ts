@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { whoAmI } from './cli.js';
+import { currentUser } from './cli.js';
 import { Duration, type FormationStage, formationStages, type RunState } from '../../core/index.js';
 import { formerMajorUpgradeFlag } from '../spec/former-spellings.js';
 
@@ -33,7 +33,7 @@ export const durationOption = (flags: string, description: string): Option =>
 
 export const byOption = (noun: 'run' | 'train' = 'run'): Option =>
   new Option('--by <name>', `Operator name to record in the ${noun} history`).default(
-    whoAmI(),
+    currentUser(),
     'current user',
   );
 
@@ -80,7 +80,7 @@ export function parseCount(text: string): number {
 }
 
 /** The files and formation name from the command line, which suggested commands repeat. */
-export interface NamedFiles {
+export interface FileOptions {
   readonly file: readonly string[];
   readonly formation?: string;
 }
@@ -88,7 +88,7 @@ export interface NamedFiles {
 /**
  * Formats the options as shell arguments, such as `-f cluster.yaml -f 'my formation.yaml' --formation two`.
  */
-export function fileArguments({ file, formation }: NamedFiles): string {
+export function fileArguments({ file, formation }: FileOptions): string {
   return [
     ...file.map((f) => `-f ${shellQuote(f)}`),
     ...(formation === undefined ? [] : [`--formation ${shellQuote(formation)}`]),
@@ -96,11 +96,11 @@ export function fileArguments({ file, formation }: NamedFiles): string {
 }
 
 /** Replaces the `-f FILE` placeholder in a suggested command. A run does not know the paths of its files. */
-export const withFiles = (hint: string, files: NamedFiles): string =>
+export const withFiles = (hint: string, files: FileOptions): string =>
   hint.replace(/-f FILE\b(?: \(the files of cluster [^)]*\))?/g, () => fileArguments(files));
 
 /** Returns a copy of the state in which suggested commands name the user's files. */
-export const stateWithFiles = (state: RunState, files: NamedFiles): RunState => ({
+export const stateWithFiles = (state: RunState, files: FileOptions): RunState => ({
   ...state,
   resumeHint: withFiles(state.resumeHint, files),
   leftUndone: state.leftUndone.map((l) => ({ ...l, command: withFiles(l.command, files) })),

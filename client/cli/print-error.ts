@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander';
 import { counted } from '../../core/format.js';
 import { chaptersOf, isOver, type Plan, RollgateError, type RunState } from '../../core/index.js';
-import { outcomeOf, waitsFor } from '../../core/run/status.js';
+import { outcomeOf, awaitedApproval } from '../../core/run/status.js';
 import { describeProblem, SpecError, type SpecProblem } from '../spec/index.js';
 import { type CliContext, Interrupted, type OutputFormat, paintFor } from './cli.js';
 
@@ -85,7 +85,7 @@ export const exitCodes = {
 export function exitCodeOf(state: RunState): number {
   const outcome = outcomeOf(state);
   if (outcome === 'running' || !isOver(state))
-    return waitsFor(state) ? exitCodes.waitingForApproval : exitCodes.done;
+    return awaitedApproval(state) ? exitCodes.waitingForApproval : exitCodes.done;
   const needsCleanup = chaptersOf(state).some((c) => c.leftUndone.length > 0 || c.borrowed.length > 0);
   if (needsCleanup) return exitCodes.compensationIncomplete;
   if (outcome === 'rolled-back') return exitCodes.rolledBack;

@@ -1,7 +1,7 @@
 import type { RunState } from '../../core/index.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import type { Tone, ViewBlock, ViewLine } from '../../core/run/view-block.js';
-import { viewOf } from '../../core/run/view.js';
+import { buildRunView } from '../../core/run/view.js';
 import { aligned } from '../../core/format.js';
 import type { Paint } from './cli.js';
 
@@ -35,7 +35,7 @@ export function runFrame(
   now: string = new Date().toISOString(),
   screen?: Screen,
 ): string {
-  const blocks = viewOf(state, now).map(linesOf);
+  const blocks = buildRunView(state, now).map(linesOf);
   const text = (shown: readonly Lines[], separator: string): string => paintBlocks(shown, paint, separator);
   if (!screen || heightOf(blocks, screen) + blocks.length - 1 <= (screen.preferredRows ?? screen.rows))
     return text(blocks, '\n\n');
@@ -45,7 +45,7 @@ export function runFrame(
 type Lines = readonly ViewLine[];
 
 /** Renders all blocks of a view, without a height limit. */
-export const frameOf = (blocks: readonly ViewBlock[], paint: Paint): string =>
+export const renderView = (blocks: readonly ViewBlock[], paint: Paint): string =>
   paintBlocks(blocks.map(linesOf), paint, '\n\n');
 
 function paintBlocks(blocks: readonly Lines[], paint: Paint, separator: string): string {

@@ -48,7 +48,7 @@ export function outcomeLine(state: RunState): string {
  * Returns a function that selects the events that it has not returned before. Events are identified by
  * content instead of by index, because a long timeline drops events from its middle.
  */
-export function createEventTeller<
+export function createEventTracker<
   E extends Omit<TimelineEvent, 'kind'> & { readonly kind: string } = TimelineEvent,
 >(): (timeline: readonly E[]) => E[] {
   const reported = new Map<string, number>();

@@ -2,16 +2,16 @@ import { createLogUpdate } from 'log-update';
 import { capitalized } from '../../core/format.js';
 import { isOver, RollgateError, type RunState } from '../../core/index.js';
 import { kindOf } from '../../core/kinds/registry.js';
-import { stageText, undoAcrossStages } from '../../core/pipeline/next-stage.js';
-import { endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from '../../core/run/status.js';
+import { stageText, describePipelineRollback } from '../../core/pipeline/next-stage.js';
+import { endedAtOf, currentFailure, outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from '../../core/run/status.js';
 import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../core/run/view.js';
 import type { RunHandle } from '../run-handle.js';
 import type { Invocation } from './cli.js';
 import { type EventRole, follow, printEvent, printsJsonEvents } from './follow.js';
-import { type FollowOptions, type NamedFiles, stateWithFiles } from './options.js';
+import { type FollowOptions, type FileOptions, stateWithFiles } from './options.js';
 import { exitCodeOf } from './print-error.js';
 import { runFrame, type Screen } from './run-frame.js';
-import { createEventTeller, eventLine, outcomeLine, timelineOf } from './run-lines.js';
+import { createEventTracker, eventLine, outcomeLine, timelineOf } from './run-lines.js';
 
 /* Displays a run in progress, as a live status table on a terminal or as a stream of events otherwise. */
 
@@ -28,7 +28,7 @@ export async function watchRun(
   handle: RunHandle,
   options: FollowOptions,
   role: EventRole,
-  files?: NamedFiles,
+  files?: FileOptions,
 ): Promise<number> {
   const { isTTY, columns } = run.context.stdout;
   // Some pseudoterminals report a width of zero, so the table cannot be drawn on them.
@@ -42,7 +42,7 @@ export async function watchRun(
       signal: run.context.signal,
       timeoutMs: options.timeout,
       remedy: `The run continues in the background. To watch it, use: rollgate watch ${handle.cluster}`,
-      isEnd: (state) => isOver(state) || (options.exitOnApproval === true && waitsFor(state) !== undefined),
+      isEnd: (state) => isOver(state) || (options.exitOnApproval === true && awaitedApproval(state) !== undefined),
       pollMs: live ? 300 : 500,
       onState: (state) => display.state(withPaths(state)),
       onOutage: (error) => display.outage(error),
@@ -59,7 +59,7 @@ const retryingText = (error: RollgateError): string =>
 /** On a terminal, events are printed above the status table and remain in the scrollback. */
 function liveTable(run: Invocation): RunDisplay {
   const draw = createLogUpdate(run.context.stdout);
-  const newEvents = createEventTeller();
+  const newEvents = createEventTracker();
   let frame = '';
   return {
     state: (state) => {
@@ -86,7 +86,7 @@ function liveTable(run: Invocation): RunDisplay {
 
 /** Without a terminal, each event is printed on its own line, followed by the outcome. */
 function eventStream(run: Invocation, role: EventRole): RunDisplay {
-  const newEvents = createEventTeller();
+  const newEvents = createEventTracker();
   let lastProgress = '';
   let lastWaitKey = '';
   return {
@@ -116,10 +116,10 @@ const endRecord = (state: RunState): Record<string, unknown> => ({
   type: 'end',
   run: { ...state.run, kind: state.kind, endedAt: endedAtOf(state), outcome: outcomeOf(state) },
   phase: phaseOf(state),
-  waiting: waitsFor(state),
-  window: windowAwaited(state),
+  waiting: awaitedApproval(state),
+  window: awaitedWindow(state),
   planHash: state.plan?.hash,
-  failure: failedWith(state),
+  failure: currentFailure(state),
   pipeline: state.pipeline,
   ...kindOf(state).brief?.(state).data,
   writes: state.writes && { acknowledged: state.writes.acknowledged, lost: state.writes.lost },
@@ -135,10 +135,10 @@ function describeWait(state: RunState): { readonly key: string; readonly lines: 
     const explanations = [
       stage === undefined ? undefined : capitalized(stage),
       kindOf(state).approval?.(state),
-      undoAcrossStages(state),
+      describePipelineRollback(state),
     ];
     return {
-      key: `${waitsFor(state)?.step ?? ''} ${waitsFor(state)?.since ?? ''}`,
+      key: `${awaitedApproval(state)?.step ?? ''} ${awaitedApproval(state)?.since ?? ''}`,
       lines: [
         ...explanations.filter((text) => text !== undefined),
         `Waiting for approval. To approve, run: ${command}`,

@@ -1,7 +1,7 @@
 import type { Codes } from './explained.js';
 
 /** The `rollgate explain` entries for failed checks of etcd upgrades and cluster formation. */
-export const ofEtcd: Codes = {
+export const etcdCodes: Codes = {
   FOREIGN_MEMBER: {
     means: 'The member list contains a member that is not declared in the cluster file.',
     help: 'Add the member to the cluster file, using the peer address from the member list, or remove it with `etcdctl member remove`.',

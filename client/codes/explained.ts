@@ -1,7 +1,7 @@
 /**
  * The meaning and fix that `rollgate explain` prints for a code. The texts can contain Markdown code spans.
  */
-export interface Explained {
+export interface CodeExplanation {
   readonly means: string;
   readonly help: string;
   /** The name to pass to `--accept`, if the risk can be acknowledged. */
@@ -10,4 +10,4 @@ export interface Explained {
   readonly see?: string;
 }
 
-export type Codes = Readonly<Record<string, Explained>>;
+export type Codes = Readonly<Record<string, CodeExplanation>>;

@@ -1,23 +1,23 @@
-import { ofEtcd } from './etcd.js';
+import { etcdCodes } from './etcd.js';
 import type { Codes } from './explained.js';
-import { ofMachines } from './machines.js';
-import { ofMigrations } from './migrations.js';
-import { ofPatroni } from './patroni.js';
-import { ofPlans } from './plans.js';
-import { ofPostgres } from './postgres.js';
-import { ofRouting } from './routing.js';
-import { ofRuns } from './runs.js';
+import { hostCodes } from './machines.js';
+import { majorUpgradeCodes } from './migrations.js';
+import { patroniCodes } from './patroni.js';
+import { planCodes } from './plans.js';
+import { postgresCodes } from './postgres.js';
+import { routingCodes } from './routing.js';
+import { runCodes } from './runs.js';
 
 /**
  * The explanations of all built-in error and failed check codes. Adapters and plugins can define other codes.
  */
 export const codes: Codes = {
-  ...ofRuns,
-  ...ofPlans,
-  ...ofMachines,
-  ...ofPostgres,
-  ...ofPatroni,
-  ...ofEtcd,
-  ...ofMigrations,
-  ...ofRouting,
+  ...runCodes,
+  ...planCodes,
+  ...hostCodes,
+  ...postgresCodes,
+  ...patroniCodes,
+  ...etcdCodes,
+  ...majorUpgradeCodes,
+  ...routingCodes,
 };

@@ -1,7 +1,7 @@
 import type { Codes } from './explained.js';
 
 /** The `rollgate explain` entries for failed checks of hosts. */
-export const ofMachines: Codes = {
+export const hostCodes: Codes = {
   HOST_RIGHTS: {
     means:
       'The SSH user lacks a permission that the run needs on a host, or sudo would prompt for a password. This code is also reported if the upgrade would remove a package hold that the user has no permission to restore.',

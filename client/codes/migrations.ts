@@ -1,7 +1,7 @@
 import type { Codes } from './explained.js';
 
 /** The `rollgate explain` entries for failed checks of PostgreSQL major upgrades. */
-export const ofMigrations: Codes = {
+export const majorUpgradeCodes: Codes = {
   NO_MIGRATION: {
     means:
       'The source and target clusters run different database systems, or a system for which major upgrades are not supported.',

@@ -1,7 +1,7 @@
 import type { Codes } from './explained.js';
 
 /** The `rollgate explain` entries for failed checks of clusters that Patroni manages. */
-export const ofPatroni: Codes = {
+export const patroniCodes: Codes = {
   PATRONI_UNKNOWN: {
     means: 'The Patroni REST API of a node is unreachable, or Patroni cannot reach its DCS.',
     help: 'Check that Patroni and the DCS are running, and that `settings.patroni` has the correct API addresses.',

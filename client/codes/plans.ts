@@ -3,7 +3,7 @@ import type { Codes } from './explained.js';
 /**
  * The `rollgate explain` entries for plan checks that apply to every system. These checks precede any change.
  */
-export const ofPlans: Codes = {
+export const planCodes: Codes = {
   NODE_UNREACHABLE: {
     means:
       'A node did not respond or could not be checked. Typical causes are a refused connection, a wrong password, or a missing `pg_hba.conf` entry.',

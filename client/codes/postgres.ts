@@ -1,7 +1,7 @@
 import type { Codes } from './explained.js';
 
 /** The `rollgate explain` entries for failed checks of PostgreSQL clusters. */
-export const ofPostgres: Codes = {
+export const postgresCodes: Codes = {
   PG_PRIVILEGES: {
     means: 'The role that rollgate connects as is not a superuser.',
     help: 'Set `settings.user` to a superuser, or run `ALTER ROLE … SUPERUSER`.',

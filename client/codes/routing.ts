@@ -1,7 +1,7 @@
 import type { Codes } from './explained.js';
 
 /** The `rollgate explain` entries for failed checks of connection poolers and load balancers. */
-export const ofRouting: Codes = {
+export const routingCodes: Codes = {
   ROUTER_LACKS_NAME: {
     means:
       'The `routing` settings refer to a database entry, backend or server that does not exist in the proxy.',

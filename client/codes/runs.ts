@@ -1,11 +1,11 @@
 import type { ErrorCode } from '../../core/index.js';
-import type { Explained } from './explained.js';
+import type { CodeExplanation } from './explained.js';
 
 /**
  * The `rollgate explain` entries for errors that fail a command or a step, one for each code in
  * `errorCatalogue`.
  */
-export const ofRuns: Readonly<Record<ErrorCode, Explained>> = {
+export const runCodes: Readonly<Record<ErrorCode, CodeExplanation>> = {
   SPEC_UNREADABLE: {
     means: 'An input file does not exist, is a directory, or is not readable.',
     help: 'Correct the path or the file permissions.',

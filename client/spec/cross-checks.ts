@@ -92,7 +92,7 @@ export function* upgradeMistakes({ strategy, install }: RollingUpgradeSpec): Ite
 }
 
 export function* growthMistakes({ add, rebuild }: ClusterGrowthSpec): Iterable<Mistake> {
-  const references = listedIn({ add, rebuild });
+  const references = nodeReferences({ add, rebuild });
   if (references.length === 0)
     yield {
       path: [],
@@ -119,7 +119,7 @@ export function* formationMistakes({
   expand,
   remove,
 }: ClusterFormationSpec): Iterable<Mistake> {
-  for (const { path } of listedIn({ expand }).filter(({ id }) => id === seed))
+  for (const { path } of nodeReferences({ expand }).filter(({ id }) => id === seed))
     yield {
       path,
       message: `cannot add "${seed}" because it is the seed node (spec.seed), which is already a member`,
@@ -147,7 +147,7 @@ export function* formationMismatches(
   cluster: ClusterSpec,
 ): Iterable<Mistake> {
   const { seed, leader = [], expand, remove, version } = formation;
-  yield* unknownNodes(listedIn({ seed, expand, leader, remove }), cluster);
+  yield* unknownNodes(nodeReferences({ seed, expand, leader, remove }), cluster);
   const versions = Object.keys(cluster.artifacts);
   if (!versions.includes(version))
     yield {
@@ -158,13 +158,13 @@ export function* formationMismatches(
 }
 
 /** Returns the node IDs in the given keys of `spec`, with the path of each. */
-export const listedIn = (keys: Readonly<Record<string, string | readonly string[]>>): NodeReference[] =>
+export const nodeReferences = (keys: Readonly<Record<string, string | readonly string[]>>): NodeReference[] =>
   Object.entries(keys).flatMap(([key, ids]): NodeReference[] =>
     typeof ids === 'string' ? [{ path: [key], id: ids }] : ids.map((id, i) => ({ path: [key, i], id })),
   );
 
 /** Returns the old and new nodes in `spec.replacements`, with the path of each. */
-export const replacedIn = ({ replacements }: RollingUpgradeSpec): NodeReference[] =>
+export const replacementReferences = ({ replacements }: RollingUpgradeSpec): NodeReference[] =>
   Object.entries(replacements).flatMap(([old, replacement]) => [
     { path: ['replacements', old], id: old, onKey: true },
     { path: ['replacements', old], id: replacement },

@@ -17,9 +17,9 @@ import {
   formationMismatches,
   formationMistakes,
   growthMistakes,
-  listedIn,
+  nodeReferences,
   type Mistake,
-  replacedIn,
+  replacementReferences,
   stageMistakes,
   storageMistakes,
   unknownNodes,
@@ -83,7 +83,7 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     option: '--upgrade',
     example: 'postgres/upgrade.yaml',
     check: upgradeMistakes,
-    checkAgainst: (upgrade, cluster) => unknownNodes(replacedIn(upgrade), cluster),
+    checkAgainst: (upgrade, cluster) => unknownNodes(replacementReferences(upgrade), cluster),
   },
   VersionSwitch: {
     collection: 'switches',
@@ -105,7 +105,7 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     option: '--growth',
     example: 'postgres/growth.yaml',
     check: growthMistakes,
-    checkAgainst: ({ add, rebuild }, cluster) => unknownNodes(listedIn({ add, rebuild }), cluster),
+    checkAgainst: ({ add, rebuild }, cluster) => unknownNodes(nodeReferences({ add, rebuild }), cluster),
   },
   StorageChange: {
     collection: 'storageChanges',
@@ -113,7 +113,7 @@ const table: { readonly [K in Kind]: DocumentKind<z.infer<(typeof kinds)[K]>> } 
     option: '--storage-change',
     example: 'postgres/storage-change.yaml',
     check: storageMistakes,
-    checkAgainst: ({ nodes = [] }, cluster) => unknownNodes(listedIn({ nodes }), cluster),
+    checkAgainst: ({ nodes = [] }, cluster) => unknownNodes(nodeReferences({ nodes }), cluster),
   },
   StorageMigration: {
     collection: 'migrations',

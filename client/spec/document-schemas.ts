@@ -186,7 +186,7 @@ export interface SourceDocument {
 }
 
 /** Formats a path as in `spec.nodes[1].address`. Keys with special characters are quoted. */
-export function writePath(path: Path): string {
+export function formatPath(path: Path): string {
   return path.reduce<string>((text, part) => {
     if (typeof part === 'number') return `${text}[${part}]`;
     const key = String(part);
@@ -221,7 +221,7 @@ export function problemAt(
   problem: { message: string; remedy: string; onKey?: boolean; shownPath?: string },
 ): SpecProblem {
   const { offset, sourcePath } = locate(document, path, problem.onKey === true);
-  return { ...problemAtOffset(document, offset, problem), path: problem.shownPath ?? writePath(sourcePath) };
+  return { ...problemAtOffset(document, offset, problem), path: problem.shownPath ?? formatPath(sourcePath) };
 }
 
 /** Creates a problem at a character offset in a file, without a key path. */
@@ -268,7 +268,7 @@ const isEmpty = (node: Node): boolean => isScalar(node) && node.value === null &
 const keyText = (key: unknown): string => (isScalar(key) ? String(key.value) : '');
 
 /** Reports keys that YAML does not parse as strings, such as the version 17.10, which would become 17.1. */
-export function keysThatAreNoText(document: SourceDocument): SpecProblem[] {
+export function nonStringKeyProblems(document: SourceDocument): SpecProblem[] {
   const problems: SpecProblem[] = [];
   visit(document.yaml, {
     Pair: (_, { key }) => {

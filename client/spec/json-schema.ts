@@ -2,9 +2,9 @@ import { z, type ZodType } from 'zod';
 import type { Kind } from '../../core/index.js';
 import type { Verb } from '../../systems/program/protocol.js';
 import {
-  answers,
-  Doubt,
-  Question,
+  responses,
+  UnknownOutcome,
+  BaseRequest,
   Refusal,
   requests,
   requiredVerbs,
@@ -31,11 +31,11 @@ export function jsonSchema(kind?: Kind, plugins: Plugins = noPlugins): JsonSchem
 
 /** Returns the JSON Schema of the adapter protocol. Each verb has a `request` and a response (`answer`). */
 export function adapterSchema(): JsonSchema {
-  const verbs = Object.keys(answers) as Verb[];
+  const verbs = Object.keys(responses) as Verb[];
   const exchange = (verb: Verb): ZodType => {
-    const request = Question.extend({ verb: z.literal(verb) }).extend(requests[verb].shape);
-    const schema = z.object({ request, answer: z.union([answers[verb], Refusal, Doubt]) });
-    const text = answers[verb].description ?? '';
+    const request = BaseRequest.extend({ verb: z.literal(verb) }).extend(requests[verb].shape);
+    const schema = z.object({ request, answer: z.union([responses[verb], Refusal, UnknownOutcome]) });
+    const text = responses[verb].description ?? '';
     const isRequired = requiredVerbs.some((required) => required === verb);
     return isRequired ? schema.describe(text) : schema.optional().describe(text);
   };

@@ -4,7 +4,7 @@ import { loadPlugins, noPlugins, type Plugins } from '../../registry/plugins.js'
 import type { Mistake } from './cross-checks.js';
 import { type AnyDocument, documentKinds, type Specs } from './document-kinds.js';
 import type { SourceDocument } from './document-schemas.js';
-import { documentSchemas, keysThatAreNoText, problemAt, valueAt } from './document-schemas.js';
+import { documentSchemas, nonStringKeyProblems, problemAt, valueAt } from './document-schemas.js';
 import { kindName } from './former-spellings.js';
 import { nearestWord, problemsOfIssue, showValue } from './problems.js';
 import { readDocuments, type Source } from './read-documents.js';
@@ -74,7 +74,7 @@ function collectSpecs(
         continue;
       }
       const errors = [
-        ...keysThatAreNoText(document),
+        ...nonStringKeyProblems(document),
         ...registerName(document, kind, definitions),
         ...schemaProblems(document, schemas[kind]),
       ];

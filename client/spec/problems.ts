@@ -1,7 +1,7 @@
 import { z, type ZodType } from 'zod';
 import { counted } from '../../core/format.js';
 import type { Path, SourceDocument } from './document-schemas.js';
-import { problemAt, sourceTextAt, valueAt, writePath } from './document-schemas.js';
+import { problemAt, sourceTextAt, valueAt, formatPath } from './document-schemas.js';
 import { addSpellings, spellingsOf } from './former-spellings.js';
 import type { SpecProblem } from './spec-error.js';
 
@@ -46,7 +46,7 @@ function unknownKey(document: SourceDocument, schema: ZodType, parent: Path, key
   const lacksSpace = /^[A-Za-z0-9_.-]+[:=]/.test(key);
   return problemAt(document, [...parent, key], {
     onKey: true,
-    shownPath: writePath(parent),
+    shownPath: formatPath(parent),
     message: `unknown key ${showKey(key)}`,
     remedy: lacksSpace
       ? 'Separate the key from its value with a colon and a space.'
@@ -82,7 +82,7 @@ function badKey(document: SourceDocument, path: Path, expected: string): SpecPro
   const key = String(path.at(-1));
   return problemAt(document, path, {
     onKey: true,
-    shownPath: writePath(path.slice(0, -1)),
+    shownPath: formatPath(path.slice(0, -1)),
     message: `invalid key ${showKey(key)}: expected ${expected}`,
     remedy: `Change the key to ${expected}.`,
   });
@@ -116,7 +116,7 @@ function badValue(
 
 /** Returns whether the path selects a system, host kind or router, all of which plugins can add. */
 const takesPlugins = (path: Path): boolean =>
-  /^spec\.(system|nodes\[\d+\]\.host\.kind|routing(\[\d+\])?\.kind)$/.test(writePath(path));
+  /^spec\.(system|nodes\[\d+\]\.host\.kind|routing(\[\d+\])?\.kind)$/.test(formatPath(path));
 
 const stringType = 'a string';
 const expectsString = (expected: string): boolean =>
@@ -213,7 +213,7 @@ function adviseOnKey(type: ZodType, document: unknown, parent: Path, key: string
   if (near !== undefined) return `Did you mean "${spellingsOf([...parent, near])[0]}"?`;
   const elsewhere = findKeyPaths(schema, key, []);
   const first = elsewhere[0];
-  if (first) return `Did you mean ${writePath(first)}?`;
+  if (first) return `Did you mean ${formatPath(first)}?`;
   return known.length === 0
     ? 'Remove the key.'
     : `Remove the key. Valid keys at this level: ${known.join(', ')}.`;

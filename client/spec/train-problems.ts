@@ -2,7 +2,7 @@ import type { ClusterSpec, ReleaseTrainSpec } from '../../core/index.js';
 import { opennessAt } from '../../core/schedule/openings.js';
 import { type FleetProblem, fleetProblems } from '../../core/train/fleet.js';
 import type { TrainDocuments } from '../../core/train/state.js';
-import { some } from '../../core/train/words.js';
+import { shortList } from '../../core/train/words.js';
 import { packTrain } from '../../temporal/train-payload.js';
 
 /** The input for a release train. Use {@link checkTrain} to build it from configuration files. */
@@ -35,7 +35,7 @@ function windowProblems({ spec, fleet }: TrainDocuments): FleetProblem[] {
   return [
     {
       path: ['windows'],
-      message: `the maintenance windows of the release train never overlap with those of ${some(names)}`,
+      message: `the maintenance windows of the release train never overlap with those of ${shortList(names)}`,
       remedy:
         "Add a maintenance window to the train that overlaps with each cluster's windows, or remove spec.windows from the train. The `reserve` period at the end of a window, in which no step starts, does not count as overlap.",
     },

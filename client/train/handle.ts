@@ -4,11 +4,11 @@ import type { TrainControl, TrainControlInput } from '../../core/train/controls.
 import { type Train, trainIdOf } from '../../core/train/state.js';
 import { hasCode, rethrowFor } from '../../temporal/errors.js';
 import { describeIfExists, firstRunIdOf } from '../../temporal/executions.js';
-import { stateNow, waitForEnd } from '../follow-workflow.js';
+import { readCurrentState, waitForEnd } from '../follow-workflow.js';
 import { sendControl, type WaitOptions } from '../run-handle.js';
 import type { SessionSource } from '../session.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
-import { documentsOf } from './start.js';
+import { validateAndPack } from './start.js';
 
 /** The operator name and reason to record with a request to a release train. */
 export type TrainAsker = Pick<TrainControlInput, 'by' | 'reason'>;
@@ -64,10 +64,10 @@ export interface TrainHandle {
 }
 
 /** Creates the handle for the release train whose first workflow execution is `runId`. */
-export function followTrain(sessions: SessionSource, name: string, runId: string): TrainHandle {
+export function createTrainHandle(sessions: SessionSource, name: string, runId: string): TrainHandle {
   const key = { workflowId: trainIdOf(name), runId };
   const commands = { status: `rollgate train status ${name}`, list: 'rollgate train list' };
-  const status = (): Promise<Train> => stateNow(sessions, key, markTerminated);
+  const status = (): Promise<Train> => readCurrentState(sessions, key, markTerminated);
   const control =
     (action: TrainControl) =>
     async (input: TrainControlInput = {}): Promise<ControlReply> =>
@@ -95,7 +95,7 @@ export function followTrain(sessions: SessionSource, name: string, runId: string
     retry: control('retry'),
     abort: control('abort'),
     update: async ({ by, reason, ...specs }) =>
-      control('update')({ by, reason, documents: documentsOf(specs) }),
+      control('update')({ by, reason, documents: validateAndPack(specs) }),
   };
 }
 
@@ -116,7 +116,7 @@ export async function getTrain(
   const description = await describeIfExists(client.workflow.getHandle(workflowId, runId)).catch(
     rethrowFor(workflowId),
   );
-  if (description) return followTrain(sessions, name, firstRunIdOf(description));
+  if (description) return createTrainHandle(sessions, name, firstRunIdOf(description));
   const label = runId === undefined ? name : `${name} with ID ${runId}`;
   throw new RollgateError('RUN_NOT_FOUND', `release train ${label} was not found`, listRemedy);
 }

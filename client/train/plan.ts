@@ -1,12 +1,12 @@
 import { type ClusterSpec, type Plan, RollgateError, type RollingUpgradeSpec } from '../../core/index.js';
 import { orAccept } from '../../core/plan/input.js';
-import { deadlineOf, forecast, guessedMs } from '../../core/train/decide/forecast.js';
+import { deadlineOf, forecast, estimateRunMs } from '../../core/train/decide/forecast.js';
 import { zoneOf } from '../../core/train/decide/turn.js';
 import type { TrainCluster } from '../../core/train/state.js';
-import { termsIn, upgradeOf } from '../../core/train/upgrade.js';
+import { approvalTerms, buildUpgradeSpec } from '../../core/train/upgrade.js';
 import { hasCode } from '../../temporal/errors.js';
 import type { TrainSpecs } from '../spec/train-problems.js';
-import { documentsOf } from './start.js';
+import { validateAndPack } from './start.js';
 
 /*
  * Plans a release train, which upgrades many clusters in waves. The client requests a plan for each cluster,
@@ -98,14 +98,14 @@ interface Planner {
 const maxConcurrentPlans = 8;
 
 export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Date.now): Promise<TrainPlan> {
-  const documents = documentsOf(specs);
+  const documents = validateAndPack(specs);
   const { spec, fleet } = documents;
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, spec.waves.find((w) => w.name === c.wave)]));
   const queue = specs.clusters.filter((c) => waveOf.has(c.name));
   const verdicts = new Map<string, Verdict>();
   const planQueued = async (): Promise<void> => {
     for (let cluster = queue.shift(); cluster; cluster = queue.shift()) {
-      const upgrade = upgradeOf(spec, cluster.name, waveOf.get(cluster.name)?.approval === true);
+      const upgrade = buildUpgradeSpec(spec, cluster.name, waveOf.get(cluster.name)?.approval === true);
       verdicts.set(cluster.name, await planCluster(planner, cluster, upgrade));
     }
   };
@@ -116,7 +116,7 @@ export async function planTrain(specs: TrainSpecs, planner: Planner, clock = Dat
   const simulate = (durationMs: (cluster: TrainCluster) => number) =>
     forecast(documents, now, (c) => (verdicts.get(c.name)?.verdict === 'done' ? undefined : durationMs(c)));
   const earliest = simulate((c) => c.nodes * spec.upgrade.soak);
-  const likely = simulate((c) => guessedMs(spec, c));
+  const likely = simulate((c) => estimateRunMs(spec, c));
   const deadline = deadlineOf(documents);
   const clusters = fleet.clusters.map(({ name, wave }): PlannedCluster => {
     const run = likely.runs.get(name);
@@ -181,7 +181,7 @@ async function planCluster(
     const { kind, refusals, steps } = plan;
     return {
       verdict: kind,
-      ...termsIn(plan),
+      ...approvalTerms(plan),
       refusals: refusals.map(({ code, message, remedy }) => ({ code, message, remedy: trainRemedy(remedy) })),
       approvals: steps.filter((step) => step.approval).map((step) => step.id),
     };

@@ -5,7 +5,7 @@ import { rethrowFor } from '../../temporal/errors.js';
 import { startUnlessRunning } from '../../temporal/runs.js';
 import { packTrain } from '../../temporal/train-payload.js';
 import type { Session } from '../session.js';
-import { writePath } from '../spec/document-schemas.js';
+import { formatPath } from '../spec/document-schemas.js';
 import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';
 
 /**
@@ -13,7 +13,7 @@ import { trainProblems, type TrainSpecs } from '../spec/train-problems.js';
  * not passed the checks of `loadSpecs`.
  * @throws `SPEC_INVALID` if the train is not valid for the clusters.
  */
-export function documentsOf(specs: TrainSpecs): TrainDocuments {
+export function validateAndPack(specs: TrainSpecs): TrainDocuments {
   const { train, clusters } = specs;
   const names = new Set<string>();
   for (const { name } of clusters) {
@@ -29,7 +29,7 @@ export function documentsOf(specs: TrainSpecs): TrainDocuments {
   if (problems.length === 0) return packTrain(train, clusters);
   throw new RollgateError(
     'SPEC_INVALID',
-    problems.map((p) => `${train.name} ${writePath(['spec', ...p.path])}: ${p.message}`).join('\n'),
+    problems.map((p) => `${train.name} ${formatPath(['spec', ...p.path])}: ${p.message}`).join('\n'),
     problems.map((p) => p.remedy).join('\n'),
   );
 }

@@ -1,6 +1,6 @@
 import { type GateContext, notKnown, type Observation } from './facts.js';
 import { type Gate, type GateVerdict, requirement } from './gate.js';
-import { judge } from './judge.js';
+import { checkGate } from './judge.js';
 
 /**
  * Evaluates gates (health conditions) against an observation and returns their verdicts in the same order.
@@ -15,7 +15,7 @@ export function evaluateGates(
   const freshness = checkFreshness(view, ctx);
   return gates.map((gate) => {
     const finding =
-      freshness.kind === 'fresh' ? judge(gate, freshness.view, ctx) : notKnown(freshness.reason);
+      freshness.kind === 'fresh' ? checkGate(gate, freshness.view, ctx) : notKnown(freshness.reason);
     return {
       name: gate.gate,
       node: 'node' in gate ? gate.node : undefined,

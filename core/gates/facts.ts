@@ -40,7 +40,7 @@ export function whyUnmet<T>(
  * Merges failed checks into one finding, or returns `undefined` if there are none. The verdict `hold` (not
  * met) takes precedence over `unknown`, because it is definite.
  */
-export function objecting(objections: readonly Finding[]): Finding | undefined {
+export function mergeObjections(objections: readonly Finding[]): Finding | undefined {
   const first = objections.find((o) => o.verdict === 'hold') ?? objections[0];
   return first && { verdict: first.verdict, observed: objections.map((o) => o.observed).join('; ') };
 }
@@ -85,7 +85,7 @@ export const whyNotInSync = (node: NodeView): Objection =>
  * primary.
  */
 export function whyLagExceeds(node: NodeView, maxLag: number, unit: string): Objection {
-  if (node.lag.kind === 'known' && !isDistance(node.lag.value)) {
+  if (node.lag.kind === 'known' && !isNonNegative(node.lag.value)) {
     return notKnown(`${node.id} reports an invalid replication lag of ${node.lag.value} ${unit}`);
   }
   return whyUnmet(node.lag, `the replication lag of ${node.id}`, (lag) =>
@@ -93,7 +93,7 @@ export function whyLagExceeds(node: NodeView, maxLag: number, unit: string): Obj
   );
 }
 
-export const isDistance = (lag: number): boolean => Number.isFinite(lag) && lag >= 0;
+export const isNonNegative = (lag: number): boolean => Number.isFinite(lag) && lag >= 0;
 
 export const whyNotReplicatingFrom = (node: NodeView, primary: NodeId): Objection =>
   whyUnmet(node.upstream, `the upstream node of ${node.id}`, (upstream) => {

@@ -5,7 +5,7 @@ import {
   type GateContext,
   hold,
   notKnown,
-  objecting,
+  mergeObjections,
   type Objection,
   type Observation,
   pass,
@@ -27,7 +27,7 @@ import {
   checkNothingElseDrained,
   checkOnePrimary,
   checkReplicasFollow,
-  sayPrimaries,
+  describePrimaries,
   solePrimary,
 } from './primary.js';
 import { checkReplicasCaughtUp, checkStreamCaughtUp } from './sides.js';
@@ -40,7 +40,7 @@ type GroupGate = Exclude<Extract<Gate, { group: string }>, { gate: 'epoch-grew' 
  * Evaluates one gate (a health condition; see {@link Gate}) against an observation of the cluster. The
  * caller, `evaluateGates`, has already rejected stale observations.
  */
-export function judge(gate: Gate, view: Observation, ctx: GateContext): Finding {
+export function checkGate(gate: Gate, view: Observation, ctx: GateContext): Finding {
   if (gate.gate === 'stream-caught-up')
     return checkStreamCaughtUp(gate, view.streams?.[gate.direction], view.positionUnit);
   if (gate.gate === 'replicas-caught-up') return checkReplicasCaughtUp(view, gate.maxLag);
@@ -218,7 +218,7 @@ function checkOthersInSync(
   unit: string,
 ): Finding {
   const primary = group.nodes.find((n) => n.id === solePrimary(group));
-  if (!primary) return hold(`cannot check whether the replicas are in sync: ${sayPrimaries(group)}`);
+  if (!primary) return hold(`cannot check whether the replicas are in sync: ${describePrimaries(group)}`);
   const unreachable = whyUnreachable(primary);
   if (unreachable) return unreachable;
   const others = group.nodes.filter((n) => n.id !== primary.id && !except.includes(n.id) && !n.aside);
@@ -227,13 +227,13 @@ function checkOthersInSync(
     (n) => whyUnreachable(n) ?? whyNotInSync(n) ?? whyLagExceeds(n, maxLag, unit) ?? [],
   );
   const ids = others.map((n) => n.id);
-  return objecting(objections) ?? pass(`${namesAre(ids)} in sync and at most ${maxLag} ${unit} behind`);
+  return mergeObjections(objections) ?? pass(`${namesAre(ids)} in sync and at most ${maxLag} ${unit} behind`);
 }
 
 function checkCaughtUp(node: NodeView, group: GroupView, unit: string): Finding {
   const primary = solePrimary(group);
   if (primary === undefined)
-    return hold(`cannot check whether ${node.id} has caught up: ${sayPrimaries(group)}`);
+    return hold(`cannot check whether ${node.id} has caught up: ${describePrimaries(group)}`);
   const unhealthy = whyUnhealthy(node);
   if (unhealthy) return unhealthy;
   if (primary === node.id) return pass(`${node.id} is the only primary`);
@@ -295,7 +295,7 @@ function everyNode(
 ): Finding {
   const nodes = group.nodes.filter((n) => !except.includes(n.id));
   if (nodes.length === 0) return notKnown(`no status is available for any node in group ${group.id}`);
-  return objecting(nodes.flatMap((n) => check(n) ?? [])) ?? pass(describePass(nodes.map((n) => n.id)));
+  return mergeObjections(nodes.flatMap((n) => check(n) ?? [])) ?? pass(describePass(nodes.map((n) => n.id)));
 }
 
 /** Passes if at least one candidate passes the check, even if the state of the others is unknown. */
@@ -312,5 +312,5 @@ function someNode(
   });
   const passing = results.filter((f) => !f.objection).map((f) => f.id);
   if (passing.length > 0) return pass(describePass(passing));
-  return objecting(results.flatMap((f) => f.objection ?? [])) ?? hold('there is no promotion candidate');
+  return mergeObjections(results.flatMap((f) => f.objection ?? [])) ?? hold('there is no promotion candidate');
 }

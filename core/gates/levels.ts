@@ -1,5 +1,5 @@
 import { type GroupView, type NodeView, type Position, unknown, valueOf } from '../view.js';
-import { type Finding, notKnown, objecting, pass, whyUnmet, whyUnreachable } from './facts.js';
+import { type Finding, notKnown, mergeObjections, pass, whyUnmet, whyUnreachable } from './facts.js';
 
 /*
  * Implements the gates on feature levels. A feature level is the cluster-wide version of behavior and
@@ -69,7 +69,7 @@ export function checkOnePosition(group: GroupView): Finding {
       [],
   );
   return (
-    objecting(objections) ??
+    mergeObjections(objections) ??
     pass(`all nodes in group ${id} changed feature level at log position ${first?.text ?? ''}`)
   );
 }

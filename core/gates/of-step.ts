@@ -30,7 +30,7 @@ export const gateNames = (...steps: readonly StepGates[]): GateName[] => [
 type Limits = Pick<RunSettings, 'accept' | 'maxLag'>;
 
 /** Returns the data comparison and backup verification, as far as the system supports them. */
-export const savedGates = (capabilities: BackupSupport): StepGates => ({
+export const backupGates = (capabilities: BackupSupport): StepGates => ({
   ...copiesGates(capabilities),
   ...(capabilities?.backup === true ? { backup: 'backup-verified' } : {}),
 });
@@ -38,7 +38,7 @@ export const savedGates = (capabilities: BackupSupport): StepGates => ({
 type BackupSupport = Pick<Capabilities, 'backup' | 'compare'> | undefined;
 
 /** Returns the final data comparison, which detects nodes that diverged while running different versions. */
-export const endCopies = (capabilities: BackupSupport): StepGates =>
+export const finalComparisonGates = (capabilities: BackupSupport): StepGates =>
   comparesAtEnd(capabilities) ? { copies: 'copies-identical' } : {};
 
 const copiesGates = (capabilities: BackupSupport): StepGates =>
@@ -52,7 +52,7 @@ const healthGates = (group: GroupId): Gate[] => [
 /**
  * Returns the gates that confirm that a group has recovered from a terminated run and is ready for planning.
  */
-export const wholeGates = (
+export const recoveredGates = (
   { group, primary, replicas }: Omit<Promoted, 'above'>,
   { maxLag }: Limits,
 ): Gate[] => [
@@ -95,7 +95,7 @@ type SupportedLevels = Readonly<Record<string, readonly string[]>> | undefined;
 /**
  * Requires a version to support the current feature level, which a command may have changed since planning.
  */
-export const fittingGates = (group: GroupId, version: string, supported: SupportedLevels): Gate[] =>
+export const levelSupportGates = (group: GroupId, version: string, supported: SupportedLevels): Gate[] =>
   supported ? [{ gate: 'version-understands-level', group, version, levels: supported[version] ?? [] }] : [];
 
 /** Returns the gates for returning a node to service on version `to`. See R-ROLL 5 and 6. */
@@ -125,7 +125,7 @@ export function replaceGates(
   limits: Limits & Pick<RunSettings, 'soak'>,
 ) {
   const { node, group, to, level, since } = step;
-  const levelSupport = fittingGates(group, to, step.understood);
+  const levelSupport = levelSupportGates(group, to, step.understood);
   return {
     before: [...stopGates(step, limits), ...levelGates([node], level), ...levelSupport],
     artifact: 'artifact-verified',
@@ -234,7 +234,7 @@ export function switchGates(
     // The data is compared before the approval and again after it, because an approval can take a day.
     ...copiesGates(step.means),
     burning,
-    ...savedGates(step.means),
+    ...backupGates(step.means),
   } satisfies StepGates;
 }
 
@@ -262,7 +262,7 @@ export function commandGates(
       ...activeGates(group, from),
     ],
     burning: burnIn > 0 ? members.map((node) => ({ gate: 'soak-held', node, forMs: burnIn })) : [],
-    ...savedGates(step.means),
+    ...backupGates(step.means),
     reached: commandedGates(group, to),
   } satisfies StepGates;
 }
@@ -382,7 +382,7 @@ export const streamGates = (direction: Direction, { maxLag }: Limits): Gate[] =>
 export const replicaGates = ({ maxLag }: Limits): Gate[] => [{ gate: 'replicas-caught-up', maxLag }];
 
 /** The checks of a major upgrade for objects that appeared after planning and would not be migrated. */
-export const nothingLeftBehind = {
+export const driftGates = {
   obstacles: 'no-obstacles',
   definitions: 'definitions-equal',
 } satisfies StepGates;

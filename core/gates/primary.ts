@@ -4,9 +4,9 @@ import {
   type Finding,
   type GateContext,
   hold,
-  isDistance,
+  isNonNegative,
   notKnown,
-  objecting,
+  mergeObjections,
   pass,
   whyRoleUnknown,
   whyUnhealthy,
@@ -28,7 +28,7 @@ export const solePrimary = (group: GroupView): NodeId | undefined =>
   group.primaries.length === 1 ? group.primaries[0] : undefined;
 
 /** Describes which nodes accept writes. */
-export const sayPrimaries = (group: GroupView): string =>
+export const describePrimaries = (group: GroupView): string =>
   group.primaries.length === 0
     ? `no node in group ${group.id} is accepting writes`
     : group.primaries.length === 1
@@ -40,14 +40,14 @@ export const sayPrimaries = (group: GroupView): string =>
  * that node could be a second primary.
  */
 export function checkOnePrimary(group: GroupView): Finding {
-  if (group.primaries.length > 1) return hold(sayPrimaries(group));
-  const hidden = objecting(group.nodes.flatMap((n) => whyUnreachable(n) ?? whyRoleUnknown(n) ?? []));
+  if (group.primaries.length > 1) return hold(describePrimaries(group));
+  const hidden = mergeObjections(group.nodes.flatMap((n) => whyUnreachable(n) ?? whyRoleUnknown(n) ?? []));
   if (hidden)
     return notKnown(
-      `${sayPrimaries(group)}, but an undetected primary cannot be ruled out: ${hidden.observed}`,
+      `${describePrimaries(group)}, but an undetected primary cannot be ruled out: ${hidden.observed}`,
     );
   const primary = solePrimary(group);
-  if (primary === undefined) return hold(sayPrimaries(group));
+  if (primary === undefined) return hold(describePrimaries(group));
   const claiming = group.nodes.filter((n) => valueOf(n.role) === 'primary').map((n) => n.id);
   if (!claiming.includes(primary))
     return hold(`${primary} is accepting writes but does not report the primary role`);
@@ -57,7 +57,7 @@ export function checkOnePrimary(group: GroupView): Finding {
 
 /** Checks that all nodes are healthy and exactly one is the primary. Returns `undefined` if so. */
 export function whyGroupUnhealthy(group: GroupView): Finding | undefined {
-  const unhealthy = objecting(group.nodes.flatMap((n) => whyUnhealthy(n) ?? []));
+  const unhealthy = mergeObjections(group.nodes.flatMap((n) => whyUnhealthy(n) ?? []));
   if (unhealthy) return unhealthy;
   const primary = checkOnePrimary(group);
   return primary.verdict === 'pass' ? undefined : primary;
@@ -65,7 +65,7 @@ export function whyGroupUnhealthy(group: GroupView): Finding | undefined {
 
 export function checkEpochGrew(group: GroupView, node: NodeId, above: number): Finding {
   if (solePrimary(group) !== node)
-    return hold(`${node} should be the only primary, but ${sayPrimaries(group)}`);
+    return hold(`${node} should be the only primary, but ${describePrimaries(group)}`);
   return (
     whyUnmet(group.epoch, `the epoch (timeline or term) of group ${group.id}`, (epoch) =>
       Number.isFinite(epoch) && epoch > above
@@ -81,7 +81,7 @@ export function checkEpochGrew(group: GroupView, node: NodeId, above: number): F
  */
 export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas: readonly NodeId[]): Finding {
   if (solePrimary(group) !== primary)
-    return hold(`${primary} should be the only primary, but ${sayPrimaries(group)}`);
+    return hold(`${primary} should be the only primary, but ${describePrimaries(group)}`);
   const primaryNode = group.nodes.find((n) => n.id === primary);
   if (!primaryNode) return notKnown(`no status is available for ${primary}`);
   if (primaryNode.epoch.kind === 'unknown') {
@@ -105,7 +105,7 @@ export function checkReplicasFollow(group: GroupView, primary: NodeId, replicas:
   });
   const followers =
     replicas.length === 0 ? 'no replica is required to replicate' : `${namesAre(replicas)} replicating`;
-  return objecting(objections) ?? pass(`${followers} from ${primary} (epoch ${primaryEpoch})`);
+  return mergeObjections(objections) ?? pass(`${followers} from ${primary} (epoch ${primaryEpoch})`);
 }
 
 /**
@@ -149,7 +149,7 @@ export function checkInFlightFinished(node: NodeView, since: string, view: Clust
   if (count === 0) return pass(`${id} has no open client transactions`);
   const oldestStart = Date.parse(view.observedAt) - oldestMs;
   const drainedAt = Date.parse(since);
-  if (!isDistance(count) || !isDistance(oldestMs) || Number.isNaN(drainedAt)) {
+  if (!isNonNegative(count) || !isNonNegative(oldestMs) || Number.isNaN(drainedAt)) {
     return notKnown(`could not determine the age of the oldest client transaction on ${id} (${count} open)`);
   }
   const summary = `${id} has ${counted(count, 'open client transaction')} (oldest: ${oldestMs} ms)`;

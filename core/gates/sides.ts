@@ -1,7 +1,7 @@
 import type { StreamView } from '../ports/migration.js';
 import { replicationName } from '../format.js';
 import type { ClusterView, Observed } from '../view.js';
-import { type Finding, notKnown, objecting, pass, whyLagExceeds, whyUnmet } from './facts.js';
+import { type Finding, notKnown, mergeObjections, pass, whyLagExceeds, whyUnmet } from './facts.js';
 import type { Gate } from './gate.js';
 import { solePrimary, whyGroupUnhealthy } from './primary.js';
 
@@ -28,7 +28,7 @@ export function checkStreamCaughtUp(
       behind <= maxLag ? undefined : `${stream} is ${behind} ${unit} behind`,
     ),
   ];
-  const objection = objecting(objections.flatMap((o) => o ?? []));
+  const objection = mergeObjections(objections.flatMap((o) => o ?? []));
   if (!objection) return pass(`${stream} is running and at most ${maxLag} ${unit} behind`);
   return error === undefined ? objection : { ...objection, observed: `${objection.observed}; ${error}` };
 }
@@ -47,7 +47,7 @@ export function checkReplicasCaughtUp(view: ClusterView, maxLag: number): Findin
       .flatMap((n) => whyLagExceeds(n, maxLag, view.positionUnit) ?? []);
   });
   return (
-    objecting(objections) ??
+    mergeObjections(objections) ??
     pass(
       `all nodes in ${view.cluster} are healthy and at most ${maxLag} ${view.positionUnit} behind the primary`,
     )

@@ -18,7 +18,7 @@ export interface Soak {
  * observation failed.
  * @param maxGapMs A longer gap between observations also restarts all soak periods.
  */
-export function soakAfter(
+export function updateSoak(
   previous: Soak | undefined,
   view: ClusterView | undefined,
   maxGapMs: number,

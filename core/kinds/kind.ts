@@ -17,12 +17,12 @@ export interface RunKind<S extends RunState> {
   /** Returns the target as the report stores it, such as a version, cluster or node. */
   target(spec: S['spec']): string;
   /** Formats the target for display. `levels` is the run's first feature level change. */
-  targetWords?(target: string, levels?: { readonly from: string; readonly to: string }): string;
+  formatTarget?(target: string, levels?: { readonly from: string; readonly to: string }): string;
   /**
    * Returns the metadata for starting the workflow. `rollback` is set if the run only undoes earlier runs.
    */
   start(spec: S['spec'], rollback?: boolean): RunMetadata;
-  readonly plan: PlanWords;
+  readonly plan: PlanLayout;
   /** Summarizes the current goal, such as `upgrade to 17.10`. */
   aim(state: S): string;
   /**
@@ -56,7 +56,7 @@ interface RunMetadata {
   readonly memo: Readonly<Record<string, unknown>>;
 }
 
-export interface PlanWords {
+export interface PlanLayout {
   /** The text before the cluster name and the text before the target. */
   readonly heading: readonly [string, string];
   /** The reason why an empty plan has nothing to do. */
@@ -84,7 +84,7 @@ interface StageDescriptor<S extends RunState> {
 }
 
 /** The leading columns of the node table in every plan. */
-export const columnsOfAll: PlanWords['columns'] = [
+export const commonColumns: PlanLayout['columns'] = [
   ['node', (n) => n.id],
   ['group', (n) => n.group],
 ];

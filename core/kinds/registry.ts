@@ -27,7 +27,7 @@ export const kindOf = <S extends RunState>(state: S): RunKind<S> =>
 /** Returns the descriptor for a kind name stored in a report, or `undefined` if the name is unknown. */
 export const kindNamed = (
   name: string,
-): Pick<RunKind<RunState>, 'title' | 'targetWords' | 'stage'> | undefined =>
+): Pick<RunKind<RunState>, 'title' | 'formatTarget' | 'stage'> | undefined =>
   Object.entries(runKinds).find(([kind]) => kind === name)?.[1];
 
 /** Infers the kind of run from the document that its spec contains. */

@@ -17,7 +17,7 @@ export const chaptersOf = (state: RunState): readonly RunState[] => [...(state.c
 export const clusterOfRun = (state: RunState): string => (state.chapters?.[0] ?? state).run.cluster;
 
 /** The pipeline stage to which a chapter belongs. */
-export interface ChapterPlace {
+export interface ChapterStage {
   /** The zero-based stage index. It is omitted if no stage matches the run ID. */
   readonly stage?: number;
   /** Whether the chapter is the rollback of the stage. */
@@ -25,7 +25,7 @@ export interface ChapterPlace {
 }
 
 /** Finds the stage of a chapter by its run ID. A rollback has the stage's run ID with the suffix `.back`. */
-export function placeOf(chapter: Pick<RunState, 'run'>, { stages }: PipelineState): ChapterPlace {
+export function findChapterStage(chapter: Pick<RunState, 'run'>, { stages }: PipelineState): ChapterStage {
   const { id } = chapter.run;
   const stage = stages.findIndex(({ runId }) => id === runId || id === `${runId}.back`);
   return stage < 0 ? { rollback: false } : { stage, rollback: id !== stages[stage]?.runId };

@@ -1,9 +1,9 @@
 import { kindNamed, kindOf } from '../kinds/registry.js';
-import { isGoingBack } from '../run/pauses.js';
+import { isRollingBack } from '../run/pauses.js';
 import type { RunState, UndoableRunState } from '../run/state.js';
 import { outcomeOf } from '../run/status.js';
 import { capitalized } from '../format.js';
-import { chaptersOf, isOver, placeOf } from './chapter.js';
+import { chaptersOf, isOver, findChapterStage } from './chapter.js';
 import type { PipelineState } from './state.js';
 
 /*
@@ -67,7 +67,7 @@ function stageToUndo(
 export function stageText(state: RunState): string | undefined {
   const { pipeline } = state;
   if (!pipeline) return undefined;
-  const { stage: index = pipeline.stage, rollback } = placeOf(state, pipeline);
+  const { stage: index = pipeline.stage, rollback } = findChapterStage(state, pipeline);
   const stage = pipeline.stages[index];
   if (!stage) return undefined;
   const before = chaptersOf(state)
@@ -81,7 +81,7 @@ export function stageText(state: RunState): string | undefined {
 
 /** Returns a display name such as `orders-17.10` or `rollback of orders-17.10`. */
 export function chapterName(chapter: RunState, pipeline: PipelineState): string {
-  const { stage, rollback } = placeOf(chapter, pipeline);
+  const { stage, rollback } = findChapterStage(chapter, pipeline);
   const name = (stage === undefined ? undefined : pipeline.stages[stage]?.name) ?? chapter.run.name;
   return rollback ? `rollback of ${name}` : name;
 }
@@ -90,7 +90,7 @@ export function chapterName(chapter: RunState, pipeline: PipelineState): string 
  * Describes how a rollback would affect this stage and the earlier ones, or returns `undefined` if there is
  * nothing to roll back. See R-SAGA 6 in test/RULES.md.
  */
-export function undoAcrossStages(state: RunState): string | undefined {
+export function describePipelineRollback(state: RunState): string | undefined {
   const { pipeline } = state;
   if (!pipeline || isOver(state) || state.status.kind === 'ended') return undefined;
   const text = kindOf(state).stage?.undo?.(state);
@@ -100,7 +100,7 @@ export function undoAcrossStages(state: RunState): string | undefined {
 }
 
 const defaultUndoText = (state: RunState): string =>
-  isGoingBack(state) ? 'this stage is being rolled back' : 'a rollback reverts this stage';
+  isRollingBack(state) ? 'this stage is being rolled back' : 'a rollback reverts this stage';
 
 function earlierStagesText(state: RunState, pipeline: PipelineState): string {
   const further = simulateRollback(state);

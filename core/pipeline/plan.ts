@@ -4,7 +4,7 @@ import { planVersionSwitch } from '../kinds/version-switch/plan.js';
 import { hashOf } from '../plan/hash.js';
 import type { PlanFacts } from '../plan/input.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
-import { isCommanded } from '../plan/understands.js';
+import { setsLevelByCommand } from '../plan/understands.js';
 import { compareVersions, series } from '../plan/version-path.js';
 import type { RollingUpgradeSpec, StorageMigrationSpec, VersionSwitchSpec } from '../spec.js';
 import { known, type NodeView, type Observed, unknown, valueOf } from '../view.js';
@@ -13,7 +13,7 @@ type ClusterFacts = PlanFacts;
 type PairFacts = Omit<MigrationPlanInput, 'migration'>;
 
 /** The document of a stage, with the observed state (`seen`) of the clusters that it changes. */
-export type SeenStage =
+export type ObservedStage =
   | { readonly upgrade: RollingUpgradeSpec; readonly seen: ClusterFacts }
   | { readonly versionSwitch: VersionSwitchSpec; readonly seen: ClusterFacts }
   | { readonly migration: StorageMigrationSpec; readonly seen: PairFacts };
@@ -29,7 +29,7 @@ interface Projection {
  * Plans all stages of a pipeline. Each stage is planned against the expected result of the earlier ones, so
  * that a missing artifact, invalid version path or blocker is reported before anything changes.
  */
-export function planPipeline(stages: readonly SeenStage[], digest: PlanFacts['digest']): PipelinePlan {
+export function planPipeline(stages: readonly ObservedStage[], digest: PlanFacts['digest']): PipelinePlan {
   const projections = new Map<string, Projection>();
   const plans = stages.map((stage): PipelinePlan['stages'][number] => {
     if ('migration' in stage) {
@@ -74,7 +74,7 @@ function overallVerdict(kinds: readonly Plan['kind'][]): Plan['kind'] {
  */
 function projectCluster({ version, level: commanded }: Projection, facts: ClusterFacts): ClusterFacts {
   if (version === undefined && commanded === undefined) return facts;
-  const expected = version === undefined || isCommanded(facts) ? commanded : series(version, facts.rules);
+  const expected = version === undefined || setsLevelByCommand(facts) ? commanded : series(version, facts.rules);
   const level = expected === undefined ? undefined : known(expected);
   return {
     ...facts,

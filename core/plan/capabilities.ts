@@ -33,7 +33,7 @@ export interface Capabilities {
 type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
 
 /** Selects the capabilities that are stored in a plan (`Plan.means`) and covered by its hash. */
-export const keptFor = ({
+export const storedCapabilities = ({
   switchover,
   backup,
   compare,
@@ -52,7 +52,7 @@ export const keptFor = ({
 /**
  * Whether the run must ensure that each group has a primary, and restart the nodes that a switchover stopped.
  */
-export const seesToPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
+export const reconcilesPrimary = (support: Pick<Capabilities, 'switchover'> | undefined): boolean =>
   support?.switchover === 'fence' || support?.switchover === 'handover';
 
 /** Whether the run compares the data of all nodes before it changes anything. */
@@ -63,7 +63,7 @@ export const comparesCopies = (support: BackupSupport | undefined): boolean =>
 export const comparesAtEnd = (support: BackupSupport | undefined): boolean => support?.compare === true;
 
 /** Describes the data comparison and backup for a plan step, as far as the system supports them. */
-export const savingEffects = (support: BackupSupport): string[] => [
+export const backupEffects = (support: BackupSupport): string[] => [
   ...(comparesCopies(support) ? ['verifies that all nodes have identical data'] : []),
   ...(support.backup === true ? ['takes a backup and verifies that it can be restored'] : []),
   ...(support.backup === 'unrestored' ? ['takes a backup, without testing a restore'] : []),

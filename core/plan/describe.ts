@@ -1,4 +1,4 @@
-import type { PlanWords } from '../kinds/kind.js';
+import type { PlanLayout } from '../kinds/kind.js';
 import { runKinds } from '../kinds/registry.js';
 import { aligned } from '../format.js';
 import type { PipelinePlan, Plan, PlanStep, Refusal, Reversibility } from './plan.js';
@@ -15,7 +15,7 @@ interface DescribeOptions {
  */
 export const describePlan = (
   plan: Plan,
-  layout: PlanWords = inferLayout(plan),
+  layout: PlanLayout = inferLayout(plan),
   { verbose = false }: DescribeOptions = {},
 ): string => render([...sectionsOf(plan, layout, verbose), verboseHint(plan.kind, verbose)]);
 
@@ -46,7 +46,7 @@ const render = (sections: readonly string[][]): string =>
     .map((lines) => lines.join('\n'))
     .join('\n\n');
 
-const sectionsOf = (plan: Plan, layout: PlanWords, verbose: boolean): string[][] => [
+const sectionsOf = (plan: Plan, layout: PlanLayout, verbose: boolean): string[][] => [
   heading(plan, layout),
   nodeTable(plan, layout),
   ...plan.refusals.map(describeRefusal),
@@ -59,7 +59,7 @@ const verboseHint = (kind: Plan['kind'], verbose: boolean): string[] =>
     ? ["Use --verbose to see each step's actions, gates and rollback method."]
     : [];
 
-const inferLayout = ({ nodes }: Plan): PlanWords =>
+const inferLayout = ({ nodes }: Plan): PlanLayout =>
   Object.values(runKinds).find(({ plan }) => plan.matches?.(nodes))?.plan ?? runKinds.RollingUpgrade.plan;
 
 const verdicts: Record<Plan['kind'], string> = {
@@ -68,7 +68,7 @@ const verdicts: Record<Plan['kind'], string> = {
   refused: 'refused (no changes were made)',
 };
 
-const heading = (plan: Plan, { heading: parts, done }: PlanWords): string[] => [
+const heading = (plan: Plan, { heading: parts, done }: PlanLayout): string[] => [
   `${parts[0]} ${plan.cluster} (${plan.system})${parts[1]} ${plan.target}: ${verdicts[plan.kind]}${plan.kind === 'done' ? ` (${done})` : ''}`,
   `plan ${plan.hash}, based on the cluster state at ${plan.observedAt}`,
 ];
@@ -76,7 +76,7 @@ const heading = (plan: Plan, { heading: parts, done }: PlanWords): string[] => [
 const maxNamesWidth = 40;
 
 /** Adjacent nodes with equal values share a row. The group column appears only if there are several groups. */
-function nodeTable({ nodes }: Plan, layout: PlanWords): string[] {
+function nodeTable({ nodes }: Plan, layout: PlanLayout): string[] {
   const hasGroups = new Set(nodes.map((n) => n.group)).size > 1;
   const columns = layout.columns.filter(([head]) => hasGroups || head !== 'group');
   const rows: string[][] = [];

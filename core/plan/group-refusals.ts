@@ -1,10 +1,10 @@
 import { whyUnreachable, whyRoleUnknown } from '../gates/facts.js';
-import { sayPrimaries } from '../gates/primary.js';
+import { describePrimaries } from '../gates/primary.js';
 import { type GroupView, valueOf } from '../view.js';
-import { notLearned, type PlanInput } from './input.js';
+import { unknownLabel, type PlanInput } from './input.js';
 import type { PlanNode, Refusal } from './plan.js';
-import { unlearned } from './refusals.js';
-import { isCommanded } from './understands.js';
+import { describeUnknowns } from './refusals.js';
+import { setsLevelByCommand } from './understands.js';
 import { versionPath } from './version-path.js';
 
 /**
@@ -56,7 +56,7 @@ function primaryRefusals(group: GroupView): Refusal[] {
     return [
       {
         code: 'TWO_PRIMARIES',
-        message: `split brain in group ${group.id}: ${sayPrimaries(group)}`,
+        message: `split brain in group ${group.id}: ${describePrimaries(group)}`,
         remedy:
           'Determine which node has received client writes, keep that node as the primary, and rebuild any other primary as its replica.',
       },
@@ -97,14 +97,14 @@ function unknownRefusals(input: PlanInput, group: GroupView): Refusal[] {
   if (group.nodes.some((n) => whyUnreachable(n) || n.role.kind === 'unknown')) return [];
   return [
     ...replicationRefusals(group),
-    ...(input.rules.levels || isCommanded(input) ? levelRefusals(group) : []),
+    ...(input.rules.levels || setsLevelByCommand(input) ? levelRefusals(group) : []),
   ];
 }
 
 /** Requires a known feature level, because it determines the steps and which of them need approval. */
 function levelRefusals({ id, featureLevel: level }: GroupView): Refusal[] {
   const unknowns = level
-    ? unlearned([
+    ? describeUnknowns([
         ['feature level', level.active],
         ['downgrade status', level.downgrade],
       ])
@@ -121,7 +121,7 @@ function levelRefusals({ id, featureLevel: level }: GroupView): Refusal[] {
 }
 
 function replicationRefusals(group: GroupView): Refusal[] {
-  const unknowns = unlearned([
+  const unknowns = describeUnknowns([
     ['epoch (timeline or term)', group.epoch],
     ['replication mode', group.durability],
   ]);
@@ -152,7 +152,7 @@ function switchoverRefusals(input: PlanInput, group: GroupView, changing: readon
 /** Checks that the system's version rules allow a direct change from each running version to the target. */
 export function versionRefusals(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
   const { to } = input.change;
-  const sources = [...new Set(changes.map((n) => n.from))].filter((from) => from !== notLearned);
+  const sources = [...new Set(changes.map((n) => n.from))].filter((from) => from !== unknownLabel);
   return sources.flatMap((from): Refusal[] => {
     const ids = changes.filter((n) => n.from === from).map((n) => n.id);
     const step = `cannot upgrade ${ids.join(', ')} from ${from} to ${to}`;

@@ -1,9 +1,9 @@
 import { findNode, valueOf } from '../view.js';
-import { keptFor } from './capabilities.js';
+import { storedCapabilities } from './capabilities.js';
 import { clientImpactOf } from './client-impact.js';
-import { acceptedStop, type PlanInput } from './input.js';
+import { acceptedStopRisk, type PlanInput } from './input.js';
 import type { Plan, PlanNode, PlanStep } from './plan.js';
-import { withoutEchoesOfRights } from './refusals.js';
+import { withoutInconclusive } from './refusals.js';
 
 /** Keys of a spec that do not affect the plan, or whose effect is hashed with the steps and risks. */
 const unhashedKeys = ['name', 'poll', 'accept', 'approvals', 'windows', 'freezes'];
@@ -28,14 +28,14 @@ export function planHash(
       system: cluster.system,
       settings: cluster.settings,
       routing: cluster.routing,
-      nodes: byId(cluster.nodes),
+      nodes: sortedById(cluster.nodes),
     },
     change: Object.fromEntries(Object.entries(change).filter(([key]) => !unhashedKeys.includes(key))),
-    capabilities: keptFor(input.capabilities),
-    durability: byId(view.groups).map((group) => valueOf(group.durability)),
+    capabilities: storedCapabilities(input.capabilities),
+    durability: sortedById(view.groups).map((group) => valueOf(group.durability)),
     details,
     kind: plan.kind,
-    nodes: byId(plan.nodes).map((node) => {
+    nodes: sortedById(plan.nodes).map((node) => {
       const observed = findNode(view, node.id);
       const { id, group, role, from, to, level, joins, aside } = node;
       return {
@@ -49,7 +49,7 @@ export function planHash(
         aside: aside && { follows: aside.follows, late: aside.late },
         identity: observed && valueOf(observed.identity),
         artifacts: artifactsOf(node),
-        overrides: acceptedStop(input, id)?.borrow.map((b) => [b.node, b.setting, b.value]),
+        overrides: acceptedStopRisk(input, id)?.borrow.map((b) => [b.node, b.setting, b.value]),
       };
     }),
     steps: decidedSteps(plan.steps),
@@ -60,13 +60,13 @@ export function planHash(
 }
 
 /** Builds the final plan by adding the hash, summary and derived fields to a planner's decisions. */
-export function finished(
+export function completePlan(
   input: PlanInput,
   decided: Parameters<typeof planHash>[1],
   summary: Pick<Plan, 'target' | 'notes' | 'routineNotes' | 'levels' | 'understands' | 'rollback'>,
   details?: object,
 ): Plan {
-  const plan = { ...decided, refusals: withoutEchoesOfRights(decided.refusals) };
+  const plan = { ...decided, refusals: withoutInconclusive(decided.refusals) };
   return {
     ...plan,
     ...summary,
@@ -75,7 +75,7 @@ export function finished(
     system: input.cluster.system,
     observedAt: input.view.observedAt,
     ...(plan.kind === 'possible' && { clientImpact: clientImpactOf(input, plan.steps) }),
-    means: keptFor(input.capabilities),
+    means: storedCapabilities(input.capabilities),
     pointOfNoReturn: plan.steps.find((s) => s.reversibility === 'none')?.id,
   };
 }
@@ -86,7 +86,7 @@ export const hashOf = (decided: object, digest: PlanInput['digest']): string =>
 
 /** Returns the structured part of each step, without its title and description. */
 export const decidedSteps = (steps: readonly PlanStep[]): readonly unknown[] =>
-  byId(steps).map(({ id, action, gates, reversibility, approval }) => ({
+  sortedById(steps).map(({ id, action, gates, reversibility, approval }) => ({
     id,
     action: action.kind === 'switchover' ? { ...action, candidates: [...action.candidates].sort() } : action,
     gates,
@@ -98,7 +98,7 @@ export const decidedSteps = (steps: readonly PlanStep[]): readonly unknown[] =>
 export const decidedRefusals = (refusals: Plan['refusals']): string[] =>
   refusals.map((r) => `${r.code} ${r.node ?? ''}`).sort();
 
-export const byId = <T extends { readonly id: string }>(items: readonly T[]): readonly T[] =>
+export const sortedById = <T extends { readonly id: string }>(items: readonly T[]): readonly T[] =>
   [...items].sort((a, b) => (a.id < b.id ? -1 : 1));
 
 function canonical(value: unknown): unknown {

@@ -10,7 +10,7 @@ import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
  */
 
 /** The requested change, in a form that is common to all kinds of run. */
-export interface WantedChange
+export interface RequestedChange
   extends RunSettings, Partial<Pick<RollingUpgradeSpec, 'downgrade' | 'restart' | 'strategy' | 'install'>> {
   /** The target version, or the target feature level of a version switch. */
   readonly to: string;
@@ -18,7 +18,7 @@ export interface WantedChange
 }
 
 export interface PlanInput extends PlanFacts {
-  readonly change: WantedChange;
+  readonly change: RequestedChange;
 }
 
 /** The configuration and observed state of a cluster. */
@@ -42,7 +42,7 @@ export interface PlanFacts {
 }
 
 /** The placeholder in plans for a version or role that could not be determined. */
-export const notLearned = 'unknown';
+export const unknownLabel = 'unknown';
 
 /** The placeholder for the target version of a node that leaves the cluster. */
 export const removed = 'removed';
@@ -59,19 +59,19 @@ export function planNodes({ cluster, change, view }: PlanInput): PlanNode[] {
       ...(observed?.aside && { aside: observed.aside }),
       id,
       group: observed?.group ?? group,
-      role: (observed && valueOf(observed.role)) ?? notLearned,
-      from: (observed && valueOf(observed.version)) ?? notLearned,
+      role: (observed && valueOf(observed.role)) ?? unknownLabel,
+      from: (observed && valueOf(observed.version)) ?? unknownLabel,
       to: change.to,
     };
   });
 }
 
 /** Whether an external updater installs the target version. rollgate always installs it on new members. */
-export const isByCaller = ({ install, strategy }: Pick<WantedChange, 'install' | 'strategy'>): boolean =>
+export const usesExternalUpdater = ({ install, strategy }: Pick<RequestedChange, 'install' | 'strategy'>): boolean =>
   install === 'by-caller' && strategy !== 'by-membership';
 
 /** Adds the blockers from the switchover preflight checks if the plan includes a switchover. */
-export const withRehearsal = (input: PlanInput, hasSwitchover: boolean): PlanInput =>
+export const withSwitchoverPreflight = (input: PlanInput, hasSwitchover: boolean): PlanInput =>
   hasSwitchover && input.rehearsed
     ? { ...input, view: { ...input.view, obstacles: [...input.view.obstacles, ...input.rehearsed] } }
     : input;
@@ -79,7 +79,7 @@ export const withRehearsal = (input: PlanInput, hasSwitchover: boolean): PlanInp
 type StopRisk = NonNullable<StopSafety['window']>;
 
 /** Returns the risk of stopping a node, or `undefined` if there is none or it was not acknowledged. */
-export function acceptedStop(input: PlanInput, id: NodeId): StopRisk | undefined {
+export function acceptedStopRisk(input: PlanInput, id: NodeId): StopRisk | undefined {
   const stop = findNode(input.view, id)?.stop;
   return stop?.verdict === 'hold' && stop.window && input.change.accept.includes(stop.window.name)
     ? stop.window
@@ -87,8 +87,8 @@ export function acceptedStop(input: PlanInput, id: NodeId): StopRisk | undefined
 }
 
 /** Returns the acknowledged risks that apply to this plan, from both node stops and blockers. */
-export function acceptedWindows(input: PlanInput, changes: readonly PlanNode[]): Plan['windows'] {
-  const stopRisks = changes.flatMap(({ id }) => acceptedStop(input, id) ?? []);
+export function applicableRisks(input: PlanInput, changes: readonly PlanNode[]): Plan['windows'] {
+  const stopRisks = changes.flatMap(({ id }) => acceptedStopRisk(input, id) ?? []);
   return acknowledgedRisks(input.view.obstacles, input.change.accept, stopRisks);
 }
 

@@ -1,10 +1,10 @@
-import { whyUnreachable, whyUnhealthy, isDistance } from '../gates/facts.js';
+import { whyUnreachable, whyUnhealthy, isNonNegative } from '../gates/facts.js';
 import { solePrimary } from '../gates/primary.js';
 import { type GroupView, type NodeId, type NodeView, type Observed, valueOf } from '../view.js';
-import { seesToPrimary } from './capabilities.js';
-import { notLearned, orAccept, type PlanInput, removed } from './input.js';
+import { reconcilesPrimary } from './capabilities.js';
+import { unknownLabel, orAccept, type PlanInput, removed } from './input.js';
 import type { PlanNode, Refusal } from './plan.js';
-import { artifactRefusals, hostUnreadable, unlearned } from './refusals.js';
+import { artifactRefusals, hostUnreadable, describeUnknowns } from './refusals.js';
 
 /**
  * Returns the failed plan checks (refusals) for one node's health and replication. If the run would stop the
@@ -67,7 +67,7 @@ function unknownFacts(group: GroupView, node: NodeView, willStop: boolean): stri
     if (!node.aside?.late) facts.push(['replication lag', node.lag], ['upstream node', node.upstream]);
     if (willStop) facts.push(['open transactions', node.inFlight]);
   }
-  const unknowns = unlearned(facts);
+  const unknowns = describeUnknowns(facts);
   if (willStop && node.stop.verdict === 'unknown') {
     unknowns.push(`whether it can be stopped safely (${node.stop.evidence})`);
   }
@@ -90,7 +90,7 @@ function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeV
   if (group.primaries.includes(node.id) || node.aside?.late) return [];
   const refusals: Refusal[] = [];
   const lag = valueOf(node.lag) ?? Number.NaN;
-  const within = isDistance(lag) && lag <= change.maxLag;
+  const within = isNonNegative(lag) && lag <= change.maxLag;
   const isSynced = valueOf(node.inSync) === true || node.aside !== undefined;
   if (!isSynced || !within) {
     const state =
@@ -141,20 +141,20 @@ function stopRefusals({ change }: PlanInput, node: NodeView): Refusal[] {
 }
 
 /** Checks that each host has the target version, and the current version for a rollback. */
-export function versionsOnHosts(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
+export function softwareRefusals(input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] {
   const check = (node: NodeId, version: string, purpose: 'upgrade' | 'rollback'): Refusal[] =>
     artifactRefusals(input.artifacts, { node, version, purpose });
   return changes.flatMap((n) => [
     ...(n.to === removed ? [] : check(n.id, n.to, 'upgrade')),
-    ...(n.from === notLearned ? [] : [...check(n.id, n.from, 'rollback'), ...installedRefusal(input, n)]),
+    ...(n.from === unknownLabel ? [] : [...check(n.id, n.from, 'rollback'), ...installedRefusal(input, n)]),
   ]);
 }
 
 /**
  * Checks the installed version for a run that installs nothing. Such a run restarts only a fenced primary.
  */
-export const installedOfPrimary = (input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] =>
-  seesToPrimary(input.capabilities)
+export const primarySoftwareRefusals = (input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] =>
+  reconcilesPrimary(input.capabilities)
     ? changes.filter((n) => n.role === 'primary').flatMap((n) => installedRefusal(input, n))
     : [];
 

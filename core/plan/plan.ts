@@ -1,6 +1,6 @@
-import type { GrowthProspect } from '../ports/growth.js';
+import type { GrowthPreflight } from '../ports/growth.js';
 import type { ClusterSpec, FormationStage } from '../spec.js';
-import type { Aside, GroupId, NodeId } from '../view.js';
+import type { SpecialReplica, GroupId, NodeId } from '../view.js';
 import type { Capabilities } from './capabilities.js';
 
 /*
@@ -104,7 +104,7 @@ export interface PlanNode {
   /** In a storage change, the node's current storage. */
   readonly storage?: string;
   /** Set for a special-purpose replica, which is never promoted. */
-  readonly aside?: Aside;
+  readonly aside?: SpecialReplica;
 }
 
 /** The steps that a run will perform, or the failed checks that prevent it from starting. */
@@ -159,7 +159,7 @@ export interface Plan {
    * System-specific details for adding nodes. `install` lists the nodes on which the cluster's version is not
    * yet installed.
    */
-  readonly growth?: Pick<GrowthProspect, 'joinsAs' | 'before'> & {
+  readonly growth?: Pick<GrowthPreflight, 'joinsAs' | 'before'> & {
     readonly install: readonly NodeId[];
     /** The nodes that an earlier run only partially added. */
     readonly begun?: readonly NodeId[];

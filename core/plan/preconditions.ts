@@ -1,16 +1,16 @@
 import { findNode, type NodeId, nodesOf, wrongGroup } from '../view.js';
 import { groupRefusals, versionRefusals } from './group-refusals.js';
-import { isByCaller, type PlanInput, planNodes } from './input.js';
-import { installedOfPrimary, nodeRefusals, unreachableRefusal, versionsOnHosts } from './node-refusals.js';
+import { usesExternalUpdater, type PlanInput, planNodes } from './input.js';
+import { primarySoftwareRefusals, nodeRefusals, unreachableRefusal, softwareRefusals } from './node-refusals.js';
 import type { PlanNode, PlanStep, Refusal } from './plan.js';
 import { obstacleRefusals, probeRefusals, unknownStepRefusals } from './refusals.js';
-import { notUnderstoodRefusals } from './understands.js';
+import { unsupportedLevelRefusals } from './understands.js';
 
 /**
  * Runs the plan checks of an upgrade or version switch and returns all that fail (the refusals). See R-PLAN 2
  * in test/RULES.md.
  */
-export function refusalsOf(
+export function preconditionRefusals(
   input: PlanInput,
   changes: readonly PlanNode[],
   steps: readonly PlanStep[],
@@ -20,8 +20,8 @@ export function refusalsOf(
     // With `restart`, the nodes that already run the target version are stopped too.
     ...stateRefusals(input, input.change.restart === true ? planNodes(input) : changes),
     ...versionRefusals(input, changes),
-    ...(isByCaller(input.change) ? installedOfPrimary : versionsOnHosts)(input, changes),
-    ...notUnderstoodRefusals(input, changes),
+    ...(usesExternalUpdater(input.change) ? primarySoftwareRefusals : softwareRefusals)(input, changes),
+    ...unsupportedLevelRefusals(input, changes),
     ...probeRefusals(input.change.probe.enabled, input.view.system, input.capabilities),
     ...approvalRefusals(input, steps),
   ];
@@ -31,7 +31,7 @@ export function refusalsOf(
  * Returns the failed checks that prevent a "nothing to do" verdict, namely unreachable and foreign nodes.
  * Other health problems do not matter to a run that changes nothing.
  */
-export function refusalsOfDone(input: PlanInput): readonly Refusal[] {
+export function upToDateRefusals(input: PlanInput): readonly Refusal[] {
   return [
     ...membershipRefusals(input),
     ...input.view.groups.flatMap((g) => g.nodes.flatMap((n) => unreachableRefusal(n) ?? [])),

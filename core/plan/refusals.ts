@@ -11,7 +11,7 @@ import { stepName } from './step-name.js';
  */
 
 /** Formats the labels of the unknown values for a message, grouped by the reason that they are unknown. */
-export function unlearned(facts: readonly (readonly [string, Observed<unknown>])[]): string[] {
+export function describeUnknowns(facts: readonly (readonly [string, Observed<unknown>])[]): string[] {
   const byReason = new Map<string, string[]>();
   for (const [label, fact] of facts) {
     if (fact.kind === 'unknown') byReason.set(fact.reason, [...(byReason.get(fact.reason) ?? []), label]);
@@ -97,7 +97,7 @@ export const obstacleRefusals = (obstacles: readonly Obstacle[], accepted: reado
 export const hostUnreadable = 'host-unreadable';
 
 /** Missing permissions make the other checks of a host inconclusive. Hide those, because their remedies would not help. */
-export function withoutEchoesOfRights(refusals: readonly Refusal[]): Refusal[] {
+export function withoutInconclusive(refusals: readonly Refusal[]): Refusal[] {
   const denied = new Set(refusals.filter((r) => r.code === 'HOST_RIGHTS').map((r) => r.node));
   const isInconclusive = ({ code, cause }: Refusal): boolean =>
     cause === hostUnreadable || ['NOT_TRIED', 'HOST_UNKNOWN', 'ARTIFACT_UNKNOWN'].includes(code);

@@ -3,7 +3,7 @@ import { duration } from '../format.js';
 import { type GroupView, known, type NodeId, type NodeView } from '../view.js';
 import type { PlanInput } from './input.js';
 import type { PlanStep } from './plan.js';
-import { approved, type Draft, switchOver, windowEffects } from './steps.js';
+import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps.js';
 
 /**
  * Returns the plan steps that restart every node of a group, one at a time with the primary last, to verify
@@ -14,7 +14,7 @@ import { approved, type Draft, switchOver, windowEffects } from './steps.js';
 export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: boolean): Draft[] {
   const [primary = ''] = group.primaries;
   const isFenced = input.capabilities.switchover === 'fence';
-  const { action, gates, effects } = switchOver(input, group, primary);
+  const { action, gates, effects } = draftSwitchover(input, group, primary);
   const switchover: Draft = {
     id: `restart-primary/${group.id}`,
     title: 'Switch over to restart the primary',
@@ -58,7 +58,7 @@ export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): D
   reversibility: 'free',
   gates: gateNames(restartGates(node, group.id, input.change)),
   effects: [
-    ...windowEffects(input, node),
+    ...riskEffects(input, node),
     `drains and restarts ${node} to verify that it starts from its on-disk data and configuration`,
     `waits for ${node} to catch up and stay healthy for ${duration(input.change.soak)}`,
   ],
@@ -84,5 +84,5 @@ export function withRestarts(input: PlanInput, steps: PlanStep[], groups: readon
   const hasSwitched = ({ id }: GroupView): boolean =>
     steps.some((s) => s.action.kind === 'switchover' && s.action.group === id);
   const restarts = groups.flatMap((group) => restartSteps(input, group, hasSwitched(group)));
-  return approved(input, [...steps.slice(0, -1), ...restarts, ...steps.slice(-1)]);
+  return withApprovals(input, [...steps.slice(0, -1), ...restarts, ...steps.slice(-1)]);
 }

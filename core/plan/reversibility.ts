@@ -6,7 +6,7 @@ import { compareVersions, series } from './version-path.js';
  * Determines from the system's version rules whether the previous versions can run on the upgraded data.
  * Returns `undefined` if they can, so that a rollback is possible.
  */
-export function rollbackOf({ rules }: PlanInput, changes: readonly PlanNode[]): Plan['rollback'] {
+export function rollbackRestriction({ rules }: PlanInput, changes: readonly PlanNode[]): Plan['rollback'] {
   if (rules.reversible === undefined) return 'unknown';
   const crossesSeries = changes.some(({ from, to }) => series(from, rules) !== series(to, rules));
   const isReversible =
@@ -21,7 +21,7 @@ export const asIrreversible = (steps: readonly PlanStep[]): PlanStep[] =>
 /** Rejects a downgrade that would undo an irreversible upgrade. */
 export const irreversibleRefusals = (input: PlanInput, changes: readonly PlanNode[]): Refusal[] =>
   changes
-    .filter((node) => input.change.downgrade === true && rollbackOf(input, [node]) === 'impossible')
+    .filter((node) => input.change.downgrade === true && rollbackRestriction(input, [node]) === 'impossible')
     .filter(({ from, to }) => compareVersions(to, from) < 0)
     .map(({ id, from, to }) => ({
       code: 'VERSION_DOWNGRADE',

@@ -23,7 +23,7 @@ export function versionOfPrimary(view: ClusterView): string {
  * @param blockers The blockers from the preflight checks of the change itself.
  * @param applies Returns whether an observed blocker will still apply when the nodes are restarted.
  */
-export function sameSoftware(
+export function sameVersionInput(
   facts: PlanFacts,
   settings: RunSettings,
   blockers: readonly Obstacle[],
@@ -40,7 +40,7 @@ export function sameSoftware(
 }
 
 /** Returns the failed checks for the final restarts, the write probe and the approvals. */
-export function proofRefusals(
+export function verificationRefusals(
   input: PlanInput,
   nodes: readonly PlanNode[],
   steps: readonly PlanStep[],

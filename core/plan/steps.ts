@@ -3,12 +3,12 @@ import type { GateName } from '../gates/gate.js';
 import { activeLevel } from '../gates/levels.js';
 import {
   activeGates,
-  endCopies,
+  finalComparisonGates,
   endGates,
   gateNames,
   plannedSwitchover,
   replaceGates,
-  savedGates,
+  backupGates,
   switchGates,
 } from '../gates/of-step.js';
 import {
@@ -20,11 +20,11 @@ import {
 import { counted, duration } from '../format.js';
 import type { RunSettings } from '../spec.js';
 import { type GroupView, type NodeId, valueOf } from '../view.js';
-import { comparesAtEnd, savingEffects } from './capabilities.js';
-import { acceptedStop, isByCaller, notLearned, type PlanInput, routersOf } from './input.js';
+import { comparesAtEnd, backupEffects } from './capabilities.js';
+import { acceptedStopRisk, usesExternalUpdater, unknownLabel, type PlanInput, routersOf } from './input.js';
 import type { Plan, PlanStep, SwitchKind } from './plan.js';
-import { understoodLevels } from './understands.js';
-import { compareVersions, runsLater, series } from './version-path.js';
+import { supportedLevels } from './understands.js';
+import { compareVersions, mayBeLaterSeries, series } from './version-path.js';
 
 /*
  * Builds the plan steps of a rolling upgrade, several of which other kinds of run reuse. A step lists its
@@ -33,16 +33,16 @@ import { compareVersions, runsLater, series } from './version-path.js';
  */
 
 /** Returns the expected steps of a rolling upgrade, in order. */
-export function stepsOf(input: PlanInput): PlanStep[] {
-  return approved(input, [
-    prepare(input),
+export function upgradeSteps(input: PlanInput): PlanStep[] {
+  return withApprovals(input, [
+    draftPrepare(input),
     ...input.view.groups.flatMap((g) => groupSteps(input, g)),
-    finish(input),
+    draftFinish(input),
   ]);
 }
 
 /** Marks the steps that require approval. */
-export function approved(input: PlanInput, steps: readonly Draft[]): PlanStep[] {
+export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanStep[] {
   const { before } = input.change.approvals;
   return steps.map((step, i) => ({
     ...step,
@@ -85,21 +85,21 @@ export function probeEffect({ enabled, writers, interval }: RunSettings['probe']
  * Returns the first step. Set `triesCanary` if the run stops serving nodes, so that replication is verified
  * first.
  */
-export function prepare({ change, capabilities }: PlanInput, triesCanary = true): Draft {
+export function draftPrepare({ change, capabilities }: PlanInput, triesCanary = true): Draft {
   return {
     ...prepareStep,
-    gates: gateNames(savedGates(capabilities), triesCanary ? { canary: 'canary-replicated' } : {}),
+    gates: gateNames(backupGates(capabilities), triesCanary ? { canary: 'canary-replicated' } : {}),
     effects: [
-      ...savingEffects(capabilities),
+      ...backupEffects(capabilities),
       'creates temporary test tables or keys on the primary for canary writes and the write probe',
       probeEffect(change.probe, capabilities.probedGroups),
     ],
   };
 }
 
-export function finish(input: PlanInput): Draft {
+export function draftFinish(input: PlanInput): Draft {
   const { change } = input;
-  const levels = levelsOf(input);
+  const levels = plannedLevels(input);
   return {
     ...finishStep,
     gates: gateNames({
@@ -107,19 +107,19 @@ export function finish(input: PlanInput): Draft {
         input.view.groups.map((g) => ({ group: g.id, versions: targetsOf(input, g) })),
         levels?.to,
       ),
-      ...endCopies(input.capabilities),
+      ...finalComparisonGates(input.capabilities),
     }),
     effects: [
       `verifies that every node runs ${change.to} and the cluster is healthy`,
       ...(levels ? [`verifies that every node is at feature level ${levels.to}`] : []),
       ...(comparesAtEnd(input.capabilities) ? ['verifies that all nodes have identical data'] : []),
-      ...closing(input),
+      ...cleanupEffects(input),
     ],
   };
 }
 
 /** Describes the final actions of every run on an existing cluster. */
-export const closing = ({ change }: PlanInput): string[] => [
+export const cleanupEffects = ({ change }: PlanInput): string[] => [
   ...(change.probe.enabled
     ? ['stops the write probe and fails the run if any acknowledged write is missing']
     : []),
@@ -144,7 +144,7 @@ function groupSteps(input: PlanInput, group: GroupView): Draft[] {
       // If the feature level changes, every node must report the new level after the last node is done.
       const active = last && (raised || before !== undefined) ? level : undefined;
       return [
-        ...(switchover ? [switchOver(input, group, id)] : []),
+        ...(switchover ? [draftSwitchover(input, group, id)] : []),
         ...(raised ? [switchByLastNode(input, group, id)] : []),
         upgradeStep(input, group, id, active),
       ];
@@ -162,7 +162,7 @@ const raisesLevel = ({ change, rules }: PlanInput, group: GroupView, last: NodeI
  * changes. A partial downgrade by another run counts as a change, because each node's level must still be
  * checked.
  */
-export function levelsOf({ change, rules, view }: PlanInput): Plan['levels'] {
+export function plannedLevels({ change, rules, view }: PlanInput): Plan['levels'] {
   if (!rules.levels) return undefined;
   const to = series(change.to, rules);
   const versions = view.groups.flatMap((g) => g.nodes.flatMap((n) => valueOf(n.version) ?? []));
@@ -182,7 +182,7 @@ export function levelsOf({ change, rules, view }: PlanInput): Plan['levels'] {
  */
 export function switchByLastNode(input: PlanInput, group: GroupView, last: NodeId): Draft {
   const { change, rules, capabilities } = input;
-  const from = activeLevel(group) ?? notLearned;
+  const from = activeLevel(group) ?? unknownLabel;
   const to = series(change.to, rules);
   const isReversible = rules.levels?.lowered === 'by-command';
   const { burnIn } = change.switch;
@@ -194,7 +194,7 @@ export function switchByLastNode(input: PlanInput, group: GroupView, last: NodeI
     gates: switchGateNames(input, group, { how: 'by-last-node', from, to, last }),
     effects: [
       `runs the final checks before ${last}, the last node, is upgraded; ${input.view.system} then raises the feature level automatically`,
-      ...savingEffects(capabilities),
+      ...backupEffects(capabilities),
       ...(burnIn > 0 ? [`requires all nodes to stay healthy for ${duration(burnIn)} (burn-in)`] : []),
       isReversible
         ? `can still be rolled back after ${last} is upgraded, using ${input.view.system}'s downgrade procedure to return to ${from}`
@@ -207,7 +207,7 @@ export function switchByLastNode(input: PlanInput, group: GroupView, last: NodeI
 export function switchFirst(input: PlanInput, group: GroupView, how: SwitchKind): Draft {
   const { change, rules, capabilities } = input;
   // Derive the level to lower from the versions, because the reported level may not have risen yet.
-  const from = (how === 'lower' ? levelsOf(input)?.from : activeLevel(group)) ?? notLearned;
+  const from = (how === 'lower' ? plannedLevels(input)?.from : activeLevel(group)) ?? unknownLabel;
   const to = series(change.to, rules);
   return {
     id: switchStepId(how, group.id),
@@ -219,7 +219,7 @@ export function switchFirst(input: PlanInput, group: GroupView, how: SwitchKind)
     reversibility: 're-roll',
     gates: switchGateNames(input, group, { how, from, to, last: undefined }),
     effects: [
-      ...savingEffects(capabilities),
+      ...backupEffects(capabilities),
       how === 'cancel'
         ? `cancels the downgrade in progress, so that the feature level can return to ${to}`
         : `validates and enables the downgrade to ${to}; each node must report that feature level before its binary is downgraded`,
@@ -248,14 +248,14 @@ const switchGateNames = (
 
 function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: string | undefined): Draft {
   const { change, capabilities } = input;
-  const byCaller = isByCaller(change);
+  const byCaller = usesExternalUpdater(change);
   const { to } = change;
   const observed = group.nodes.find((n) => n.id === node);
-  const from = reportedVersion(observed) ?? notLearned;
+  const from = reportedVersion(observed) ?? unknownLabel;
   const isDelayed = observed?.aside?.late === true;
   const level = series(to, input.rules);
   // An older binary cannot open data at a higher feature level, so the node must lower its level first.
-  const lowersLevel = input.rules.levels !== undefined && runsLater(reportedVersion(observed), level);
+  const lowersLevel = input.rules.levels !== undefined && mayBeLaterSeries(reportedVersion(observed), level);
   const { before, artifact, ...later } = replaceGates(
     {
       node,
@@ -264,7 +264,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: s
       versions: [to],
       since: input.view.observedAt,
       level: lowersLevel ? level : undefined,
-      understood: understoodLevels(input, []),
+      understood: supportedLevels(input, []),
     },
     change,
   );
@@ -278,7 +278,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: s
       { active: activeGates(group.id, active) },
     ),
     effects: [
-      ...windowEffects(input, node),
+      ...riskEffects(input, node),
       drainEffect(input, node),
       ...(capabilities.handsOver ? [`transfers leadership of every consensus group that ${node} leads`] : []),
       `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${isDelayed ? '' : ' and replication lag to reach zero'}`,
@@ -293,7 +293,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: s
   };
 }
 
-export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Draft {
+export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId): Draft {
   const { change, cluster } = input;
   const routers = routersOf(cluster).join(', ');
   const candidates = group.nodes
@@ -308,7 +308,7 @@ export function switchOver(input: PlanInput, group: GroupView, from: NodeId): Dr
     reversibility: 're-roll',
     gates: gateNames(plannedSwitchover({ ...move, version: change.to, versions: [change.to], how }, change)),
     effects: [
-      ...windowEffects(input, from),
+      ...riskEffects(input, from),
       `verifies replication with a canary write on ${from}`,
       ...switchoverEffects(input, group, from, [...candidates].sort().join(', ')),
       ...(input.capabilities.attaches
@@ -364,8 +364,8 @@ export const drainEffect = (input: PlanInput, node: NodeId): string =>
   routingEffects(input, (routers) => `disables ${node} in ${routers}`)[0] ?? unmanaged;
 
 /** Describes the acknowledged risk of stopping a node and the temporary overrides that it requires. */
-export function windowEffects(input: PlanInput, node: NodeId): string[] {
-  const risk = acceptedStop(input, node);
+export function riskEffects(input: PlanInput, node: NodeId): string[] {
+  const risk = acceptedStopRisk(input, node);
   if (!risk) return [];
   return [
     `incurs the acknowledged risk ${risk.name}`,

@@ -1,6 +1,6 @@
 import { activeLevel } from '../gates/levels.js';
 import { nodesOf, valueOf } from '../view.js';
-import { notLearned, type PlanInput } from './input.js';
+import { unknownLabel, type PlanInput } from './input.js';
 import type { Plan, PlanNode, Refusal } from './plan.js';
 import { series } from './version-path.js';
 
@@ -10,7 +10,7 @@ import { series } from './version-path.js';
  */
 
 /** Whether the feature level is set by a command, so that it is independent of the installed versions. */
-export const isCommanded = ({ capabilities }: Pick<PlanInput, 'capabilities'>): boolean =>
+export const setsLevelByCommand = ({ capabilities }: Pick<PlanInput, 'capabilities'>): boolean =>
   capabilities.versionSwitch?.kind === 'by-command';
 
 /**
@@ -27,18 +27,18 @@ function levelsOf(version: string, { view, rules }: PlanInput): readonly string[
 }
 
 const usedVersions = (input: PlanInput, changes: readonly PlanNode[]): string[] => [
-  ...new Set([input.change.to, ...changes.map((n) => n.from)].filter((v) => v !== notLearned)),
+  ...new Set([input.change.to, ...changes.map((n) => n.from)].filter((v) => v !== unknownLabel)),
 ];
 
 /** Returns the supported levels of each version, which the run's gates check before each node. */
-export const understoodLevels = (input: PlanInput, changes: readonly PlanNode[]): Plan['understands'] =>
-  isCommanded(input)
+export const supportedLevels = (input: PlanInput, changes: readonly PlanNode[]): Plan['understands'] =>
+  setsLevelByCommand(input)
     ? Object.fromEntries(usedVersions(input, changes).map((v) => [v, levelsOf(v, input) ?? []]))
     : undefined;
 
 /** Checks that the target and rollback versions support the current feature level of every group. */
-export function notUnderstoodRefusals(input: PlanInput, changes: readonly PlanNode[]): Refusal[] {
-  if (!isCommanded(input) || changes.length === 0) return [];
+export function unsupportedLevelRefusals(input: PlanInput, changes: readonly PlanNode[]): Refusal[] {
+  if (!setsLevelByCommand(input) || changes.length === 0) return [];
   const levels = input.view.groups.flatMap((group) => activeLevel(group) ?? []);
   return [...new Set(levels)].flatMap((level) =>
     usedVersions(input, changes).flatMap((version): Refusal[] => {

@@ -37,7 +37,7 @@ const stoppedNodeCodes: readonly string[] = [
  * Returns the groups that an interrupted run left stopped, or `undefined` if that does not explain every
  * failed check. Other failures take precedence, because the cluster file may refer to the wrong data.
  */
-export function cutOffGroups(
+export function interruptedGroups(
   { cutOff }: PlanInput,
   refusals: readonly Refusal[],
 ): readonly GroupId[] | undefined {

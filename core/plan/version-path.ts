@@ -175,7 +175,7 @@ export const isOfSeries = (version: string, level: string): boolean =>
   version === level || version.startsWith(`${level}.`);
 
 /** Whether a version belongs to a later series than `level`. An unknown version is assumed to. */
-export const runsLater = (version: string | undefined, level: string): boolean =>
+export const mayBeLaterSeries = (version: string | undefined, level: string): boolean =>
   version === undefined || !(isOfSeries(version, level) || compareVersions(version, level) < 0);
 
 /**

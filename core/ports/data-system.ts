@@ -7,7 +7,7 @@ import type { VersionRules } from '../plan/plan.js';
 import type { ClusterSpec, NodeSpec } from '../spec.js';
 import type { NodeState } from '../switchover/next-step.js';
 import type {
-  BorrowRequest,
+  OverrideRequest,
   ClusterView,
   GroupId,
   NodeId,
@@ -86,7 +86,7 @@ export interface DataSystem {
     group: GroupId,
     started: readonly NodeId[],
     ctx: EffectContext,
-  ): Promise<readonly Done[]>;
+  ): Promise<readonly NodeChange[]>;
   /**
    * Reapplies a replica's upstream setting (the node that it replicates from) just before the replica stops,
    * so that the replica can save the setting for its next start. This method is idempotent.
@@ -115,7 +115,7 @@ export interface DataSystem {
    * @returns The blockers found. A blocker that can be acknowledged with `--accept` does not stop a run that
    * has already started.
    */
-  rehearse?(cluster: ClusterSpec, scope: Rehearsed, ctx: EffectContext): Promise<readonly Obstacle[]>;
+  rehearse?(cluster: ClusterSpec, scope: PreflightScope, ctx: EffectContext): Promise<readonly Obstacle[]>;
   /**
    * Returns the client sessions whose writes are currently blocked. rollgate calls this method several times
    * per second throughout a run, so it must be inexpensive. It must be read-only and must not throw if a node
@@ -169,7 +169,7 @@ export interface LeadershipFacet {
 }
 
 /** The nodes and versions that the preflight checks cover. */
-export interface Rehearsed {
+export interface PreflightScope {
   /** The nodes that the run will restart. */
   readonly nodes: readonly NodeId[];
   /**
@@ -241,12 +241,12 @@ export interface Promotion {
 export type Switchover = FencedSwitchover | TransferSwitchover;
 
 /** A failed preflight check. It has an `ErrorCode`, because it can also fail a step. */
-export interface RehearsalObstacle extends Obstacle {
+export interface PreflightObstacle extends Obstacle {
   readonly code: ErrorCode;
 }
 
 /** A change made to a node. It becomes an event in the run's timeline. */
-export interface Done {
+export interface NodeChange {
   readonly node: NodeId;
   /** Completes a sentence that starts with the node's name, unless `isSentence` is set. */
   readonly text: string;
@@ -316,7 +316,7 @@ export interface FencedSwitchover {
    * Applies optional tuning that shortens the switchover and expires automatically, such as TCP `quickack`.
    * This method is called before `makeReady` and must not throw.
    */
-  quicken?(cluster: ClusterSpec, ctx: EffectContext): Promise<readonly Done[]>;
+  quicken?(cluster: ClusterSpec, ctx: EffectContext): Promise<readonly NodeChange[]>;
   /**
    * Set if `fence` calls `beforeStop`, so that clients are not paused during its checks. If omitted, clients
    * are paused before `fence` is called.
@@ -394,9 +394,9 @@ export interface FencedSwitchover {
    * Updates other references to the primary, such as a failover manager's metadata, after all replicas
    * replicate from it. Idempotent.
    */
-  reconcile?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly Done[]>;
+  reconcile?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly NodeChange[]>;
   /** Returns the settings to override from before fencing until the switchover is verified. Read-only. */
-  overrides?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly BorrowRequest[]>;
+  overrides?(cluster: ClusterSpec, primary: NodeId, ctx: EffectContext): Promise<readonly OverrideRequest[]>;
 }
 
 /**
@@ -620,7 +620,7 @@ export interface FormationFacet {
   discard(cluster: ClusterSpec, seed: NodeId, ctx: EffectContext): Promise<void>;
 }
 
-export type { BorrowRequest };
+export type { OverrideRequest };
 
 export interface SystemDependencies {
   readonly host: HostLookup;

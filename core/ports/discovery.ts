@@ -1,18 +1,18 @@
 import type { NodeId } from '../view.js';
 
 /** A running cluster as its nodes report it. `rollgate discover` generates a cluster file from this data. */
-export interface FoundCluster {
+export interface DiscoveredCluster {
   readonly name: string;
   readonly system: string;
   readonly settings: Readonly<Record<string, unknown>>;
-  readonly nodes: readonly FoundNode[];
+  readonly nodes: readonly DiscoveredNode[];
 }
 
-export interface FoundNode {
+export interface DiscoveredNode {
   readonly id: NodeId;
   readonly address: string;
   readonly version?: string;
-  readonly process: FoundProcess;
+  readonly process: DiscoveredProcess;
   /** The hosts from which clients are connected, if the system reports them. */
   readonly clients?: readonly string[];
   /** Open questions that the operator must resolve before using the cluster file. */
@@ -20,7 +20,7 @@ export interface FoundNode {
 }
 
 /** Information that identifies a node's server process when its host is inspected. */
-export interface FoundProcess {
+export interface DiscoveredProcess {
   /** The name of the executable. */
   readonly program: string;
   /** The process ID, if the system reports it. */
@@ -41,4 +41,4 @@ export interface FoundProcess {
  * @returns The host's fixed address with the same port, or `undefined` if `address` is not known to be
  * virtual.
  */
-export type FindOwnAddress = (address: string, via: string) => Promise<string | undefined>;
+export type FindFixedAddress = (address: string, via: string) => Promise<string | undefined>;

@@ -10,7 +10,7 @@ export type GrowthOptions = Pick<ClusterGrowthSpec, 'synchronous' | 'maxRate'>;
 /**
  * The requested change. Every node in the cluster file is in exactly one of `members`, `rebuild` and `add`.
  */
-export interface WantedGrowth extends GrowthOptions {
+export interface GrowthRequest extends GrowthOptions {
   /** The existing members, which keep their data. */
   readonly members: readonly NodeId[];
   /** The nodes to rebuild before any node is added. They may be running or stopped. */
@@ -23,7 +23,7 @@ export interface WantedGrowth extends GrowthOptions {
 }
 
 /** The result of the preflight checks for a cluster growth. */
-export interface GrowthProspect {
+export interface GrowthPreflight {
   /** The blockers, including any that would prevent restarts and switchovers in the enlarged cluster. */
   readonly obstacles: readonly Obstacle[];
   /**
@@ -42,7 +42,7 @@ export interface GrowthProspect {
   readonly before: Readonly<Record<string, string>>;
 }
 
-export interface Joining extends GrowthOptions, Pick<GrowthProspect, 'before'> {
+export interface Joining extends GrowthOptions, Pick<GrowthPreflight, 'before'> {
   readonly node: NodeId;
 }
 
@@ -58,7 +58,7 @@ export interface GrowthFacet {
    * Runs read-only preflight checks during planning and again before each node. The caller checks that a new
    * node is stopped and empty.
    */
-  inspect(cluster: ClusterSpec, request: WantedGrowth, ctx: EffectContext): Promise<GrowthProspect>;
+  inspect(cluster: ClusterSpec, request: GrowthRequest, ctx: EffectContext): Promise<GrowthPreflight>;
   /**
    * Stops the node in any state, moves its data to a name that ends in `suffix`, and ensures that the cluster
    * neither waits for the node nor retains anything for it. Only an incomplete copy from `fill` is deleted.

@@ -5,17 +5,17 @@ import type {
   ExportCut,
   MigrationView,
   Mismatch,
-  Opening,
+  CutoverResult,
   Pair,
   PassedValidation,
   RangeHash,
   Side,
   SideFence,
-  Survival,
+  SourceRecovery,
   TableRange,
   TableSize,
 } from '../kinds/major-upgrade/migration.js';
-import type { BorrowRequest, NodeId, Observed, Obstacle } from '../view.js';
+import type { OverrideRequest, NodeId, Observed, Obstacle } from '../view.js';
 import type { FollowUp } from './consumers.js';
 import type { EffectContext } from './context.js';
 
@@ -111,7 +111,7 @@ export interface MigrationFacet {
    * existing synchronous standbys. The caller applies it as a temporary override.
    * @throws `SYSTEM_REFUSED` if no setting can express that requirement.
    */
-  synchronousRequest(pair: Pair, direction: Direction, ctx: EffectContext): Promise<BorrowRequest>;
+  synchronousRequest(pair: Pair, direction: Direction, ctx: EffectContext): Promise<OverrideRequest>;
   /** Stops replication on each reachable cluster, even if it was only partially set up. */
   stopStream(pair: Pair, direction: Direction, ctx: EffectContext): Promise<void>;
 
@@ -187,14 +187,14 @@ export interface MigrationFacet {
     fence: SideFence,
     validation: PassedValidation,
     ctx: EffectContext,
-  ): Promise<Opening>;
+  ): Promise<CutoverResult>;
   /**
    * Enables writes on the source after the target is permanently lost, removes rollgate's objects from the
    * source, and verifies the result. The source has every commit acknowledged while reverse replication was
    * synchronous.
    * @throws `SYSTEM_REFUSED` if any target node is still reachable.
    */
-  openSurvivor(pair: Pair, ctx: EffectContext): Promise<Survival>;
+  openSurvivor(pair: Pair, ctx: EffectContext): Promise<SourceRecovery>;
   /**
    * Checks the WAL of a fenced cluster for writes that it has committed, and checks that the fence is still
    * active. Changes no user data.

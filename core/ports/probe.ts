@@ -69,14 +69,14 @@ export interface ProbeOptions {
   /** The other cluster of a major upgrade, to which writes may move. */
   readonly also?: ClusterSpec;
   /** The location of the probe, if the run has started it before. */
-  readonly place?: ProbePlace;
+  readonly place?: ProbeLocation;
 }
 
 /**
  * The location of a run's probe. Any worker on that host can take over the probe, regardless of its own
  * directory.
  */
-export interface ProbePlace {
+export interface ProbeLocation {
   readonly host: string;
   /** The absolute path of the probe's directory. */
   readonly directory: string;
@@ -98,9 +98,9 @@ export interface UnwritableGroup {
  */
 export interface ProbeRunner {
   /** Starts the probe, or adopts the one that is already running for this run. */
-  start(cluster: ClusterSpec, runId: string, options: ProbeOptions, ctx: EffectContext): Promise<ProbePlace>;
+  start(cluster: ClusterSpec, runId: string, options: ProbeOptions, ctx: EffectContext): Promise<ProbeLocation>;
   /** Stops the probe, if it is running, and waits until its journal is complete. */
-  stop(runId: string, ctx: EffectContext, location?: ProbePlace): Promise<void>;
+  stop(runId: string, ctx: EffectContext, location?: ProbeLocation): Promise<void>;
   /**
    * Compares the journal with the data in the cluster.
    * @throws `PROBE_FAILED` if the journal is missing or unreadable.
@@ -109,7 +109,7 @@ export interface ProbeRunner {
     cluster: ClusterSpec,
     runId: string,
     ctx: EffectContext,
-    location?: ProbePlace,
+    location?: ProbeLocation,
   ): Promise<WriteLedger>;
   /**
    * Returns the groups that have acknowledged no write for `forMs`, or `undefined` if the probe is not
@@ -118,7 +118,7 @@ export interface ProbeRunner {
    */
   stalled?(
     runId: string,
-    location: ProbePlace,
+    location: ProbeLocation,
     forMs: number,
   ): Promise<readonly UnwritableGroup[] | undefined>;
   /**

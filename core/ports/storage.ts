@@ -36,7 +36,7 @@ export interface StorageView {
 }
 
 /** The result of the preflight checks for a storage change. */
-export interface StorageProspect {
+export interface StoragePreflight {
   readonly obstacles: readonly Obstacle[];
   /** The codes of observed blockers that an interrupted storage change caused and that `drop` resolves. */
   readonly cures: readonly string[];
@@ -66,7 +66,7 @@ export interface StorageComparison {
  */
 export interface StorageFacet {
   /** Runs read-only preflight checks during planning and again before each node. */
-  inspect(cluster: ClusterSpec, nodes: readonly ChangingNode[], ctx: EffectContext): Promise<StorageProspect>;
+  inspect(cluster: ClusterSpec, nodes: readonly ChangingNode[], ctx: EffectContext): Promise<StoragePreflight>;
   /** Suggests a different storage for `rollgate adapter test` to move the node to, or returns `undefined`. */
   another?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<WantedStorage | undefined>;
   /**

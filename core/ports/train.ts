@@ -2,12 +2,12 @@ import type { ControlInput } from '../run/control.js';
 import type { RunInput } from '../run/input.js';
 import type { ClusterSpec } from '../spec.js';
 import type { MetricVerdict } from '../train/decide/halt.js';
-import type { RunAsk } from '../train/decide/learn.js';
+import type { RunQuery } from '../train/decide/learn.js';
 import type { MetricCheck, NotifyTarget, ReleaseTrainSpec } from '../train/spec.js';
 import type {
   ActionOutcome,
   RunMark,
-  SeenRun,
+  RunObservation,
   Train,
   TrainAction,
   TrainDecision,
@@ -25,7 +25,7 @@ import type {
  */
 export interface TrainRuns {
   /** Returns the state of a cluster's run. Throws if Temporal cannot be queried. */
-  look(query: RunAsk, mark: RunMark): Promise<SeenRun>;
+  look(query: RunQuery, mark: RunMark): Promise<RunObservation>;
   /** Starts a run and returns its ID, or `undefined` if the cluster already has an active run. */
   start(input: RunInput, mark: RunMark, notAfter: number): Promise<string | undefined>;
   /**

@@ -1,4 +1,4 @@
-import type { Asides } from '../aside.js';
+import type { SpecialReplicas } from '../aside.js';
 import type { Gate, GateVerdict } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { Identities } from '../identity.js';
@@ -9,19 +9,19 @@ import type {
   ExportCut,
   IndexCheck,
   Mismatch,
-  Opening,
+  CutoverResult,
   Pair,
   PassedValidation,
   Side,
   SideFence,
-  Survival,
+  SourceRecovery,
   TableRange,
   TableSize,
 } from '../kinds/major-upgrade/migration.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
-import type { Backup, Done, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';
+import type { Backup, NodeChange, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';
 import type { DataMode, ModeRecord } from '../ports/node/data.js';
-import type { ProbePlace } from '../ports/probe.js';
+import type { ProbeLocation } from '../ports/probe.js';
 import type { RoutingState } from '../ports/router.js';
 import type { StandbyStart } from '../ports/standby-start.js';
 import type { Calendar } from '../schedule/calendar.js';
@@ -35,8 +35,8 @@ import type {
   VersionSwitchSpec,
 } from '../spec.js';
 import type { Move } from '../switchover/next-step.js';
-import type { BorrowRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, Position } from '../view.js';
-import type { BorrowedSetting, WriteLedger } from './ledger.js';
+import type { OverrideRequest, ClusterView, GroupId, NodeId, Observed, Obstacle, Position } from '../view.js';
+import type { TemporaryChange, WriteLedger } from './ledger.js';
 import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
 import type { RunState, StageSpec, Stall, Takeover } from './state.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
@@ -67,7 +67,7 @@ export interface NotAfter {
  * Whether maintenance windows and change freezes allow a step to start now. `opens` gives the next
  * opportunity in Unix milliseconds and as display text, and is omitted if there is none within a year.
  */
-export type CalendarLook =
+export type CalendarStatus =
   | ({ readonly kind: 'open' } & NotAfter)
   | {
       readonly kind: 'closed';
@@ -79,7 +79,7 @@ export type CalendarLook =
  * `unnoticed` means that the drain affected no clients, because no proxy manages the node and no leadership
  * moved.
  */
-export type Drained = 'unnoticed' | undefined;
+export type DrainResult = 'unnoticed' | undefined;
 
 export type GateWait = {
   readonly verdicts: readonly GateVerdict[];
@@ -94,19 +94,19 @@ export type GateWait = {
 };
 
 /** How long to retry while the members are unreachable or have no single leader. The default is no retry. */
-export interface Patience {
+export interface RetryPeriod {
   readonly patienceMs?: number;
 }
 
 /** The input of `settlePrimary`, which reconciles a replication group and optionally switches over. */
-export interface Settling extends Target {
+export interface ReconcileInput extends Target {
   group: GroupId;
   /** The requested switchover. `epoch` is the epoch in which `from` was observed as the primary. */
   move?: Move & { readonly epoch: number; readonly timeoutMs: number };
   /** The nodes to ignore, because another step restarts them. */
   leave?: readonly NodeId[];
   /** The special-purpose replicas, which are never promoted. */
-  asides?: Asides;
+  asides?: SpecialReplicas;
   stopMs: number;
   startMs: number;
   pollMs: number;
@@ -116,7 +116,7 @@ export interface Settling extends Target {
    * The `refused` result of an earlier call. The switchover has failed, and this call only continues to
    * revert it.
    */
-  refused?: SettledPrimary['refused'];
+  refused?: ReconcileResult['refused'];
   /**
    * How long to wait for a primary before returning even if nothing changed. The default is the limit of one
    * attempt.
@@ -125,7 +125,7 @@ export interface Settling extends Target {
 }
 
 /** The state of a replication group after `settlePrimary`, and the outcome of the requested switchover. */
-export interface SettledPrimary {
+export interface ReconcileResult {
   /** The node that accepts writes. If there is none yet, `waiting` gives the reason. */
   readonly primary?: NodeId;
   readonly epoch?: number;
@@ -141,19 +141,19 @@ export interface SettledPrimary {
   readonly clientsWaitedMs?: number;
   readonly takeover?: Takeover;
   /** The changes made, in order. */
-  readonly did: readonly Done[];
+  readonly did: readonly NodeChange[];
 }
 
 /** The result of a switchover that a backup worker took over from an unresponsive worker. */
-export type StoodIn = SettledPrimary & Takeover;
+export type TakeoverResult = ReconcileResult & Takeover;
 
 /** The activities of a backup worker. Each worker serves them on its own task queue. */
-export interface StandByActivities {
+export interface BackupWorkerActivities {
   /**
    * Monitors the `settlePrimary` activity that was just scheduled, and finishes its switchover if its worker
    * stops responding. Returns `undefined` if no takeover was needed.
    */
-  standBy(input: Settling): Promise<StoodIn | undefined>;
+  standBy(input: ReconcileInput): Promise<TakeoverResult | undefined>;
 }
 
 export interface LockScope {
@@ -219,7 +219,7 @@ export interface ReadingActivities extends NodeReadingActivities {
    */
   watchProbe(input: {
     runId: string;
-    place: ProbePlace;
+    place: ProbeLocation;
     forMs: number;
     known?: Stall;
   }): Promise<WatchedWriters>;
@@ -231,7 +231,7 @@ export interface ReadingActivities extends NodeReadingActivities {
    */
   findStandBys(input: { runId: string }): Promise<readonly string[]>;
   /** Evaluates maintenance windows and change freezes with the worker's clock and time zone data. */
-  lookAtCalendars(input: { runId: string; calendars: readonly Calendar[] }): Promise<CalendarLook>;
+  lookAtCalendars(input: { runId: string; calendars: readonly Calendar[] }): Promise<CalendarStatus>;
   /** Returns a description of the replication topology as soon as it differs from `known`. */
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
   /** Returns `identities`, extended with the nodes whose identity has not been recorded yet. */
@@ -247,12 +247,12 @@ export interface ReadingActivities extends NodeReadingActivities {
   verifyArtifact(input: Target & { node: NodeId; version: string }): Promise<GateVerdict>;
   /** Queries the proxy for the node's routing state. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
-  readSetting(input: Target & { request: BorrowRequest }): Promise<{ formerValue: string | undefined }>;
-  readWriteLedger(input: Target & { place?: ProbePlace }): Promise<WriteLedger>;
+  readSetting(input: Target & { request: OverrideRequest }): Promise<{ formerValue: string | undefined }>;
+  readWriteLedger(input: Target & { place?: ProbeLocation }): Promise<WriteLedger>;
   /** Observes the state from which a cluster formation is planned and its next stage is selected. */
-  inspectFormation(input: Target & { formation: ClusterFormationSpec } & Patience): Promise<FormationView>;
+  inspectFormation(input: Target & { formation: ClusterFormationSpec } & RetryPeriod): Promise<FormationView>;
   /** Observes the members, and the data directories of the `joining` nodes. */
-  observeMembers(input: Target & { joining: readonly NodeId[] } & Patience): Promise<MembersView>;
+  observeMembers(input: Target & { joining: readonly NodeId[] } & RetryPeriod): Promise<MembersView>;
   makeFormationPlan(
     input: Target & { formation: ClusterFormationSpec; stages: readonly FormationStage[] },
   ): Promise<Plan>;
@@ -278,9 +278,9 @@ export interface ChangingActivities extends NodeChangingActivities {
    * Starts the write probe. `also` is the other cluster of a major upgrade, to which the probe fails over.
    */
   startProbe(
-    input: Target & { probe: RollingUpgradeSpec['probe']; also?: ClusterSpec; place?: ProbePlace },
-  ): Promise<ProbePlace>;
-  stopProbe(input: Target & { place?: ProbePlace }): Promise<void>;
+    input: Target & { probe: RollingUpgradeSpec['probe']; also?: ClusterSpec; place?: ProbeLocation },
+  ): Promise<ProbeLocation>;
+  stopProbe(input: Target & { place?: ProbeLocation }): Promise<void>;
   /** Writes a canary on node `from` and reads it on each node in `on`. */
   proveReplication(
     input: Target & { token: string; from: NodeId; on: readonly NodeId[]; timeoutMs: number; pollMs: number },
@@ -289,15 +289,15 @@ export interface ChangingActivities extends NodeChangingActivities {
    * Removes a node from client routing. `timeoutMs` limits the leadership transfer of its additional
    * consensus groups.
    */
-  drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<Drained>;
+  drainNode(input: Target & { node: NodeId; timeoutMs?: number }): Promise<DrainResult>;
   /**
    * Reverts `drainNode`. With `staysOut`, the node becomes eligible for leadership but receives no client
    * traffic.
    */
   restoreNode(input: Target & { node: NodeId; staysOut?: true }): Promise<void>;
   /** Overrides a server setting temporarily. `giveBackSetting` restores it. */
-  borrowSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;
-  giveBackSetting(input: Target & { borrowed: BorrowedSetting }): Promise<void>;
+  borrowSetting(input: Target & { borrowed: TemporaryChange }): Promise<void>;
+  giveBackSetting(input: Target & { borrowed: TemporaryChange }): Promise<void>;
   /** Stops a node if that is safe. `accept` lists the acknowledged risks. */
   stopNode(
     input: Target & { node: NodeId; accept: readonly string[]; timeoutMs: number; pollMs: number },
@@ -324,14 +324,14 @@ export interface ChangingActivities extends NodeChangingActivities {
       accept?: readonly string[];
     },
   ): Promise<
-    { readonly consumers?: readonly Consumer[]; readonly overrides?: readonly BorrowRequest[] } | undefined
+    { readonly consumers?: readonly Consumer[]; readonly overrides?: readonly OverrideRequest[] } | undefined
   >;
   /**
    * Reconciles a group so that it has one primary, from which all nodes stopped for a switchover replicate.
    * With `move`, it switches over if a candidate can be promoted in time. Each call resumes from the observed
    * state.
    */
-  settlePrimary(input: Settling): Promise<SettledPrimary>;
+  settlePrimary(input: ReconcileInput): Promise<ReconcileResult>;
   /**
    * Writes a node's mode file (see `DataMode`). Fails unless the current mode is `to` or is listed in `from`.
    */
@@ -501,7 +501,7 @@ export interface MigrationReadingActivities {
   auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
   /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */
   watchFence(input: PairTarget & { side: Side; known: string }): Promise<FenceAudit | null>;
-  synchronousRequest(input: PairTarget & { direction: Direction }): Promise<BorrowRequest>;
+  synchronousRequest(input: PairTarget & { direction: Direction }): Promise<OverrideRequest>;
   observeBackups(input: PairTarget): ReturnType<StandbyStart['copied']>;
   observeSides(input: PairTarget): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 }
@@ -510,7 +510,7 @@ export interface MigrationReadingActivities {
  * The result of redirecting proxies to the writable cluster. `clients` is omitted if no proxy can be
  * redirected.
  */
-export interface SentClients {
+export interface RedirectResult {
   /** `error` is set if the redirect failed. */
   readonly clients?: { readonly error?: string };
 }
@@ -542,11 +542,11 @@ export interface MigrationChangingActivities {
   fenceSide(
     input: PairTarget & { direction: Direction; maxWritePauseMs: number; timeoutMs: number },
   ): Promise<SideFence>;
-  unfenceSide(input: PairTarget & { direction: Direction }): Promise<{ readonly node: NodeId } & SentClients>;
+  unfenceSide(input: PairTarget & { direction: Direction }): Promise<{ readonly node: NodeId } & RedirectResult>;
   openSide(
     input: PairTarget & { direction: Direction; fence: SideFence; validation: PassedValidation },
-  ): Promise<Opening & SentClients>;
-  openSurvivor(input: PairTarget): Promise<Survival & SentClients>;
+  ): Promise<CutoverResult & RedirectResult>;
+  openSurvivor(input: PairTarget): Promise<SourceRecovery & RedirectResult>;
   acceptMigration(
     input: PairTarget & { without?: 'source'; compared?: boolean },
   ): Promise<readonly FollowUp[] | undefined>;

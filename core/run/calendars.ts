@@ -8,7 +8,7 @@ import type { RunState } from './state.js';
  * `reschedule` request overrides the spec, except for the cluster calendar of a pipeline stage that runs on a
  * different cluster.
  */
-export function ownCalendars(state: RunState): RunCalendars {
+export function effectiveCalendars(state: RunState): RunCalendars {
   const { calendars: overrides, spec, run } = state;
   return {
     run: overrides?.run ?? calendarOf(documentOf(spec)),
@@ -21,7 +21,7 @@ export function ownCalendars(state: RunState): RunCalendars {
  * affects the clients of both clusters, so the target's calendar applies too.
  */
 export function calendarsOf(state: RunState): Calendar[] {
-  const { run, cluster } = ownCalendars(state);
+  const { run, cluster } = effectiveCalendars(state);
   const others = 'destination' in state.spec ? [calendarOf(state.spec.destination)] : [];
   return [run, cluster, ...others].filter((calendar) => !isAlwaysOpen(calendar));
 }

@@ -1,6 +1,6 @@
 import type { Direction } from '../kinds/major-upgrade/migration.js';
 import type { GroupId, NodeId } from '../view.js';
-import type { BorrowedSetting } from './ledger.js';
+import type { TemporaryChange } from './ledger.js';
 
 /*
  * A compensation is an undo action. A run records it before making a change, and runs the recorded actions in
@@ -34,7 +34,7 @@ export type Compensation =
   /** Restores the feature level that a command changed, unless it is already active. */
   | { readonly id: string; readonly kind: 'restore-level'; readonly level: string }
   | { readonly id: string; readonly kind: 'restore-routing'; readonly node: NodeId; readonly staysOut?: true }
-  | { readonly id: string; readonly kind: 'give-back'; readonly borrowed: BorrowedSetting }
+  | { readonly id: string; readonly kind: 'give-back'; readonly borrowed: TemporaryChange }
   | KindCompensation
   | { readonly id: string; readonly kind: 'stop-probe' }
   | { readonly id: string; readonly kind: 'drop-scratch' }

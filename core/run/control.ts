@@ -1,7 +1,7 @@
 import type { RunCalendars } from '../schedule/calendar.js';
 import type { NodeId } from '../view.js';
 import type { ControlAction } from './state.js';
-import { ambiguityOf } from './unknown-keys.js';
+import { whyAmbiguous } from './unknown-keys.js';
 
 /*
  * The Temporal protocol between clients and runs: control requests, workflow types and IDs, and search
@@ -89,8 +89,8 @@ const narrowingKeys: Partial<Record<ControlAction, readonly (keyof ControlInput)
  * Returns the reason that a control request's payload is too ambiguous to act on, or `undefined` if it is
  * not.
  */
-export const ambiguityOfControl = (action: ControlAction, data: unknown): string | undefined =>
-  ambiguityOf(data, (key) => controlKeys.includes(key), narrowingKeys[action]);
+export const whyControlAmbiguous = (action: ControlAction, data: unknown): string | undefined =>
+  whyAmbiguous(data, (key) => controlKeys.includes(key), narrowingKeys[action]);
 
 /** The response to a control request. */
 export interface ControlReply {

@@ -23,7 +23,7 @@ import type {
 } from './state.js';
 
 /** The workflow arguments that all kinds of run share. The types below add each kind's documents. */
-export interface InputOfEvery<S extends RunState = RunState> {
+export interface CommonInput<S extends RunState = RunState> {
   readonly cluster: ClusterSpec;
   /**
    * The hash of the plan that the caller reviewed. If the run's plan differs, the run stops before any
@@ -34,16 +34,16 @@ export interface InputOfEvery<S extends RunState = RunState> {
   readonly state?: S;
 }
 
-export type RunInput = UpgradeRunSpec & InputOfEvery<UpgradeRunState>;
+export type RunInput = UpgradeRunSpec & CommonInput<UpgradeRunState>;
 
-export type SwitchInput = SwitchRunSpec & InputOfEvery<SwitchRunState>;
+export type SwitchInput = SwitchRunSpec & CommonInput<SwitchRunState>;
 
-export interface FormationInput extends FormationRunSpec, InputOfEvery<FormationRunState> {
+export interface FormationInput extends FormationRunSpec, CommonInput<FormationRunState> {
   /** Whether to revert an unfinished formation to a standalone node instead of resuming it. */
   readonly rollback?: boolean;
 }
 
-export type MigrationInput = MigrationRunSpec & InputOfEvery<MigrationRunState>;
+export type MigrationInput = MigrationRunSpec & CommonInput<MigrationRunState>;
 
 /** The input for an on-demand validation of a major upgrade that is replicating in `direction`. */
 export interface ValidationInput extends MigrationInput {
@@ -52,13 +52,13 @@ export interface ValidationInput extends MigrationInput {
   readonly name: string;
 }
 
-export type DrainInput = DrainRunSpec & InputOfEvery<DrainRunState>;
+export type DrainInput = DrainRunSpec & CommonInput<DrainRunState>;
 
-export type GrowthInput = GrowthRunSpec & InputOfEvery<GrowthRunState>;
+export type GrowthInput = GrowthRunSpec & CommonInput<GrowthRunState>;
 
-export type StorageInput = StorageRunSpec & InputOfEvery<StorageRunState>;
+export type StorageInput = StorageRunSpec & CommonInput<StorageRunState>;
 
-export interface PipelineInput extends InputOfEvery<StageRunState> {
+export interface PipelineInput extends CommonInput<StageRunState> {
   readonly pipeline: PipelineSpec;
   /** The resolved documents of the stages, in order. */
   readonly stages: readonly StageSpec[];

@@ -9,7 +9,7 @@ import type { GroupId, NodeId } from '../view.js';
  * A temporary change, such as a setting override or a drained node. The run records it with the previous
  * value before making the change, and removes the record after reverting it.
  */
-export interface BorrowedSetting {
+export interface TemporaryChange {
   /** An ID that is unique within the run, such as `setting/pg-1/synchronous_standby_names`. */
   readonly id: string;
   readonly kind: 'setting' | 'routing' | 'scratch' | 'probe' | 'fence' | 'migration' | 'storage';

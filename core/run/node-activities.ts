@@ -1,6 +1,6 @@
 import type { StorageViews } from '../kinds/storage-change/run.js';
 import type { Plan } from '../plan/plan.js';
-import type { Joining, WantedGrowth } from '../ports/growth.js';
+import type { Joining, GrowthRequest } from '../ports/growth.js';
 import type { ChangingNode, StorageComparison, WhichStorage } from '../ports/storage.js';
 import type { ClusterGrowthSpec, ClusterSpec, StorageChangeSpec } from '../spec.js';
 import type { NodeId, Position } from '../view.js';
@@ -11,7 +11,7 @@ import type { NodeId, Position } from '../view.js';
  * change.
  */
 
-export interface OfRun {
+export interface RunTarget {
   readonly cluster: ClusterSpec;
   readonly runId: string;
 }
@@ -27,22 +27,22 @@ export interface JoiningNode {
   readonly resumeHint: string;
 }
 
-type JoinTarget = OfRun & JoiningNode;
-type StorageTarget = OfRun & { readonly of: ChangingNode };
+type JoinTarget = RunTarget & JoiningNode;
+type StorageTarget = RunTarget & { readonly of: ChangingNode };
 
 export interface NodeReadingActivities {
-  makeGrowthPlan(input: OfRun & { growth: ClusterGrowthSpec }): Promise<Plan>;
-  makeStoragePlan(input: OfRun & { storageChange: StorageChangeSpec }): Promise<Plan>;
+  makeGrowthPlan(input: RunTarget & { growth: ClusterGrowthSpec }): Promise<Plan>;
+  makeStoragePlan(input: RunTarget & { storageChange: StorageChangeSpec }): Promise<Plan>;
   /**
    * The three `rehearse…` activities repeat the preflight checks immediately before a step, and throw on a
    * blocker.
    */
-  rehearseRestart(input: OfRun & { node: NodeId; version: string }): Promise<void>;
-  rehearseGrowth(input: OfRun & { wanted: Omit<WantedGrowth, 'begun'> }): Promise<void>;
+  rehearseRestart(input: RunTarget & { node: NodeId; version: string }): Promise<void>;
+  rehearseGrowth(input: RunTarget & { wanted: Omit<GrowthRequest, 'begun'> }): Promise<void>;
   rehearseStorage(input: StorageTarget): Promise<void>;
-  observeStorage(input: OfRun & { nodes: readonly ChangingNode[] }): Promise<StorageViews>;
+  observeStorage(input: RunTarget & { nodes: readonly ChangingNode[] }): Promise<StorageViews>;
   /** Returns the identity and protocol settings that the node presents to its peers. */
-  readWire(input: OfRun & { node: NodeId }): Promise<string>;
+  readWire(input: RunTarget & { node: NodeId }): Promise<string>;
 }
 
 /**
@@ -61,7 +61,7 @@ export interface NodeChangingActivities {
   /** Removes a node that was fully or partially added. `isOut` means that it is no longer a member. */
   withdrawNode(input: JoinTarget): Promise<{ readonly isOut: boolean; readonly kept?: string }>;
   /** Records that the final restarts succeeded after these nodes joined. */
-  noteProven(input: OfRun & { nodes: readonly NodeId[] }): Promise<void>;
+  noteProven(input: RunTarget & { nodes: readonly NodeId[] }): Promise<void>;
 
   exportStorage(input: StorageTarget): Promise<Position>;
   makeStorage(input: StorageTarget & { at: Position }): Promise<void>;

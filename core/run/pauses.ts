@@ -1,5 +1,5 @@
 import type { Pause, RunState } from './state.js';
-import { isToPause } from './status.js';
+import { isPauseRequested } from './status.js';
 
 /* A run can be paused independently by an operator and by applications (owners), such as a release train. */
 
@@ -9,7 +9,7 @@ import { isToPause } from './status.js';
  */
 export function pausesOf(state: Pick<RunState, 'status' | 'pauses'>): readonly Pause[] {
   const { pauses = [] } = state;
-  return pauses.length === 0 && isToPause(state) ? [{ by: 'an operator', reason: '' }] : pauses;
+  return pauses.length === 0 && isPauseRequested(state) ? [{ by: 'an operator', reason: '' }] : pauses;
 }
 
 /** Whether the given application, or an operator if `owner` is `undefined`, has paused the run. */
@@ -17,9 +17,9 @@ export const isPausedBy = (state: RunState, owner: string | undefined): boolean 
   pausesOf(state).some((pause) => pause.owner === owner);
 
 /** Formats the requester and reason of a pause, such as `ann (lunch)`. */
-export const whosePause = ({ owner, by, reason }: Pause): string =>
+export const describePause = ({ owner, by, reason }: Pause): string =>
   `${owner ?? by}${reason === '' ? '' : ` (${reason})`}`;
 
 /** Whether the run or its pipeline is rolling back. */
-export const isGoingBack = ({ direction, pipeline }: RunState): boolean =>
+export const isRollingBack = ({ direction, pipeline }: RunState): boolean =>
   direction === 'back' || pipeline?.direction === 'back';

@@ -5,11 +5,11 @@ import type { MigrationState } from '../kinds/major-upgrade/state.js';
 import type { PipelineState } from '../pipeline/state.js';
 import type { Plan, StepId, SwitchKind } from '../plan/plan.js';
 import type { Backup } from '../ports/data-system.js';
-import type { ProbePlace } from '../ports/probe.js';
+import type { ProbeLocation } from '../ports/probe.js';
 import type { RunCalendars } from '../schedule/calendar.js';
 import type { GroupId, NodeId, Obstacle, Position, WaitingWriter } from '../view.js';
 import type { Compensation } from './compensation.js';
-import type { BorrowedSetting, WriteLedger } from './ledger.js';
+import type { TemporaryChange, WriteLedger } from './ledger.js';
 import type {
   DrainRunSpec,
   FormationRunSpec,
@@ -344,7 +344,7 @@ export interface RunRecord {
   switches: SwitchRecord[];
   backups: SavedBackup[];
   /** The temporary changes that have not been reverted yet. */
-  borrowed: BorrowedSetting[];
+  borrowed: TemporaryChange[];
   /** The pending undo actions, which run in reverse order. */
   compensations: Compensation[];
   decisions: Decision[];
@@ -360,7 +360,7 @@ export interface RunRecord {
   stall?: Stall;
   /** The cluster does not acknowledge test writes. Reported unless `stall` gives a more specific explanation. */
   probeStall?: Stall;
-  probePlace?: ProbePlace;
+  probePlace?: ProbeLocation;
   /** The undo actions that failed, each with the equivalent manual command. */
   leftUndone: { what: string; command: string; error: string }[];
   faults: Fault[];

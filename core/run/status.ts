@@ -108,22 +108,22 @@ export const endedAtOf = ({ status }: WithStatus): string | undefined =>
   status.kind === 'ended' ? status.at : undefined;
 
 /** Returns the pending approval, if any. */
-export const waitsFor = ({ status }: WithStatus): AwaitedApproval | undefined =>
+export const awaitedApproval = ({ status }: WithStatus): AwaitedApproval | undefined =>
   status.kind === 'waiting-for-approval' ? status.approval : undefined;
 
 /** Returns the step that is waiting for a maintenance window or the end of a change freeze, if any. */
-export const windowAwaited = ({ status }: WithStatus): AwaitedWindow | undefined =>
+export const awaitedWindow = ({ status }: WithStatus): AwaitedWindow | undefined =>
   status.kind === 'waiting-for-window' ? status.window : undefined;
 
 /** Returns the node that is drained and can be stopped for external maintenance, if any. */
-export const drainedIn = ({ status }: WithStatus): NodeId | undefined =>
+export const drainedNode = ({ status }: WithStatus): NodeId | undefined =>
   status.kind === 'waiting-for-caller' ? status.node : undefined;
 
 /** Returns the failure that blocked or ended the run, or that is being retried. */
-export const failedWith = ({ status }: WithStatus): RunFailure | undefined => status.failure;
+export const currentFailure = ({ status }: WithStatus): RunFailure | undefined => status.failure;
 
 /** Whether the run is paused or will pause before its next step. */
-export const isToPause = ({ status }: WithStatus): boolean =>
+export const isPauseRequested = ({ status }: WithStatus): boolean =>
   status.kind === 'paused' || (status.kind !== 'ended' && status.pauseRequested);
 
 /**

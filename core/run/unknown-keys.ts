@@ -1,5 +1,5 @@
 import { listed } from '../format.js';
-import { clipped } from '../train/words.js';
+import { clipText } from '../train/words.js';
 
 /**
  * Returns the reason that the payload of a Temporal Signal or Update is too ambiguous to act on, or
@@ -11,7 +11,7 @@ import { clipped } from '../train/words.js';
  * @param data The payload as received. A missing or empty payload is not ambiguous.
  * @param narrowing The keys that restrict what this request applies to.
  */
-export function ambiguityOf(
+export function whyAmbiguous(
   data: unknown,
   isKnown: (key: string, value: unknown) => boolean,
   narrowing: readonly string[] = [],
@@ -21,7 +21,7 @@ export function ambiguityOf(
     return `the request payload must be a JSON object that specifies ${narrowing.join(' and ')}`;
   }
   const entries = Object.entries(data);
-  const unknown = entries.filter(([key, value]) => !isKnown(key, value)).map(([key]) => clipped(key, 40));
+  const unknown = entries.filter(([key, value]) => !isKnown(key, value)).map(([key]) => clipText(key, 40));
   const missing = narrowing.filter((name) => !entries.some(([k, v]) => k === name && typeof v === 'string'));
   if (unknown.length === 0 || missing.length === 0) return undefined;
   return `the request payload has unknown or invalid keys (${listed(unknown)}) and does not specify ${missing.join(' or ')}; correct the keys and resend the request`;

@@ -2,14 +2,14 @@ import type { GateVerdict } from '../gates/gate.js';
 import { kindOf } from '../kinds/registry.js';
 import { isPastNoReturn } from '../kinds/rolling-upgrade/undo.js';
 import { chaptersOf, clusterOfRun, isOver } from '../pipeline/chapter.js';
-import { chapterName, stageText, undoAcrossStages } from '../pipeline/next-stage.js';
+import { chapterName, stageText, describePipelineRollback } from '../pipeline/next-stage.js';
 import { stepName } from '../plan/step-name.js';
 import { capitalized } from '../format.js';
 import { lostByGroup } from './ledger.js';
 import { groupsOf } from './members.js';
-import { isGoingBack, isPausedBy, pausesOf, whosePause } from './pauses.js';
+import { isRollingBack, isPausedBy, pausesOf, describePause } from './pauses.js';
 import type { NodeStatus, RunState, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';
-import { drainedIn, endedAtOf, failedWith, outcomeOf, phaseOf, waitsFor, windowAwaited } from './status.js';
+import { drainedNode, endedAtOf, currentFailure, outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from './status.js';
 import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
@@ -19,7 +19,7 @@ import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
  * most important information first.
  * @param now The current time in ISO 8601 format, for computing the rates of long operations.
  */
-export function viewOf(state: RunState, now: string): ViewBlock[] {
+export function buildRunView(state: RunState, now: string): ViewBlock[] {
   const blocks: (ViewBlock | readonly ViewLine[])[] = [
     headerLines(state),
     stallLines(state),
@@ -44,7 +44,7 @@ export function viewOf(state: RunState, now: string): ViewBlock[] {
       ...state.switches.map((s) => line(switchText(s))),
     ],
     cleanupLines(state),
-    [describeUndo(state), undoAcrossStages(state)].flatMap((text) =>
+    [describeUndo(state), describePipelineRollback(state)].flatMap((text) =>
       text === undefined ? [] : [line(text)],
     ),
     resumeLines(state),
@@ -75,20 +75,20 @@ function headerLines(state: RunState): ViewLine[] {
 export function pauseTexts(state: RunState): string[] {
   const pauses = pausesOf(state);
   if (pauses.length === 0 || state.status.kind === 'ended') return [];
-  const requesters = pauses.map(whosePause).join(' and ');
+  const requesters = pauses.map(describePause).join(' and ');
   if (state.status.kind === 'paused')
     return [
       `Paused by ${requesters}. ${isPausedBy(state, undefined) ? 'To resume' : 'The run continues when that pause is lifted. To resume only this run now'}:`,
       `  rollgate resume ${clusterOfRun(state)}`,
     ];
-  return isGoingBack(state) && !isPausedBy(state, undefined)
+  return isRollingBack(state) && !isPausedBy(state, undefined)
     ? [`The pause requested by ${requesters} does not apply during a rollback.`]
     : [`Pause requested by ${requesters}. The run will pause before its next step.`];
 }
 
 /** Describes the wait for a maintenance window and how to override it. */
 export function windowTexts(state: RunState): string[] {
-  const awaited = windowAwaited(state);
+  const awaited = awaitedWindow(state);
   if (!awaited) return [];
   return [
     awaited.text,
@@ -143,7 +143,7 @@ function stageLines(state: RunState): ViewLine[] {
     ...(pipeline.outcome === undefined ? [] : [line(`Pipeline outcome: ${pipeline.outcome}`)]),
     ...chapters.flatMap((chapter) => {
       const { writes } = chapter;
-      const failed = failedWith(chapter) ?? chapter.cause;
+      const failed = currentFailure(chapter) ?? chapter.cause;
       const name = chapterName(chapter, pipeline);
       return [
         ...(failed ? [line(`  ${name}: ${failed.code}: ${failed.message}`, 'bad')] : []),
@@ -207,7 +207,7 @@ function withShards(block: ViewBlock, state: RunState): ViewBlock {
 
 /** Returns the command that approves the pending step, or `undefined` if no approval is pending. */
 export function approveCommand(state: RunState): string | undefined {
-  const waiting = waitsFor(state);
+  const waiting = awaitedApproval(state);
   if (!waiting) return undefined;
   const hash = state.plan?.hash ?? '';
   return `rollgate approve ${clusterOfRun(state)} --step ${stepName(waiting.step)} --plan-hash ${hash} --reason "..."`;
@@ -215,7 +215,7 @@ export function approveCommand(state: RunState): string | undefined {
 
 function approvalLines(state: RunState): ViewLine[] {
   const command = approveCommand(state);
-  const waiting = waitsFor(state);
+  const waiting = awaitedApproval(state);
   if (!waiting || command === undefined) return [];
   const meaning = kindOf(state).approval?.(state);
   return [
@@ -235,7 +235,7 @@ function approvalLines(state: RunState): ViewLine[] {
  * for one.
  */
 export function rejoinCommand(state: RunState): string | undefined {
-  const node = drainedIn(state);
+  const node = drainedNode(state);
   return node === undefined ? undefined : `rollgate rejoin ${clusterOfRun(state)} ${node}`;
 }
 
@@ -271,7 +271,7 @@ export function decisionText(state: RunState): string | undefined {
 }
 
 function failureLines(state: RunState): ViewLine[] {
-  const failed = failedWith(state);
+  const failed = currentFailure(state);
   const { cause } = state;
   const decision = decisionText(state);
   const prefix = ['blocked', 'ended'].includes(state.status.kind) ? '' : 'Previous attempt: ';

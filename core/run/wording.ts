@@ -1,4 +1,4 @@
-import type { Done } from '../ports/data-system.js';
+import type { NodeChange } from '../ports/data-system.js';
 import type { Verdict } from '../gates/gate.js';
 import { replicationName } from '../format.js';
 import type { Ending } from './status.js';
@@ -56,5 +56,5 @@ export function describeLeftUndone(what: string): string {
 }
 
 /** Returns the timeline text for a change that an activity reported. */
-export const changeText = ({ node, text, isSentence }: Done): string =>
+export const changeText = ({ node, text, isSentence }: NodeChange): string =>
   isSentence ? text : `${node} ${text}`;

@@ -2,7 +2,7 @@ import { plural } from '../format.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
 import type { StorageMigrationSpec, WindowSpec } from '../spec.js';
 import { type Calendar, calendarOf, isAlwaysOpen, timeZoneOf } from './calendar.js';
-import { opennessAt, wallTime } from './openings.js';
+import { opennessAt, formatLocalTime } from './openings.js';
 
 /*
  * Adds maintenance window information to plans. Only activities may use this module, because it depends on
@@ -39,7 +39,7 @@ export function withCalendars(plan: Plan, documents: readonly Document[], now: n
 }
 
 /** Applies {@link withCalendars} to each pipeline stage. `documents` contains one list per stage. */
-export function withCalendarsOfStages(
+export function withStageCalendars(
   pipeline: PipelinePlan,
   documents: readonly (readonly Document[])[],
   now: number,
@@ -83,7 +83,7 @@ function scheduleNote(calendars: readonly Calendar[], now: number): string {
       : []),
   ].join(', and ');
   const openness = opennessAt(calendars, now);
-  const format = (time: number): string => wallTime(time, timeZoneOf(calendars));
+  const format = (time: number): string => formatLocalTime(time, timeZoneOf(calendars));
   const outlook =
     openness.kind === 'open'
       ? `such steps can start now${Number.isFinite(openness.to) ? `, until ${format(openness.to)}` : ''}`

@@ -111,8 +111,8 @@ function spanOn({ days, from, to, timezone, reserve = 0 }: WindowSpec, day: numb
 }
 
 const freezeInterval = ({ from, to, timezone, reason }: FreezeSpec, defaultZone: string) => ({
-  from: momentOf(from, timezone ?? defaultZone, 'begin'),
-  to: momentOf(to, timezone ?? defaultZone, 'end'),
+  from: parseLocalTime(from, timezone ?? defaultZone, 'begin'),
+  to: parseLocalTime(to, timezone ?? defaultZone, 'end'),
   reason,
 });
 
@@ -120,7 +120,7 @@ const freezeInterval = ({ from, to, timezone, reason }: FreezeSpec, defaultZone:
  * Parses a local date such as `2026-12-18 17:00`. If the time is omitted, `boundary` selects the start or end
  * of the day.
  */
-export function momentOf(date: string, zone: string, boundary: 'begin' | 'end'): number {
+export function parseLocalTime(date: string, zone: string, boundary: 'begin' | 'end'): number {
   const [day = '', time = boundary === 'begin' ? '00:00' : '24:00'] = date.split(' ');
   return toTimestamp(Date.parse(day) / dayMs, time, zone);
 }
@@ -150,7 +150,7 @@ function toTimestamp(day: number, time: string, zone: string): number {
 }
 
 /** Formats a time as `Tue 2027-01-05 10:00 Europe/Berlin`. Seconds appear only if they are not zero. */
-export function wallTime(time: number, zone: string): string {
+export function formatLocalTime(time: number, zone: string): string {
   const local = DateTime.fromMillis(time, { zone, locale: 'en' });
   return `${local.toFormat(local.second === 0 ? 'ccc yyyy-MM-dd HH:mm' : 'ccc yyyy-MM-dd HH:mm:ss')} ${zone}`;
 }

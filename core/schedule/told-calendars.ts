@@ -54,13 +54,13 @@ const calendar = objectOf({
   freezes: optional(listOf(freeze, 0, 100)),
 } satisfies Record<keyof Calendar, Check>);
 
-export const areCalendars = (value: unknown): value is RunCalendars =>
+export const areValidCalendars = (value: unknown): value is RunCalendars =>
   objectOf({ run: calendar, cluster: calendar })(value);
 
 const keys = ['windows', 'freezes', 'days', 'from', 'to', 'timezone', 'reserve', 'reason'];
 
 /** Compares calendars regardless of key order. */
-export const areSame = (a: RunCalendars, b: RunCalendars): boolean =>
+export const areCalendarsEqual = (a: RunCalendars, b: RunCalendars): boolean =>
   (['run', 'cluster'] as const).every(
     (scope) => JSON.stringify(calendarOf(a[scope]), keys) === JSON.stringify(calendarOf(b[scope]), keys),
   );

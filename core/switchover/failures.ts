@@ -1,11 +1,11 @@
 import type { ErrorCode, RollgateError } from '../errors.js';
-import type { SettledPrimary, Settling } from '../run/activities.js';
+import type { ReconcileResult, ReconcileInput } from '../run/activities.js';
 import type { NodeId } from '../view.js';
 import type { Move, NodeState } from './next-step.js';
 
 /* Builds the failures that the state machine in `reducer.ts` reports when it gives up a switchover. */
 
-export type SwitchoverFailure = NonNullable<SettledPrimary['refused']>;
+export type SwitchoverFailure = NonNullable<ReconcileResult['refused']>;
 
 export const failureFrom = ({ code, message, remedy }: RollgateError): SwitchoverFailure => ({
   code,
@@ -39,14 +39,14 @@ export const tooSlow = (
 /** The part of the switchover state that explains a failure. */
 interface Evidence {
   readonly nodes: readonly NodeState[];
-  readonly observedFence?: SettledPrimary['fenced'];
+  readonly observedFence?: ReconcileResult['fenced'];
   readonly candidateBlocker?: string;
   readonly switchoverError?: string;
 }
 
 /** Explains why the primary did not change, using the most specific evidence available. */
 export function notSwitchedOver(
-  { from, candidates, timeoutMs }: NonNullable<Settling['move']>,
+  { from, candidates, timeoutMs }: NonNullable<ReconcileInput['move']>,
   { nodes, observedFence, candidateBlocker, switchoverError }: Evidence,
 ): SwitchoverFailure {
   const hasCandidate = nodes.some((n) => candidates.includes(n.node) && n.kind === 'replica' && n.position);

@@ -1,4 +1,4 @@
-import type { Asides } from '../aside.js';
+import type { SpecialReplicas } from '../aside.js';
 import type { NodeId, Position } from '../view.js';
 
 /*
@@ -71,7 +71,7 @@ export type SwitchoverStep =
   /** Stop the primary and prevent it from restarting as one. `heir` is the promotion candidate. */
   | { readonly kind: 'fence'; readonly node: NodeId; readonly epoch: number; readonly heir: NodeId }
   /** Promote a replica. `begun` means that an earlier promotion may have started a new epoch. */
-  | { readonly kind: 'promote'; readonly node: NodeId; readonly old: Closed; readonly begun: boolean }
+  | { readonly kind: 'promote'; readonly node: NodeId; readonly old: StoppedPrimary; readonly begun: boolean }
   /**
    * Restart a candidate whose promotion was interrupted, because it can no longer replicate from another
    * node.
@@ -93,7 +93,7 @@ export type SwitchoverStep =
   /** Several nodes accept writes (split brain). An operator must decide which writes to keep. */
   | { readonly kind: 'split'; readonly primaries: readonly NodeId[] };
 
-export type Closed = Extract<NodeState, { kind: 'closed' }>;
+export type StoppedPrimary = Extract<NodeState, { kind: 'closed' }>;
 type Primary = Extract<NodeState, { kind: 'primary' }>;
 
 /** The observed nodes of a group, and what the current attempt knows in addition. */
@@ -104,7 +104,7 @@ export interface GroupSituation {
   /** Stopped nodes that another step of the run will start. */
   readonly leave?: readonly NodeId[];
   /** Replicas that are never promoted. Some of them replicate from another replica. */
-  readonly asides?: Asides;
+  readonly asides?: SpecialReplicas;
   /** Whether to wait for the preferred candidate even though another one is ready. */
   readonly withinPreferenceWindow?: boolean;
   /** Whether to stop waiting for a candidate whose promotion was interrupted. */
@@ -171,7 +171,7 @@ function withPrimary(
 }
 
 /** Returns whether a run ended in the middle of a change that the next run must complete. */
-export const isCutOff = (nodes: readonly NodeState[]): boolean =>
+export const isInterrupted = (nodes: readonly NodeState[]): boolean =>
   nodes.some(isStoppedByRollgate) && !['done', 'wait', 'split'].includes(selectStep({ nodes }).kind);
 
 const isStoppedByRollgate = (n: NodeState): boolean => n.guard !== undefined || ('ours' in n && n.ours);
@@ -226,7 +226,7 @@ function isPartOfSwitchover(primary: NodeState, nodes: readonly NodeState[]): bo
  */
 function replacePrimary(
   situation: GroupSituation,
-  old: Closed,
+  old: StoppedPrimary,
   selected: NodeState | undefined,
 ): SwitchoverStep | undefined {
   const { nodes, move, asides = {} } = situation;
@@ -248,7 +248,7 @@ function replacePrimary(
 }
 
 /** Continues the promotion of a candidate that has started a new epoch but has not accepted writes yet. */
-function finishPromotion(candidate: NodeState, old: Closed): SwitchoverStep {
+function finishPromotion(candidate: NodeState, old: StoppedPrimary): SwitchoverStep {
   if (candidate.kind === 'down') return { kind: 'revive', node: candidate.node };
   const position = candidate.kind === 'replica' ? candidate.position : undefined;
   if (position && position.offset >= old.position.offset) {
@@ -269,7 +269,7 @@ function lastPrimary(nodes: readonly NodeState[]): NodeState | undefined {
 /** Returns the first candidate that has every write of the fenced primary. */
 function caughtUpCandidate(
   { nodes, withinPreferenceWindow }: GroupSituation,
-  old: Closed,
+  old: StoppedPrimary,
   candidates: readonly NodeId[],
 ): NodeId | undefined {
   const responding = candidates.filter((id) => isReady(nodes, id));
@@ -282,7 +282,7 @@ const positionOf = (nodes: readonly NodeState[], id: NodeId): Position | undefin
   return node?.kind === 'replica' ? node.position : undefined;
 };
 
-function describeLag(nodes: readonly NodeState[], last: Closed, move: Move): string {
+function describeLag(nodes: readonly NodeState[], last: StoppedPrimary, move: Move): string {
   const positions = move.candidates.map((id) => `${id}: ${positionOf(nodes, id)?.text ?? 'not responding'}`);
   return `no promotion candidate is at position ${last.position.text}, where primary ${last.node} stopped (${positions.join(', ')})`;
 }

@@ -61,7 +61,7 @@ import {
   type SwitchoverFailure,
   tooSlow,
 } from './failures.js';
-import { type Closed, type NodeState, selectStep } from './next-step.js';
+import { type StoppedPrimary, type NodeState, selectStep } from './next-step.js';
 import type {
   Attempt,
   ChangeCommand,
@@ -167,7 +167,7 @@ function recordObservation(previous: SwitchoverState, nodes: readonly NodeState[
 }
 
 /** Returns the running candidates if none of them is responding or still recovering from an interrupted promotion. */
-function silentCandidates(state: SwitchoverState, fenced: Closed): NodeId[] {
+function silentCandidates(state: SwitchoverState, fenced: StoppedPrimary): NodeId[] {
   const running = state.nodes.filter((n) => n.kind === 'replica' && state.goal?.candidates.includes(n.node));
   const isRecovering = (n: NodeState): boolean =>
     (n.latest ?? 0) > fenced.epoch && !candidateDeadlinePassed(state);
@@ -327,7 +327,7 @@ function onStepSucceeded(state: SwitchoverState, step: Step, fence: Fence | unde
 function recordFence(state: SwitchoverState, step: StepOf<'fence'>, fence: Fence): SwitchoverState {
   const { node, epoch, position, at } = fence;
   const guard = { runId: state.attempt.runId, was: 'primary', heir: step.heir, at } as const;
-  const fenced: Closed = { node, kind: 'closed', epoch, latest: epoch, position, ours: true, guard };
+  const fenced: StoppedPrimary = { node, kind: 'closed', epoch, latest: epoch, position, ours: true, guard };
   const unchanged = state.nodes.filter((n) => n.kind === 'replica' && !n.guard && n.latest === step.epoch);
   return {
     ...state,
@@ -444,5 +444,5 @@ const completesSwitchover = (step: Step): boolean =>
 
 const isRespondingReplica = (n: NodeState): boolean => n.kind === 'replica' && n.position !== undefined;
 
-const fencedPrimaryIn = (nodes: readonly NodeState[]): Closed | undefined =>
+const fencedPrimaryIn = (nodes: readonly NodeState[]): StoppedPrimary | undefined =>
   nodes.filter((n) => n.kind === 'closed').find((n) => n.guard?.was === 'primary');

@@ -1,6 +1,6 @@
 import type { RollgateError } from '../errors.js';
 import type { Fence } from '../kinds/major-upgrade/migration.js';
-import type { SettledPrimary, Settling } from '../run/activities.js';
+import type { ReconcileResult, ReconcileInput } from '../run/activities.js';
 import type { NodeId } from '../view.js';
 import type { SwitchoverFailure } from './failures.js';
 import type { Move, NodeState, SwitchoverStep } from './next-step.js';
@@ -8,7 +8,7 @@ import type { Move, NodeState, SwitchoverStep } from './next-step.js';
 /* The state, commands and events of the switchover state machine, which `reducer.ts` describes. */
 
 /** The fixed parameters of one attempt of the `settlePrimary` activity. */
-export interface Attempt extends Omit<Settling, 'cluster' | 'group'> {
+export interface Attempt extends Omit<ReconcileInput, 'cluster' | 'group'> {
   /** The time after which Temporal abandons the attempt. */
   readonly timeoutMs: number;
   /** The time used by earlier attempts, which counts against the switchover deadline. */
@@ -62,7 +62,7 @@ export interface SwitchoverState {
   /** The latest fence that this attempt established. */
   readonly ownFence?: { readonly fence: Fence; readonly at: number; readonly promotionRequested: boolean };
   /** The first fence that was observed, regardless of which attempt established it. */
-  readonly observedFence?: SettledPrimary['fenced'];
+  readonly observedFence?: ReconcileResult['fenced'];
   readonly hasPromoted: boolean;
   /** When this attempt first asked the primary to stop, or found it stopping. */
   readonly stopRequestedAt?: number;
@@ -99,7 +99,7 @@ export type ChangeCommand =
   | { readonly kind: 'prepare'; readonly node: NodeId; readonly candidate: NodeId }
   | { readonly kind: 'clean-up'; readonly primary: NodeId; readonly replicas: readonly NodeId[] };
 
-export type SwitchoverOutcome = Pick<SettledPrimary, 'primary' | 'epoch' | 'refused' | 'waiting'>;
+export type SwitchoverOutcome = Pick<ReconcileResult, 'primary' | 'epoch' | 'refused' | 'waiting'>;
 
 export type SwitchoverCommand =
   | ChangeCommand

@@ -2,16 +2,16 @@ import {
   isFinished,
   isHalted,
   isInProgress,
-  own,
-  progressIn,
-  type Said,
+  getOwn,
+  storedProgress,
+  type RequestOrigin,
   statusOf,
   type Train,
   type TrainDocuments,
   type TrainState,
 } from './state.js';
 import { counted } from '../format.js';
-import { clipped, clusterStatusLabels, some } from './words.js';
+import { clipText, clusterStatusLabels, shortList } from './words.js';
 
 /*
  * Validates and applies operator requests to a release train, which upgrades many clusters in waves. Requests
@@ -37,7 +37,7 @@ export interface TrainControlInput {
 }
 
 /** Returns the reason for rejecting a request, or `undefined` if it can be applied. */
-export function objectionToTrain(
+export function whyTrainRejects(
   train: Train,
   action: TrainControl,
   input: TrainControlInput,
@@ -84,7 +84,7 @@ function whyClusterRequestRejected(
   if (cluster === undefined) return 'the request does not specify a cluster';
   if (!train.fleet.clusters.some((c) => c.name === cluster))
     return `cluster ${cluster} is not part of this train`;
-  const status = statusOf(train, cluster, progressIn(train, cluster));
+  const status = statusOf(train, cluster, storedProgress(train, cluster));
   if (isInProgress(status)) {
     return `cluster ${cluster} has a run in progress; to see how to continue or stop that run, use: rollgate status ${cluster}`;
   }
@@ -106,28 +106,28 @@ function whyUpdateRejected(train: Train, { spec, fleet }: TrainDocuments): strin
   if (spec.name !== current.name) return `the document defines train ${spec.name}, not ${current.name}`;
   if (spec.to !== current.to || fleet.system !== train.fleet.system)
     return `cannot change the train's target from ${train.fleet.system} ${current.to} to ${fleet.system} ${spec.to}; abort this train and start a new train`;
-  const startedClusters = train.fleet.clusters.filter((c) => progressIn(train, c.name).status !== 'pending');
+  const startedClusters = train.fleet.clusters.filter((c) => storedProgress(train, c.name).status !== 'pending');
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, c.wave]));
   const moved = startedClusters.filter((c) => waveOf.get(c.name) !== c.wave).map((c) => c.name);
   if (moved.length > 0)
-    return `cannot remove a cluster or move it to another wave if its upgrade has already started (${some(moved)}); to exclude a cluster, use rollgate train skip`;
+    return `cannot remove a cluster or move it to another wave if its upgrade has already started (${shortList(moved)}); to exclude a cluster, use rollgate train skip`;
   const lastStarted = current.waves.findLastIndex(
-    ({ name }) => own(train.progress.waves, name) !== undefined,
+    ({ name }) => getOwn(train.progress.waves, name) !== undefined,
   );
   const startedWaves = current.waves.slice(0, lastStarted + 1).map((w) => w.name);
   if (startedWaves.some((name, i) => spec.waves[i]?.name !== name))
     return `cannot rename, reorder or remove waves that have already started: ${startedWaves.join(', ')}`;
   const previousWaves = new Map(train.fleet.clusters.map((c) => [c.name, c.wave]));
   const late = fleet.clusters.filter(
-    (c) => previousWaves.get(c.name) !== c.wave && own(train.progress.waves, c.wave)?.doneAt !== undefined,
+    (c) => previousWaves.get(c.name) !== c.wave && getOwn(train.progress.waves, c.wave)?.doneAt !== undefined,
   );
   return late.length === 0
     ? undefined
-    : `cannot add ${some(late.map((c) => c.name))} to a wave that has already finished; choose a later wave`;
+    : `cannot add ${shortList(late.map((c) => c.name))} to a wave that has already finished; choose a later wave`;
 }
 
 /** Applies a validated request and returns a description of its effect. */
-export function takeControl(
+export function applyTrainControl(
   train: TrainState,
   action: TrainControl,
   input: TrainControlInput,
@@ -152,16 +152,16 @@ export function takeControl(
     }
     case 'approve': {
       const { clusters = [], wave = '' } = progress.approval ?? {};
-      for (const name of clusters) wanted.approved[name] = progressIn(train, name).terms?.hash ?? '';
+      for (const name of clusters) wanted.approved[name] = storedProgress(train, name).terms?.hash ?? '';
       return `approved the upgrade of ${counted(clusters.length, 'cluster')} in wave ${wave}`;
     }
     case 'skip':
-      wanted.skipped[cluster] = { ...origin, reason: clipped(origin.reason, 120) };
+      wanted.skipped[cluster] = { ...origin, reason: clipText(origin.reason, 120) };
       return `the train will continue without cluster ${cluster}${resumeHint(train)}`;
     case 'retry':
       Reflect.deleteProperty(wanted.skipped, cluster);
-      if (progressIn(train, cluster).status !== 'pending')
-        wanted.retried[cluster] = progressIn(train, cluster).attempt ?? 1;
+      if (storedProgress(train, cluster).status !== 'pending')
+        wanted.retried[cluster] = storedProgress(train, cluster).attempt ?? 1;
       return `the train will schedule a new run for cluster ${cluster}${resumeHint(train)}`;
     case 'abort':
       wanted.aborted = origin;
@@ -179,7 +179,7 @@ export function takeControl(
 function namesOnlyIn(fleet: Train['fleet'], other: Train['fleet'], label: string): string {
   const others = new Set(other.clusters.map((c) => c.name));
   const names = fleet.clusters.map((c) => c.name).filter((name) => !others.has(name));
-  return names.length === 0 ? '' : `; ${label}: ${some(names)}`;
+  return names.length === 0 ? '' : `; ${label}: ${shortList(names)}`;
 }
 
 const resumeHint = (train: Train): string =>
@@ -187,9 +187,9 @@ const resumeHint = (train: Train): string =>
     ? ` after you resume the train: rollgate train resume ${train.spec.name}`
     : '';
 
-const requestOrigin = ({ by, reason }: TrainControlInput, at: string): Said => ({
-  by: clipped(by ?? 'anonymous signal', 80),
-  reason: clipped(reason ?? ''),
+const requestOrigin = ({ by, reason }: TrainControlInput, at: string): RequestOrigin => ({
+  by: clipText(by ?? 'anonymous signal', 80),
+  reason: clipText(reason ?? ''),
   at,
 });
 
@@ -206,6 +206,6 @@ export function recordRequest(
 ): void {
   train.requests = [
     ...train.requests,
-    { ...requestOrigin(input, at), action, accepted, what: clipped(result) },
+    { ...requestOrigin(input, at), action, accepted, what: clipText(result) },
   ].slice(-maxRequests);
 }

@@ -1,8 +1,8 @@
 import { type Calendar, calendarOf, isAlwaysOpen } from '../schedule/calendar.js';
 import type { ClusterSpec } from '../spec.js';
 import type { ReleaseTrainSpec, WaveSpec } from './spec.js';
-import { own, perPack, type TrainCluster, type TrainDocuments } from './state.js';
-import { some } from './words.js';
+import { getOwn, clustersPerPack, type TrainCluster, type TrainDocuments } from './state.js';
+import { shortList } from './words.js';
 
 /*
  * Assigns Cluster documents to the waves of a release train, validates the assignment, and builds the compact
@@ -21,7 +21,7 @@ type AddProblem = (path: FleetProblem['path'], message: string, remedy: string) 
 type Labels = Readonly<Record<string, string>>;
 
 const hasLabels = ({ labels = {} }: ClusterSpec, wanted: Labels = {}): boolean =>
-  Object.entries(wanted).every(([name, value]) => own(labels, name) === value);
+  Object.entries(wanted).every(([name, value]) => getOwn(labels, name) === value);
 
 const listedNames = ({ clusters }: WaveSpec): readonly string[] | undefined =>
   Array.isArray(clusters) ? clusters : undefined;
@@ -52,7 +52,7 @@ function describeLabels(clusters: readonly ClusterSpec[], requested: readonly st
   const entries = areKnown ? matching.map(([name, value]) => `${name}: ${value}`) : all.map(([name]) => name);
   return entries.length === 0
     ? 'the clusters have no labels'
-    : `the labels in use are ${some([...new Set(entries)].sort(), 9)}`;
+    : `the labels in use are ${shortList([...new Set(entries)].sort(), 9)}`;
 }
 
 /**
@@ -88,7 +88,7 @@ export function fleetProblems(spec: ReleaseTrainSpec, documents: readonly Cluste
   if (unmatched.length > 0)
     add(
       ['waves'],
-      `no wave matches ${some(unmatched)}`,
+      `no wave matches ${shortList(unmatched)}`,
       'Add a final wave with { clusters: others }, or exclude unmatched clusters with spec.only.',
     );
   checkWaves(spec, documents, add);
@@ -138,7 +138,7 @@ function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], a
       const [reason, remedy] =
         earlierWaves.length > 0
           ? [
-              `all matching clusters belong to an earlier wave (${some(earlierWaves)})`,
+              `all matching clusters belong to an earlier wave (${shortList(earlierWaves)})`,
               'Each cluster belongs to the first wave that matches it. Move this wave up, or narrow the selection of the earlier waves.',
             ]
           : [
@@ -148,11 +148,11 @@ function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], a
       add([...path, 'clusters'], `wave ${wave.name} has no clusters: ${reason}`, remedy);
     }
     for (const label of wave.apart) {
-      const unlabeled = clusters.filter((c) => own(c.labels ?? {}, label) === undefined).map((c) => c.name);
+      const unlabeled = clusters.filter((c) => getOwn(c.labels ?? {}, label) === undefined).map((c) => c.name);
       if (unlabeled.length > 0)
         add(
           [...path, 'apart'],
-          `label ${label} is missing from ${some(unlabeled)}`,
+          `label ${label} is missing from ${shortList(unlabeled)}`,
           'Add the label to metadata.labels of every cluster in the wave. The train uses it to determine which clusters must not be upgraded concurrently.',
         );
     }
@@ -176,7 +176,7 @@ export function trainDocuments(
     if (!isAlwaysOpen(calendar) && !calendars.has(key))
       calendars.set(key, { index: calendars.size, calendar });
     const apart = antiAffinityLabels.flatMap((label) => {
-      const value = own(cluster.labels ?? {}, label);
+      const value = getOwn(cluster.labels ?? {}, label);
       return value === undefined ? [] : [`${label}=${value}`];
     });
     const bare = { ...cluster, labels: undefined, windows: undefined, freezes: undefined };
@@ -196,8 +196,8 @@ export function trainDocuments(
       clusters,
       calendars: [...calendars.values()].map((c) => c.calendar),
     },
-    packs: Array.from({ length: Math.ceil(all.length / perPack) }, (_, i) =>
-      pack(all.slice(i * perPack, (i + 1) * perPack).map((entry) => entry.cluster)),
+    packs: Array.from({ length: Math.ceil(all.length / clustersPerPack) }, (_, i) =>
+      pack(all.slice(i * clustersPerPack, (i + 1) * clustersPerPack).map((entry) => entry.cluster)),
     ),
   };
 }

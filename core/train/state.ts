@@ -1,7 +1,7 @@
 import type { Ending, Phase } from '../run/status.js';
 import type { Calendar } from '../schedule/calendar.js';
 import type { NotifyTarget, ReleaseTrainSpec } from './spec.js';
-import { clipped } from './words.js';
+import { clipText } from './words.js';
 
 /*
  * The stored state of a release train, which upgrades many clusters in waves. Operator requests update
@@ -47,16 +47,16 @@ export interface TrainDocuments {
 }
 
 /** Similar documents compress well together, but each action carries a whole pack. */
-export const perPack = 64;
+export const clustersPerPack = 64;
 
 /** Returns the pack that contains the action's cluster, or `undefined` for a notification. */
 export const packFor = ({ fleet, packs }: TrainDocuments, action: TrainAction): string | undefined =>
   'cluster' in action
-    ? packs[Math.floor(fleet.clusters.findIndex((c) => c.name === action.cluster) / perPack)]
+    ? packs[Math.floor(fleet.clusters.findIndex((c) => c.name === action.cluster) / clustersPerPack)]
     : undefined;
 
 /** The sender, reason and time of an operator request. */
-export interface Said {
+export interface RequestOrigin {
   readonly by: string;
   readonly reason: string;
   readonly at: string;
@@ -66,11 +66,11 @@ export interface Said {
 interface RequestedState {
   /** Increases with each accepted request. */
   revision: number;
-  paused?: Said & { readonly revision: number };
-  aborted?: Said;
+  paused?: RequestOrigin & { readonly revision: number };
+  aborted?: RequestOrigin;
   /** The number of the last halt that an operator cleared. */
   endedHalt: number;
-  skipped: Record<string, Said>;
+  skipped: Record<string, RequestOrigin>;
   /**
    * Maps a cluster to the attempt that must be retried. The entry is removed when the next attempt is queued.
    */
@@ -85,7 +85,7 @@ interface RequestedState {
  * The summary of a cluster's plan that an approval applies to. Node roles are excluded because they can
  * change while the train waits.
  */
-export interface Terms {
+export interface ApprovalTerms {
   readonly hash: string;
   /** A digest of the inputs of the plan. */
   readonly of: string;
@@ -134,7 +134,7 @@ export interface ClusterProgress {
   /** For a pending cluster, the time at which the train first detected an unrelated run on the cluster. */
   readonly busySince?: string;
   /** The plan hash and risks that an approval for this cluster applies to. */
-  readonly terms?: Terms;
+  readonly terms?: ApprovalTerms;
   /** The phase and reason, if the run is currently unable to continue. */
   readonly waits?: RunWait;
   /**
@@ -332,7 +332,7 @@ export type TrainAction = { readonly title: string } & (
 );
 
 /** The result of looking up a cluster's run in Temporal. */
-export type SeenRun =
+export type RunObservation =
   | { readonly kind: 'unknown'; readonly why: string }
   /** The requested run does not exist, and no other run is in progress. */
   | { readonly kind: 'none' }
@@ -355,7 +355,7 @@ export type SeenRun =
     };
 
 export type ActionOutcome =
-  | SeenRun
+  | RunObservation
   | { readonly kind: 'started'; readonly runId: string; readonly startedAt: string }
   | { readonly kind: 'late' }
   | {
@@ -368,7 +368,7 @@ export type ActionOutcome =
     }
   | { readonly kind: 'done' };
 
-interface TrainRequest extends Said {
+interface TrainRequest extends RequestOrigin {
   readonly action: string;
   readonly what: string;
   readonly accepted: boolean;
@@ -425,19 +425,19 @@ export const newTrain = ({ spec, fleet, packs }: TrainDocuments, id: string, at:
 });
 
 /** Looks up a key without consulting the prototype, because a cluster can be named `constructor`. */
-export const own = <T>(record: Readonly<Record<string, T>>, key: string): T | undefined =>
+export const getOwn = <T>(record: Readonly<Record<string, T>>, key: string): T | undefined =>
   Object.hasOwn(record, key) ? record[key] : undefined;
 
 const notStarted: ClusterProgress = { status: 'pending' };
 
-export const progressIn = ({ progress }: Pick<Train, 'progress'>, cluster: string): ClusterProgress =>
-  own(progress.clusters, cluster) ?? notStarted;
+export const storedProgress = ({ progress }: Pick<Train, 'progress'>, cluster: string): ClusterProgress =>
+  getOwn(progress.clusters, cluster) ?? notStarted;
 
 /**
  * Returns the reason that a cluster needs an operator, or a command that shows it if the reason was trimmed
  * from the state.
  */
-export const whyOf = (
+export const attentionReason = (
   cluster: string,
   { status, why, waits }: Pick<ClusterProgress, 'why' | 'waits'> & { readonly status: ClusterStatus },
 ): string =>
@@ -476,24 +476,24 @@ export interface TrainDecision {
 }
 
 /** Applies a decision, which must be based on the current state, and records its actions as in flight. */
-export function takeDecision(train: Train, { progress, actions }: TrainDecision): void {
+export function applyDecision(train: Train, { progress, actions }: TrainDecision): void {
   train.progress = { ...progress, clusters: Object.assign(train.progress.clusters, progress.clusters) };
   train.outcomes = [];
   const { approved, retried } = train.wanted;
   for (const [cluster, { status, attempt = 1 }] of Object.entries(progress.clusters)) {
     if (isFinished(status)) Reflect.deleteProperty(approved, cluster);
-    if (attempt > (own(retried, cluster) ?? attempt)) Reflect.deleteProperty(retried, cluster);
+    if (attempt > (getOwn(retried, cluster) ?? attempt)) Reflect.deleteProperty(retried, cluster);
   }
   train.underway.push(...actions);
 }
 
-export function takeOutcome(train: Train, action: TrainAction, outcome: ActionOutcome): void {
+export function recordOutcome(train: Train, action: TrainAction, outcome: ActionOutcome): void {
   train.underway = train.underway.filter((other) => other !== action);
   // Shorten errors, because a Temporal outage can store the same one for a hundred actions.
   const reason = 'why' in outcome ? outcome.why : undefined;
   const maxBytes = outcome.kind === 'unknown' && action.kind !== 'plan' ? 120 : undefined;
   train.outcomes.push({
     action,
-    outcome: { ...outcome, ...(reason !== undefined && { why: clipped(reason, maxBytes) }) },
+    outcome: { ...outcome, ...(reason !== undefined && { why: clipText(reason, maxBytes) }) },
   });
 }

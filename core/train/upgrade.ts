@@ -7,7 +7,7 @@ import type { ReleaseTrainSpec } from './spec.js';
  * calendar, so the run is independent of the train.
  * @param isApproved Whether an operator approved the wave, which also approves a feature level change.
  */
-export const upgradeOf = (
+export const buildUpgradeSpec = (
   train: ReleaseTrainSpec,
   cluster: string,
   isApproved: boolean,
@@ -32,7 +32,7 @@ const irreversibleRisk = 'a point of no return';
  * Returns the parts of a plan that an approval covers: the versions to replace, the data loss risks
  * (`windows`), and any point of no return.
  */
-export const termsIn = ({ nodes, windows, pointOfNoReturn }: Plan): { from: string[]; risks: string[] } => ({
+export const approvalTerms = ({ nodes, windows, pointOfNoReturn }: Plan): { from: string[]; risks: string[] } => ({
   from: [...new Set(nodes.filter((n) => n.from !== n.to).map((n) => n.from))].sort(),
   risks: [...windows.map((w) => w.name).sort(), ...(pointOfNoReturn === undefined ? [] : [irreversibleRisk])],
 });

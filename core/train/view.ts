@@ -9,8 +9,8 @@ import type {
   TrainStatus,
   TrainWait,
 } from './state.js';
-import { isFinished, isInProgress, own, progressIn, statusOf, whyOf } from './state.js';
-import { clipped, clusterStatusLabels, some } from './words.js';
+import { isFinished, isInProgress, getOwn, storedProgress, statusOf, attentionReason } from './state.js';
+import { clipText, clusterStatusLabels, shortList } from './words.js';
 
 /*
  * Converts the state of a release train to lines and tables for the command line, the Temporal UI and the
@@ -26,7 +26,7 @@ export interface ShownCluster extends Omit<ClusterProgress, 'status'> {
 
 export const clustersOf = (train: Train): ShownCluster[] =>
   train.fleet.clusters.map(({ name, wave }) => {
-    const progress = progressIn(train, name);
+    const progress = storedProgress(train, name);
     return { ...progress, name, wave, status: statusOf(train, name, progress) };
   });
 
@@ -76,15 +76,15 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
         const { text, tone, isUpcoming } = waveState(train, wave, members);
         const names = members.map((c) => c.name);
         const counts = [doneCount(members), ...otherCounts(members)].join(', ');
-        const status = isUpcoming ? `${text} (${waveTerms(wave)})` : text;
-        return { cells: [wave.name, some(names, 2), counts, status], tone };
+        const status = isUpcoming ? `${text} (${describeWaveSettings(wave)})` : text;
+        return { cells: [wave.name, shortList(names, 2), counts, status], tone };
       }),
     },
     {
       kind: 'table',
       head: ['Cluster', 'Wave', 'Status'],
       rows: listed.map((c) => {
-        const { text, tone } = standingOf(train, c);
+        const { text, tone } = clusterStatusLine(train, c);
         return { cells: [c.name, c.wave, text], tone };
       }),
     },
@@ -110,7 +110,7 @@ export function viewOfTrain(train: Train, { all = false }: { readonly all?: bool
           ]
         : [],
     },
-    { kind: 'lines', lines: [...probeLines(train), ...outlook(train)] },
+    { kind: 'lines', lines: [...probeLines(train), ...forecastLines(train)] },
   ];
   return blocks.filter((block) => (block.kind === 'table' ? block.rows : block.lines).length > 0);
 }
@@ -136,7 +136,7 @@ export function waitsOf(train: Train): TrainWait[] {
   if (!first || endedAt !== undefined || waits.some((wait) => wait.kind === 'window')) return waits;
   return [
     ...waits,
-    { kind: 'window', text: `${some(closed.map((c) => c.name))}: ${first.waits?.why ?? ''}` },
+    { kind: 'window', text: `${shortList(closed.map((c) => c.name))}: ${first.waits?.why ?? ''}` },
   ];
 }
 
@@ -146,10 +146,10 @@ export function viewOfApproval(
   { wave, hash, clusters }: NonNullable<TrainProgress['approval']>,
 ): ViewBlock[] {
   const { name, to, waves } = train.spec;
-  const settings = waves.filter((w) => w.name === wave).map((w) => waveTerms({ ...w, approval: false }));
+  const settings = waves.filter((w) => w.name === wave).map((w) => describeWaveSettings({ ...w, approval: false }));
   const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...settings].join(', ')}`;
   const rows = clusters.map((cluster) => {
-    const { from = '?', risks = ['none'] } = progressIn(train, cluster).terms ?? {};
+    const { from = '?', risks = ['none'] } = storedProgress(train, cluster).terms ?? {};
     return { cells: [cluster, `${from} → ${to}`, risks.join(', ')], tone: 'plain' as const };
   });
   return [
@@ -204,10 +204,10 @@ const waitSubjects: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
  * Returns a one-line summary for the Temporal UI. It contains no user-supplied text, because Temporal rejects
  * summaries over 400 bytes.
  */
-export function briefOf(train: Train): string {
+export function summarizeTrain(train: Train): string {
   const { status, wave, waits } = train.progress;
   const { clusters } = train.fleet;
-  const done = clusters.filter((c) => ['done', 'already'].includes(progressIn(train, c.name).status)).length;
+  const done = clusters.filter((c) => ['done', 'already'].includes(storedProgress(train, c.name).status)).length;
   const number = train.spec.waves.findIndex((w) => w.name === wave) + 1;
   const waveText = number === 0 ? '' : ` in wave ${number} of ${train.spec.waves.length}`;
   const [subject] = waits.flatMap(({ kind }) => waitSubjects[kind] ?? []);
@@ -226,7 +226,7 @@ export function waitLines({ kind, text, commands = [] }: TrainWait): ViewLine[] 
   const tone = kind === 'halt' ? 'bad' : ['apart', 'plans'].includes(kind) ? 'plain' : 'attention';
   // The default label also covers kinds of wait that a later release adds.
   return [
-    line(`${own(waitLabels, kind) ?? 'Waiting'}: ${clipped(text, 1300)}`, tone),
+    line(`${getOwn(waitLabels, kind) ?? 'Waiting'}: ${clipText(text, 1300)}`, tone),
     ...commands.map((command) => line(`  ${command}`)),
     ...(kind === 'window'
       ? [
@@ -258,7 +258,7 @@ export function otherCounts(members: readonly ShownCluster[]): string[] {
 }
 
 /** Describes a wave's approval, concurrency, anti-affinity and soak settings. */
-export const waveTerms = ({
+export const describeWaveSettings = ({
   atOnce,
   apart,
   approval,
@@ -267,7 +267,7 @@ export const waveTerms = ({
   [
     ...(approval ? ['approval required'] : []),
     `${atOnce} at a time`,
-    ...(apart.length > 0 && atOnce > 1 ? [`at most one per ${clipped(apart.join(' and per '))}`] : []),
+    ...(apart.length > 0 && atOnce > 1 ? [`at most one per ${clipText(apart.join(' and per '))}`] : []),
     ...(soak > 0 ? [`${duration(soak)} soak period`] : []),
   ].join(', ');
 
@@ -276,7 +276,7 @@ export function waveState(
   wave: WaveSpec,
   members: readonly ShownCluster[],
 ): ViewLine & { readonly isUpcoming?: true } {
-  const { begunAt, doneAt, soakedAt } = own(progress.waves, wave.name) ?? {};
+  const { begunAt, doneAt, soakedAt } = getOwn(progress.waves, wave.name) ?? {};
   if (soakedAt !== undefined) return line('finished', 'good');
   if (doneAt !== undefined)
     return line(
@@ -297,7 +297,7 @@ export function waveState(
 }
 
 /** Returns the status line of one cluster. */
-export function standingOf({ wanted }: Train, cluster: ShownCluster): ViewLine {
+export function clusterStatusLine({ wanted }: Train, cluster: ShownCluster): ViewLine {
   const { name, status, why = '', waits, gapMs, lost, busySince } = cluster;
   switch (status) {
     case 'pending':
@@ -320,16 +320,16 @@ export function standingOf({ wanted }: Train, cluster: ShownCluster): ViewLine {
       return line(clusterStatusLabels.already, 'good');
     case 'failed':
     case 'refused':
-      return line(`${clusterStatusLabels[status]}: ${whyOf(name, cluster)}`, 'bad');
+      return line(`${clusterStatusLabels[status]}: ${attentionReason(name, cluster)}`, 'bad');
     case 'skipped': {
-      const { by = '', reason = '' } = own(wanted.skipped, name) ?? {};
+      const { by = '', reason = '' } = getOwn(wanted.skipped, name) ?? {};
       return line(`skipped by ${by}: ${reason}`, 'attention');
     }
   }
 }
 
 /** Sums the write probe results of finished runs. Returns `undefined` if there are none. */
-export function writesOf(train: Train) {
+export function sumProbeResults(train: Train) {
   const measured = clustersOf(train).filter((c) => c.acknowledged !== undefined);
   const [worst] = measured.toSorted((a, b) => (b.gapMs ?? 0) - (a.gapMs ?? 0));
   // Use the train's total, because a retry erases a cluster's results and must not hide lost writes.
@@ -340,7 +340,7 @@ export function writesOf(train: Train) {
 }
 
 function probeLines(train: Train): ViewLine[] {
-  const writes = writesOf(train);
+  const writes = sumProbeResults(train);
   if (!writes) return [];
   const { runs, acknowledged, lost, gapMs, gapOf } = writes;
   const text = `Probe writes during ${counted(runs, 'upgrade')}: ${acknowledged} acknowledged, ${lost} lost; longest write gap ${gapMs} ms (${gapOf})`;
@@ -348,7 +348,7 @@ function probeLines(train: Train): ViewLine[] {
 }
 
 /** Returns the completion estimate and a warning about undelivered notifications, where applicable. */
-export function outlook({ progress: { forecast, outbox } }: Train): ViewLine[] {
+export function forecastLines({ progress: { forecast, outbox } }: Train): ViewLine[] {
   const stuck = outbox.find((m) => m.error !== undefined);
   return [
     ...(forecast ? [line(capitalized(forecast.text), forecast.late > 0 ? 'attention' : 'quiet')] : []),

@@ -15,13 +15,13 @@ export const clusterStatusLabels = {
 } as const;
 
 /** Abbreviates a list of names, for example as `a, b, c and 297 more`. */
-export function some(names: readonly string[], max = 3): string {
+export function shortList(names: readonly string[], max = 3): string {
   if (names.length <= max + 1) return names.join(', ');
   return `${names.slice(0, max).join(', ')} and ${names.length - max} more`;
 }
 
 /** Replaces control characters in untrusted text and truncates it to about `maxBytes` bytes of JSON. */
-export function clipped(text: string, maxBytes = 240): string {
+export function clipText(text: string, maxBytes = 240): string {
   const line = text.replace(/\p{Cc}+/gu, ' ').trim();
   let [bytes, end] = [0, 0];
   for (const char of line) {

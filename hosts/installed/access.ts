@@ -1,14 +1,14 @@
 import type { ArtifactSpec, PackageArtifact } from '../../core/index.js';
 import {
   fetchRpms,
-  installRemaker,
-  keepRpms,
+  installRpmrebuild,
+  cacheRpms,
   lockCommands,
-  remakeRpms,
-  restoreRpms,
+  rebuildRpms,
+  installCachedRpms,
   tryRpms,
 } from './package/dnf-commands.js';
-import { getRelease, keepPrograms, putPrograms } from './package/file-commands.js';
+import { downloadRelease, saveBinaries, replaceBinaries } from './package/file-commands.js';
 import type { RootCommand } from './root-command.js';
 import type { InstalledHostSettings, PackageSettings } from './settings.js';
 
@@ -23,7 +23,7 @@ import type { InstalledHostSettings, PackageSettings } from './settings.js';
  * https://manpages.debian.org/bookworm/unattended-upgrades/ and
  * https://dnf.readthedocs.io/en/latest/automatic.html.
  */
-export const timersOf = ({ kind }: PackageSettings): readonly string[] => {
+export const upgradeTimers = ({ kind }: PackageSettings): readonly string[] => {
   if (kind === 'apt') return ['apt-daily.timer', 'apt-daily-upgrade.timer'];
   return kind === 'dnf' ? ['dnf-automatic.timer', 'dnf-automatic-install.timer'] : [];
 };
@@ -87,7 +87,7 @@ export const restoreCommand = (artifact: PackageArtifact): readonly string[] => 
 ];
 
 /** The additional commands that cache the installed packages from a repository, and restore them. */
-export const keepCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
+export const cacheCommands = (artifact: PackageArtifact): readonly RootCommand[] => [
   ...exactPackages(artifact).flatMap((spec) => [
     ['mkdir', '-p', cacheDir(spec)],
     ['env', '-C', cacheDir(spec), 'apt-get', 'download', spec],
@@ -135,12 +135,12 @@ export function rootCommands(
     commands.push(['systemctl', 'start', '--no-block', unit]);
     commands.push(['systemctl', 'stop', '--no-block', unit], ['systemctl', 'reset-failed', unit]);
   }
-  for (const timer of timersOf(installer))
+  for (const timer of upgradeTimers(installer))
     commands.push(['systemctl', 'stop', timer], ['systemctl', 'start', timer]);
   if (installer.kind === 'dnf') {
     for (const { packages } of Object.values(artifacts)) {
       if (packages)
-        commands.push(restoreRpms({ packages }), restoreRpms({ packages }, '--test'), tryRpms({ packages }));
+        commands.push(installCachedRpms({ packages }), installCachedRpms({ packages }, '--test'), tryRpms({ packages }));
     }
   }
   if (installer.kind === 'apt') {
@@ -159,7 +159,7 @@ export function rootCommands(
   if (installer.kind === 'file') {
     for (const { path } of Object.values(artifacts)) {
       if (path !== undefined)
-        commands.push(putPrograms(installer.path, path), ...keepPrograms(installer.path, path));
+        commands.push(replaceBinaries(installer.path, path), ...saveBinaries(installer.path, path));
     }
   }
   return commands;
@@ -176,18 +176,18 @@ export function sudoers(
   const { package: installer } = settings;
   const perVersion = Object.entries(artifacts).flatMap(([version, { path, packages }]) => {
     if (installer.kind === 'file' && installer.from !== undefined && path !== undefined)
-      return getRelease(installer.from, version, path);
+      return downloadRelease(installer.from, version, path);
     if (!packages) return [];
     const artifact = { packages };
     if (installer.kind === 'dnf')
       return [
         fetchRpms('install', artifact),
         fetchRpms('reinstall', artifact),
-        ...keepRpms(artifact),
-        installRemaker,
-        ...remakeRpms(artifact),
+        ...cacheRpms(artifact),
+        installRpmrebuild,
+        ...rebuildRpms(artifact),
       ];
-    return [...fetchCommands(artifact), ...keepCommands(artifact), ...repackCommands(artifact)];
+    return [...fetchCommands(artifact), ...cacheCommands(artifact), ...repackCommands(artifact)];
   });
   const staging = [...perVersion, ...(installer.kind === 'apt' ? [installRepack] : [])];
   const pinning = holdCommands(installer, packageNames(artifacts));

@@ -1,30 +1,30 @@
 import type { LaunchSpec } from '../../core/index.js';
 import type { DataDirectoryFacts } from '../../core/ports/node/data.js';
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { outputLines } from '../../shell/output.js';
-import { placeTaken, requireSuffix } from '../paths.js';
-import { change } from './data-files.js';
-import type { Machine } from './machine.js';
+import { targetExistsError, requireSuffix } from '../paths.js';
+import { applyChange } from './data-files.js';
+import type { InstalledNode } from './machine.js';
 import { requireStopped } from './service/run.js';
-import { must, unknownHost } from './unknown.js';
+import { requireSuccess, unknownHost } from './unknown.js';
 
 /* Measures, creates and renames the data directory on an installed host (the `NodeData` port). */
 
-const planMoveScript = program(import.meta.url, './aside-place.sh');
-const moveScript = program(import.meta.url, './move-aside.sh');
-const measureScript = program(import.meta.url, './data-facts.sh');
+const planMoveScript = loadScript(import.meta.url, './aside-place.sh');
+const moveScript = loadScript(import.meta.url, './move-aside.sh');
+const measureScript = loadScript(import.meta.url, './data-facts.sh');
 const absentCode = 44;
 const targetExistsCode = 46;
 
 /** Returns the entry of the data directory that holds rollgate's state files, or '' if they are elsewhere. */
-const stateDirEntry = ({ dataDir, record }: Machine): string =>
+const stateDirEntry = ({ dataDir, record }: InstalledNode): string =>
   record?.startsWith(`${dataDir}/`) ? (record.slice(dataDir.length + 1).split('/')[0] ?? '') : '';
 
 /** Creates the data directory with mode 0700, as database servers require. */
-export function makeDataDirectory(host: Machine): Promise<void> {
+export function makeDataDirectory(host: InstalledNode): Promise<void> {
   const path = host.dataDir;
   const script = '[ -d "$1" ] || { mkdir -m 700 "$1" && flush "${1%/*}/" && append_journal "$line"; }';
-  return change(host, { action: 'make-data', detail: { path } }, script, [path]);
+  return applyChange(host, { action: 'make-data', detail: { path } }, script, [path]);
 }
 
 /**
@@ -34,7 +34,7 @@ export function makeDataDirectory(host: Machine): Promise<void> {
  * @throws HOST_PATH_REFUSED
  */
 export async function moveDataAside(
-  host: Machine,
+  host: InstalledNode,
   { suffix, stays }: { readonly suffix: string; readonly stays: string | undefined },
   launch: LaunchSpec,
 ): Promise<string> {
@@ -46,18 +46,18 @@ export async function moveDataAside(
   const to = `${path.join(' ')}.${suffix}`;
   await requireStopped(host, launch, 'move the data directory');
   const args = [dataDir, to, stays === undefined ? method : 'contents', record, stays ?? ''];
-  const refusals = { [targetExistsCode]: placeTaken(host, to) };
-  await change(host, { action: 'move-data-aside', detail: { to }, refusals }, moveScript, args);
+  const refusals = { [targetExistsCode]: targetExistsError(host, to) };
+  await applyChange(host, { action: 'move-data-aside', detail: { to }, refusals }, moveScript, args);
   return to;
 }
 
 /** Returns undefined if the directory does not exist. */
-export async function dataFacts(host: Machine, subdirectory = ''): Promise<DataDirectoryFacts | undefined> {
+export async function inspectDataDirectory(host: InstalledNode, subdirectory = ''): Promise<DataDirectoryFacts | undefined> {
   const path = subdirectory === '' ? host.dataDir : `${host.dataDir}/${subdirectory}`;
   const result = await host.asOwner(measureScript, [path, stateDirEntry(host)], 600_000);
   if (result.code === absentCode) return undefined;
   const action = `determine the size of ${path}`;
-  const [bytes, freeBytes, entries] = outputLines(must(host, action, result).stdout).map(Number);
+  const [bytes, freeBytes, entries] = outputLines(requireSuccess(host, action, result).stdout).map(Number);
   if (bytes === undefined || freeBytes === undefined) throw unknownHost(host.node, `could not ${action}`);
   return { path, bytes, freeBytes, empty: entries === 0 };
 }

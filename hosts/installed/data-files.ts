@@ -1,15 +1,15 @@
 import { basename } from 'node:path';
 import { RollgateError } from '../../core/index.js';
-import { program } from '../../shell/load-script.js';
-import type { Answer } from '../../shell/shell.js';
+import { loadScript } from '../../shell/load-script.js';
+import type { ScriptResult } from '../../shell/shell.js';
 import { isNormalizedRelative } from '../paths.js';
 import { throwIfSuperseded, tokenArgument } from '../records/fencing-token.js';
 import { dataFileChange, type FileChange } from '../records/file-change.js';
 import { type CommonAction, formatJournalLine, type JournalEntry } from '../records/journal.js';
 import { recordPaths } from '../records/paths.js';
 import { contentDiffers, type LockFile } from '../records/run-lock.js';
-import type { Machine } from './machine.js';
-import { must, unknownHost } from './unknown.js';
+import type { InstalledNode } from './machine.js';
+import { requireSuccess, unknownHost } from './unknown.js';
 
 /*
  * Reads and changes a node's data files and rollgate's state files on an installed host. The scripts run as
@@ -21,7 +21,7 @@ const absentCode = 44;
 const noDirectoryCode = 43;
 
 /** Returns the paths of the state files, which are in `host.record` or else next to the data directory. */
-export function besides({ dataDir, record }: Pick<Machine, 'dataDir' | 'record'>) {
+export function statePaths({ dataDir, record }: Pick<InstalledNode, 'dataDir' | 'record'>) {
   const path = record === undefined ? dataDir : `${record}/${basename(dataDir)}`;
   return {
     ...recordPaths(path),
@@ -42,24 +42,24 @@ const encodeBytes = (content: string | Buffer): string =>
     )
     .join('');
 
-const claimScript = program(import.meta.url, './claim.sh');
-const changePrelude = program(import.meta.url, './change.sh');
+const claimScript = loadScript(import.meta.url, './claim.sh');
+const changePrelude = loadScript(import.meta.url, './change.sh');
 const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && append_journal "$line"';
-const writeFile = program(import.meta.url, './write-file.sh');
-const readFirstBytes = program(import.meta.url, './read-head.sh');
-const swapScript = program(import.meta.url, './swap-holder.sh');
+const writeFile = loadScript(import.meta.url, './write-file.sh');
+const readFirstBytes = loadScript(import.meta.url, './read-head.sh');
+const swapScript = loadScript(import.meta.url, './swap-holder.sh');
 
 /**
  * A prelude that checks the fencing token in a script of the SSH user. It consumes {@link loginClaimArgs}.
  */
-export const asOwnerClaims = program(import.meta.url, './as-owner-claims.sh');
+export const loginClaimPrelude = loadScript(import.meta.url, './as-owner-claims.sh');
 
-const claimArguments = (host: Machine): string[] => [besides(host).token, tokenArgument(host.ctx)];
+const claimArguments = (host: InstalledNode): string[] => [statePaths(host).token, tokenArgument(host.ctx)];
 
-export const loginClaims = (host: Machine): string[] => [claimScript, ...claimArguments(host)];
+export const loginClaimArgs = (host: InstalledNode): string[] => [claimScript, ...claimArguments(host)];
 
 /** Passes on the result of a script that checks the fencing token. @throws EFFECT_OVERTAKEN */
-export function requireLatest({ node, ctx }: Machine, result: Answer): Answer {
+export function requireLatest({ node, ctx }: InstalledNode, result: ScriptResult): ScriptResult {
   throwIfSuperseded(node, ctx, result.code);
   return result;
 }
@@ -84,26 +84,26 @@ interface Change extends JournalEntry<CommonAction> {
  * Runs a script after checking the fencing token. The script receives `args`, and must call `append_journal
  * "$line"` to record `entry` (see `change.sh`).
  */
-export async function change(
-  host: Machine,
+export async function applyChange(
+  host: InstalledNode,
   entry: Change,
   script: string,
   args: readonly string[],
 ): Promise<void> {
   const line = encodeBytes(formatJournalLine(entry, host.ctx.runId, new Date()));
-  const allArgs = [...claimArguments(host), besides(host).journal, line, ...args];
+  const allArgs = [...claimArguments(host), statePaths(host).journal, line, ...args];
   const result = await host.asOwner(`${changePrelude}\n${script}`, allArgs);
   const refusal = entry.refusals?.[result.code];
   if (refusal) throw refusal;
-  must(host, actionText[entry.action], requireLatest(host, result));
+  requireSuccess(host, actionText[entry.action], requireLatest(host, result));
 }
 
-export async function claimNode(host: Machine): Promise<void> {
+export async function claimNode(host: InstalledNode): Promise<void> {
   const result = await host.asOwner(claimScript, claimArguments(host));
-  must(host, 'check whether a newer operation superseded this one', requireLatest(host, result));
+  requireSuccess(host, 'check whether a newer operation superseded this one', requireLatest(host, result));
 }
 
-export async function readDataFile(host: Machine, path: string): Promise<Buffer | undefined> {
+export async function readDataFile(host: InstalledNode, path: string): Promise<Buffer | undefined> {
   requireRelativePath(host, path);
   const script = `[ -d "$1" ] || exit ${noDirectoryCode}; [ -e "$1/$2" ] || exit ${absentCode}; cat "$1/$2"`;
   const result = await host.asOwner(script, [host.dataDir, path]);
@@ -114,20 +114,20 @@ export async function readDataFile(host: Machine, path: string): Promise<Buffer 
       `data directory ${host.dataDir} does not exist or is not accessible to user ${host.user}`,
     );
   }
-  return must(host, `read ${path}`, result).stdout;
+  return requireSuccess(host, `read ${path}`, result).stdout;
 }
 
 export async function readHead(
-  host: Machine,
+  host: InstalledNode,
   { directory, suffix, bytes }: { directory: string; suffix: string; bytes: number },
 ): Promise<Buffer | undefined> {
   const result = await host.asOwner(readFirstBytes, [host.dataDir, directory, suffix, String(bytes)]);
-  return result.code === absentCode ? undefined : must(host, `read the latest ${suffix} file`, result).stdout;
+  return result.code === absentCode ? undefined : requireSuccess(host, `read the latest ${suffix} file`, result).stdout;
 }
 
 /** Replaces a file in the data directory, or removes it if `content` is undefined. */
 export async function setDataFile(
-  host: Machine,
+  host: InstalledNode,
   path: string,
   content: FileChange['content'],
 ): Promise<void> {
@@ -137,17 +137,17 @@ export async function setDataFile(
 
 /** The permissions of the file follow those of `directory`. */
 export function applyFileChange(
-  host: Machine,
+  host: InstalledNode,
   directory: string,
   path: string,
   { content, ...entry }: FileChange,
 ): Promise<void> {
   return content === undefined
-    ? change(host, entry, removeFile, [directory, path])
-    : change(host, entry, writeFile, [directory, path, encodeBytes(content)]);
+    ? applyChange(host, entry, removeFile, [directory, path])
+    : applyChange(host, entry, writeFile, [directory, path, encodeBytes(content)]);
 }
 
-function requireRelativePath({ node, dataDir }: Machine, path: string): void {
+function requireRelativePath({ node, dataDir }: InstalledNode, path: string): void {
   if (isNormalizedRelative(path)) return;
   throw new RollgateError(
     'HOST_PATH_REFUSED',
@@ -157,15 +157,15 @@ function requireRelativePath({ node, dataDir }: Machine, path: string): void {
 }
 
 /** Returns the content of the run lock, or undefined if the node is not locked. */
-async function readLockFile(host: Machine): Promise<string | undefined> {
+async function readLockFile(host: InstalledNode): Promise<string | undefined> {
   const script = `cd "\${2%/*}/" || exit 1; [ -e "$1" ] || exit ${absentCode}; cat "$1"`;
-  const result = await host.asOwner(script, [besides(host).holder, host.dataDir]);
+  const result = await host.asOwner(script, [statePaths(host).holder, host.dataDir]);
   if (result.code === absentCode) return undefined;
-  return must(host, "read rollgate's lock file (.rollgate-run)", result).stdout.toString('utf8');
+  return requireSuccess(host, "read rollgate's lock file (.rollgate-run)", result).stdout.toString('utf8');
 }
 
-export function lockFileOf(host: Machine): LockFile {
-  const { holder, token } = besides(host);
+export function lockFileOf(host: InstalledNode): LockFile {
+  const { holder, token } = statePaths(host);
   return {
     node: host.node,
     path: holder,
@@ -178,7 +178,7 @@ export function lockFileOf(host: Machine): LockFile {
         encodeBytes(content),
       ]);
       if (result.code === contentDiffers) return false;
-      must(host, `update lock file ${holder}`, result);
+      requireSuccess(host, `update lock file ${holder}`, result);
       return true;
     },
     unknown: (reason, cause) => unknownHost(host.node, reason, cause),

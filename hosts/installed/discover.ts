@@ -1,15 +1,15 @@
 import { basename } from 'node:path';
 import { type ArtifactSpec, type EffectContext, listed, type NodeSpec } from '../../core/index.js';
-import type { FoundProcess } from '../../core/ports/discovery.js';
-import { program } from '../../shell/load-script.js';
+import type { DiscoveredProcess } from '../../core/ports/discovery.js';
+import { loadScript } from '../../shell/load-script.js';
 import { taggedValues } from '../../shell/output.js';
-import type { Reach } from '../../shell/settings.js';
-import { digestOf } from '../artifact-digest.js';
-import { createMachines, type Machine } from './machine.js';
-import { digestThere } from './package/directory.js';
-import { programsThere } from './package/file.js';
-import { usualPlace } from './package/file-commands.js';
-import { versionIn } from './package/package.js';
+import type { HostConnection } from '../../shell/settings.js';
+import { digestEntries } from '../artifact-digest.js';
+import { createNodeBinder, type InstalledNode } from './machine.js';
+import { digestOnHost } from './package/directory.js';
+import { listBinaries } from './package/file.js';
+import { defaultReleaseDir } from './package/file-commands.js';
+import { extractVersion } from './package/package.js';
 import type { InstalledHostSettings, PackageSettings } from './settings.js';
 
 /**
@@ -24,14 +24,14 @@ export interface FoundHost {
 /** Maps the output of `uname -m` to the architecture names in Go release archives. */
 const goArchitectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };
 
-const findHostScript = program(import.meta.url, './find-host.sh');
+const findHostScript = loadScript(import.meta.url, './find-host.sh');
 
 interface DiscoveredNode {
   readonly id: string;
   readonly version?: string;
   /** The target version of the upgrade. */
   readonly to?: string | undefined;
-  readonly process: FoundProcess;
+  readonly process: DiscoveredProcess;
 }
 
 /** Returns the non-empty values that `find-host.sh` printed for a key. */
@@ -42,8 +42,8 @@ type HostFacts = (key: string) => string[];
  * stand in for these settings while the host is queried. This function is read-only.
  * @throws HOST_UNKNOWN if the host cannot be queried.
  */
-export async function lookAtMachine(
-  connection: Reach,
+export async function discoverHost(
+  connection: HostConnection,
   node: DiscoveredNode,
   ctx: EffectContext,
 ): Promise<FoundHost> {
@@ -57,7 +57,7 @@ export async function lookAtMachine(
     package: { kind: 'apt', name: 'unknown' },
   };
   const spec: NodeSpec = { id: node.id, group: 'default', address: 'unknown:1', host: settings };
-  const host = createMachines()(spec, ctx);
+  const host = createNodeBinder()(spec, ctx);
   const args = [
     process.pid === undefined ? '' : String(process.pid),
     process.program,
@@ -90,7 +90,7 @@ export async function lookAtMachine(
   return { host: detected, artifacts, decide };
 }
 
-function detectInstaller(facts: HostFacts, { releases }: FoundProcess): PackageSettings | undefined {
+function detectInstaller(facts: HostFacts, { releases }: DiscoveredProcess): PackageSettings | undefined {
   const [link, deb, rpm, path] = ['link', 'package', 'rpm', 'file'].map((key) => facts(key)[0]);
   if (link !== undefined) return { kind: 'directory', link };
   if (deb !== undefined) return { kind: 'apt', name: deb };
@@ -102,7 +102,7 @@ function detectInstaller(facts: HostFacts, { releases }: FoundProcess): PackageS
 }
 
 /** Lists the findings about the server process that an operator must review. */
-function reviewItems(facts: HostFacts, process: FoundProcess): string[] {
+function reviewItems(facts: HostFacts, process: DiscoveredProcess): string[] {
   const items: string[] = [];
   if (facts('running').length > 1) {
     items.push(
@@ -133,7 +133,7 @@ function reviewItems(facts: HostFacts, process: FoundProcess): string[] {
 
 /** Lists the versions that are installed on the host or available to it. */
 async function findArtifacts(
-  host: Machine,
+  host: InstalledNode,
   installer: PackageSettings,
   facts: HostFacts,
   node: DiscoveredNode,
@@ -141,13 +141,13 @@ async function findArtifacts(
   const artifacts: Record<string, ArtifactSpec> = {};
   if (installer.kind === 'directory') {
     for (const path of facts('version')) {
-      const version = versionIn(basename(path));
-      const sha256 = version === undefined ? undefined : await digestThere(host, path);
+      const version = extractVersion(basename(path));
+      const sha256 = version === undefined ? undefined : await digestOnHost(host, path);
       if (version !== undefined && sha256 !== undefined) artifacts[version] = { path, sha256 };
     }
   } else if ('name' in installer) {
     for (const version of [...facts('available'), ...facts('installed')]) {
-      const upstream = versionIn(version);
+      const upstream = extractVersion(version);
       // For each version, prefer the installed build, and otherwise the newest build.
       if (
         upstream !== undefined &&
@@ -161,14 +161,14 @@ async function findArtifacts(
   } else if (installer.kind === 'file') {
     const file = installer.path;
     // A run saves the installed binaries, and downloads new releases, into the default directories.
-    const sha256 = digestOf(await programsThere(host, file));
+    const sha256 = digestEntries(await listBinaries(host, file));
     if (node.version !== undefined)
-      artifacts[node.version] = { path: usualPlace(file, node.version), sha256 };
+      artifacts[node.version] = { path: defaultReleaseDir(file, node.version), sha256 };
     for (const path of facts('kept')) {
-      const version = versionIn(basename(path));
+      const version = extractVersion(basename(path));
       if (version !== undefined) artifacts[version] ??= { path };
     }
-    if (node.to !== undefined) artifacts[node.to] ??= { path: usualPlace(file, node.to) };
+    if (node.to !== undefined) artifacts[node.to] ??= { path: defaultReleaseDir(file, node.to) };
   }
   return artifacts;
 }

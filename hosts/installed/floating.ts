@@ -1,13 +1,13 @@
 import type { EffectContext, Obstacle } from '../../core/index.js';
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { createScripts } from '../../shell/scripts.js';
-import type { Reach } from '../../shell/settings.js';
+import type { HostConnection } from '../../shell/settings.js';
 import { ConnectionLost } from '../../shell/shell.js';
-import type { Machine } from './machine.js';
+import type { InstalledNode } from './machine.js';
 
 /* Detects nodes that are addressed through a virtual (floating) IP, for preflight checks and discovery. */
 
-const listAddresses = program(import.meta.url, './list-addresses.sh');
+const listAddresses = loadScript(import.meta.url, './list-addresses.sh');
 
 interface FloatingAddress {
   readonly floating: string;
@@ -22,7 +22,7 @@ interface FloatingAddress {
  * keepalived or vip-manager names it, or if it is a secondary address that the network configuration omits.
  */
 async function findFloatingAddress(
-  run: Machine['asLogin'],
+  run: InstalledNode['asLogin'],
   address: string,
 ): Promise<FloatingAddress | undefined> {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
@@ -71,7 +71,7 @@ function isRoleAlias(name: string, hostnames: readonly string[]): boolean {
 /**
  * Reports a floating address. It leaves the host when the primary stops, so the fence could not be verified.
  */
-export async function floatingObstacles({ node, asLogin }: Machine, address: string): Promise<Obstacle[]> {
+export async function floatingObstacles({ node, asLogin }: InstalledNode, address: string): Promise<Obstacle[]> {
   const virtualIp = await findFloatingAddress(asLogin, address);
   if (!virtualIp) return [];
   return [
@@ -86,8 +86,8 @@ export async function floatingObstacles({ node, asLogin }: Machine, address: str
 }
 
 /** Replaces a virtual IP with the host's permanent address. Returns undefined if none is needed or known. */
-export async function ownAddressOn(
-  connection: Reach,
+export async function findPermanentAddress(
+  connection: HostConnection,
   address: string,
   ctx: EffectContext,
 ): Promise<string | undefined> {

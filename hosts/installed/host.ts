@@ -10,29 +10,29 @@ import {
   RollgateError,
   type ToolRun,
 } from '../../core/index.js';
-import { callOffErrand, lasts, setErrand } from '../../shell/watchdog.js';
+import { cancelWatchdog, logoutCheckScript, armWatchdog } from '../../shell/watchdog.js';
 import type { RunScript } from '../../shell/scripts.js';
 import { ConnectionLost } from '../../shell/shell.js';
-import { acquireLock, holderOf, releaseLock } from '../records/run-lock.js';
+import { acquireLock, readLockHolder, releaseLock } from '../records/run-lock.js';
 import { checkRunnable } from '../verify-artifact.js';
 import { rootCommands } from './access.js';
-import { dataFacts, makeDataDirectory, moveDataAside } from './data-directory.js';
+import { inspectDataDirectory, makeDataDirectory, moveDataAside } from './data-directory.js';
 import { claimNode, lockFileOf, readDataFile, readHead, setDataFile } from './data-files.js';
 import { floatingObstacles } from './floating.js';
 import { printIdentity } from './identity.js';
-import { createMachines, type Machine } from './machine.js';
+import { createNodeBinder, type InstalledNode } from './machine.js';
 import { changeMode, readMode } from './mode.js';
 import { pacemakerObstacles } from './pacemaker.js';
 import { installerOf } from './package/registry.js';
-import { holdRestarts, releaseRestarts, restartObstacles } from './restarts.js';
-import { heldObstacles } from './package/held.js';
-import { missingRights } from './rights.js';
-import { quickenRoutes } from './routes.js';
+import { stopUpgradeTimers, restoreUpgradeTimers, restartObstacles } from './restarts.js';
+import { packagePinObstacles } from './package/held.js';
+import { checkPermissions } from './rights.js';
+import { enableQuickack } from './routes.js';
 import { serviceObstacles } from './runs-node.js';
-import { fetchPrograms, scratchNode } from './scratch.js';
-import { endService } from './service/end.js';
-import { nextStart } from './service/next-start.js';
-import { requireStopped, startNode, statusOf, stopNode } from './service/run.js';
+import { fetchBinaries, scratchNode } from './scratch.js';
+import { stopService } from './service/end.js';
+import { readNextStart } from './service/next-start.js';
+import { requireStopped, startNode, readStatus, stopNode } from './service/run.js';
 import { runTool, whyToolFails } from './tool.js';
 import { ShellUnavailable, unknownHost } from './unknown.js';
 
@@ -62,16 +62,16 @@ async function retryOnce<T>(query: () => Promise<T>): Promise<T> {
 export function createInstalledHost({
   scratch = join(tmpdir(), `rollgate-copies-${userInfo().username}`),
 }: InstalledHostDeps = {}): HostLookup {
-  const bindNode = createMachines();
+  const bindNode = createNodeBinder();
 
   return (node) => {
-    const bind = (ctx: EffectContext): Machine => bindNode(node, ctx);
+    const bind = (ctx: EffectContext): InstalledNode => bindNode(node, ctx);
     return bindHost(node, {
       lifecycle: {
         usesServiceConfig: true,
         async status(launch, ctx) {
           try {
-            return await retryOnce(() => statusOf(bind(ctx), launch));
+            return await retryOnce(() => readStatus(bind(ctx), launch));
           } catch (error) {
             ctx.signal.throwIfAborted();
             return { kind: 'unknown', reason: messageOf(error) };
@@ -81,9 +81,9 @@ export function createInstalledHost({
         async stop(launch, options, ctx) {
           const host = bind(ctx);
           await stopNode(host, launch, options);
-          if (options.wholly) await endService(host, options.timeoutMs);
+          if (options.wholly) await stopService(host, options.timeoutMs);
         },
-        nextStart: (ctx) => retryOnce(() => nextStart(bind(ctx))),
+        nextStart: (ctx) => retryOnce(() => readNextStart(bind(ctx))),
         async identify(ctx) {
           const host = bind(ctx);
           // A node with a custom connection and service is usually a container, which each start may
@@ -95,9 +95,9 @@ export function createInstalledHost({
         },
         async preflight(launch, artifacts, ctx) {
           const host = bind(ctx);
-          const permissions = retryOnce(() => missingRights(host, rootCommands(host, artifacts)));
+          const permissions = retryOnce(() => checkPermissions(host, rootCommands(host, artifacts)));
           const checks = [
-            retryOnce(() => heldObstacles(host, artifacts)),
+            retryOnce(() => packagePinObstacles(host, artifacts)),
             retryOnce(() => restartObstacles(host)),
             retryOnce(() => serviceObstacles(host, launch)),
             retryOnce(() => watchdogObstacles(host, launch)),
@@ -143,21 +143,21 @@ export function createInstalledHost({
       },
       lock: {
         claim: (ctx) => claimNode(bind(ctx)),
-        holder: (ctx) => retryOnce(() => holderOf(lockFileOf(bind(ctx)))),
+        holder: (ctx) => retryOnce(() => readLockHolder(lockFileOf(bind(ctx)))),
         async acquire(holder, ctx, options) {
           const host = bind(ctx);
           await acquireLock(lockFileOf(host), holder);
-          if (!options?.lockOnly) await holdRestarts(host);
+          if (!options?.lockOnly) await stopUpgradeTimers(host);
         },
         async release(runId, ctx) {
           const host = bind(ctx);
-          if ((await holderOf(lockFileOf(host)))?.runId !== runId) return;
-          await releaseRestarts(host);
+          if ((await readLockHolder(lockFileOf(host)))?.runId !== runId) return;
+          await restoreUpgradeTimers(host);
           await releaseLock(lockFileOf(host), runId);
         },
         async releaseTimers(runId, ctx) {
           const host = bind(ctx);
-          if ((await holderOf(lockFileOf(host)))?.runId === runId) await releaseRestarts(host);
+          if ((await readLockHolder(lockFileOf(host)))?.runId === runId) await restoreUpgradeTimers(host);
         },
       },
       files: {
@@ -167,7 +167,7 @@ export function createInstalledHost({
         remove: (path, ctx) => setDataFile(bind(ctx), path, undefined),
       },
       data: {
-        inspect: (ctx, below) => dataFacts(bind(ctx), below),
+        inspect: (ctx, below) => inspectDataDirectory(bind(ctx), below),
         create: (ctx) => makeDataDirectory(bind(ctx)),
         moveAside: (suffix, launch, ctx, stays) => moveDataAside(bind(ctx), { suffix, stays }, launch),
         readMode: (ctx) => retryOnce(() => readMode(bind(ctx))),
@@ -175,13 +175,13 @@ export function createInstalledHost({
       },
       exec: { run: (tool, ctx) => runTool(bind(ctx), tool) },
       watchdog: {
-        arm: (watchdog, ctx) => withWatchdog(bind(ctx), (run) => setErrand(run, watchdog, ctx)),
-        cancel: (name, ctx) => withWatchdog(bind(ctx), (run) => callOffErrand(run, name, ctx)),
+        arm: (watchdog, ctx) => withWatchdog(bind(ctx), (run) => armWatchdog(run, watchdog, ctx)),
+        cancel: (name, ctx) => withWatchdog(bind(ctx), (run) => cancelWatchdog(run, name, ctx)),
       },
-      network: { enableQuickack: (request, ctx) => quickenRoutes(bind(ctx), request) },
+      network: { enableQuickack: (request, ctx) => enableQuickack(bind(ctx), request) },
       scratch: {
         node: (name) => scratchNode(scratch, node, name),
-        fetchBinaries: (version, artifact, copy, ctx) => fetchPrograms(bind(ctx), version, artifact, copy),
+        fetchBinaries: (version, artifact, copy, ctx) => fetchBinaries(bind(ctx), version, artifact, copy),
       },
     });
   };
@@ -190,8 +190,8 @@ export function createInstalledHost({
 /**
  * Checks that a watchdog would survive logout. A paused supervisor, such as Patroni, needs one to resume it.
  */
-async function watchdogObstacles(host: Machine, { supervisor }: LaunchSpec): Promise<Obstacle[]> {
-  if (supervisor === undefined || (await host.asOwner(`${lasts}\nlasts`, [])).code === 0) return [];
+async function watchdogObstacles(host: InstalledNode, { supervisor }: LaunchSpec): Promise<Obstacle[]> {
+  if (supervisor === undefined || (await host.asOwner(`${logoutCheckScript}\nlasts`, [])).code === 0) return [];
   const { node } = host;
   return [
     {
@@ -205,7 +205,7 @@ async function watchdogObstacles(host: Machine, { supervisor }: LaunchSpec): Pro
 }
 
 /** Reports a watchdog that could not be armed or canceled as HOST_UNKNOWN. */
-async function withWatchdog<T>(host: Machine, body: (run: RunScript) => Promise<T>): Promise<T> {
+async function withWatchdog<T>(host: InstalledNode, body: (run: RunScript) => Promise<T>): Promise<T> {
   try {
     return await body((script, args) => host.asOwner(script, args));
   } catch (error) {

@@ -1,6 +1,6 @@
 import { identityKey } from '../../core/identity.js';
 import { type EffectContext, messageOf, type NodeSpec, RollgateError } from '../../core/index.js';
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { quoted } from '../../shell/reach.js';
 
 /*
@@ -9,9 +9,9 @@ import { quoted } from '../../shell/reach.js';
  */
 
 /** Prints the machine ID and the MAC addresses of a host. */
-export const printIdentity: string = `${program(import.meta.url, './host-identity.sh')}\necho "$machine_id$macs"`;
+export const printIdentity: string = `${loadScript(import.meta.url, './host-identity.sh')}\necho "$machine_id$macs"`;
 
-const verifyScript = program(import.meta.url, './verify-host.sh');
+const verifyScript = loadScript(import.meta.url, './verify-host.sh');
 
 const pinnedHost = (node: NodeSpec, ctx: EffectContext): string | undefined =>
   ctx.identities?.[identityKey(node)]?.host;

@@ -1,14 +1,14 @@
 import type { EffectContext, NodeSpec } from '../../core/index.js';
 import { createScripts, type RunScript } from '../../shell/scripts.js';
-import type { Answer } from '../../shell/shell.js';
+import type { ScriptResult } from '../../shell/shell.js';
 import { parseHostSettings } from '../parse-settings.js';
 import { asWrongHost, onPinnedHost } from './identity.js';
 import { type Service, serviceOf } from './service/service.js';
 import { InstalledHostSettings } from './settings.js';
-import { must, ShellUnavailable } from './unknown.js';
+import { requireSuccess, ShellUnavailable } from './unknown.js';
 
 /** Runs a script on the host. @throws HOST_UNKNOWN if the host returns no result. */
-type Run = (script: string, args: readonly string[], timeoutMs?: number) => Promise<Answer>;
+type Run = (script: string, args: readonly string[], timeoutMs?: number) => Promise<ScriptResult>;
 
 /**
  * Runs a script that must succeed, and returns its standard output.
@@ -17,7 +17,7 @@ type Run = (script: string, args: readonly string[], timeoutMs?: number) => Prom
 type Query = (action: string, ...script: Parameters<Run>) => Promise<string>;
 
 /** A node on an installed host, bound to the operation that works on it. */
-export interface Machine extends InstalledHostSettings {
+export interface InstalledNode extends InstalledHostSettings {
   readonly node: string;
   readonly ctx: EffectContext;
   /** The scripts that control the node's service. */
@@ -34,7 +34,7 @@ export interface Machine extends InstalledHostSettings {
 /**
  * Returns a function that binds a node to an operation. Bound nodes share one pool of shells for each host.
  */
-export function createMachines(): (node: NodeSpec, ctx: EffectContext) => Machine {
+export function createNodeBinder(): (node: NodeSpec, ctx: EffectContext) => InstalledNode {
   const scriptsOn = createScripts();
   return (node, ctx) => {
     const settings = parseHostSettings(InstalledHostSettings, node);
@@ -49,16 +49,16 @@ export function createMachines(): (node: NodeSpec, ctx: EffectContext) => Machin
         }
       };
     const scripts = scriptsOn(settings.machine);
-    const host: Machine = {
+    const host: InstalledNode = {
       ...settings,
       node: node.id,
       ctx,
       manager: serviceOf(settings.service),
       asLogin: bind(scripts.asLogin(settings.user)),
       asOwner: bind(scripts.as(settings.user)),
-      query: async (action, ...script) => must(host, action, await host.asLogin(...script)).stdout.toString(),
+      query: async (action, ...script) => requireSuccess(host, action, await host.asLogin(...script)).stdout.toString(),
       queryAsOwner: async (action, ...script) =>
-        must(host, action, await host.asOwner(...script)).stdout.toString(),
+        requireSuccess(host, action, await host.asOwner(...script)).stdout.toString(),
     };
     return host;
   };

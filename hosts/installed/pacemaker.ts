@@ -1,15 +1,15 @@
 import type { Obstacle } from '../../core/index.js';
-import { program } from '../../shell/load-script.js';
-import type { Machine } from './machine.js';
+import { loadScript } from '../../shell/load-script.js';
+import type { InstalledNode } from './machine.js';
 
-const readConfiguration = program(import.meta.url, './read-pacemaker.sh');
+const readConfiguration = loadScript(import.meta.url, './read-pacemaker.sh');
 const notRunningCode = 44;
 
 /**
  * Reports a blocker if Pacemaker manages resources other than fencing devices, IP addresses and ping checks.
  * Pacemaker would restart a stopped server and might fence its host, so this risk cannot be acknowledged.
  */
-export async function pacemakerObstacles({ node, asLogin }: Machine): Promise<Obstacle[]> {
+export async function pacemakerObstacles({ node, asLogin }: InstalledNode): Promise<Obstacle[]> {
   const { code, stdout, stderr } = await asLogin(readConfiguration, []);
   if (code === notRunningCode) return [];
   const tags = stdout.toString().split('<');

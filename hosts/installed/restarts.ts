@@ -1,10 +1,10 @@
 import { plural } from '../../core/format.js';
 import type { Obstacle } from '../../core/index.js';
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { taggedValues } from '../../shell/output.js';
-import { timersOf } from './access.js';
-import { besides } from './data-files.js';
-import type { Machine } from './machine.js';
+import { upgradeTimers } from './access.js';
+import { statePaths } from './data-files.js';
+import type { InstalledNode } from './machine.js';
 
 /*
  * Handles other software that could restart a server during a run. The timers for unattended upgrades are
@@ -27,20 +27,20 @@ const configManagers = [
  */
 const failoverManagers: readonly string[] = ['pacemaker', 'pgautofailover', 'stolon-keeper'];
 
-const stopTimers = program(import.meta.url, './stop-timers.sh');
-const recordTimers = program(import.meta.url, './record-timers.sh');
-const startTimers = program(import.meta.url, './start-timers.sh');
+const stopTimers = loadScript(import.meta.url, './stop-timers.sh');
+const recordTimers = loadScript(import.meta.url, './record-timers.sh');
+const startTimers = loadScript(import.meta.url, './start-timers.sh');
 
 /**
  * Stops the timers for unattended upgrades. This function is idempotent.
  * @throws HOST_UNKNOWN
  */
-export async function holdRestarts(host: Machine): Promise<void> {
-  const timers = timersOf(host.package);
+export async function stopUpgradeTimers(host: InstalledNode): Promise<void> {
+  const timers = upgradeTimers(host.package);
   if (timers.length === 0) return;
   await host.query(`stop ${timers.join(' and ')}`, stopTimers, [
     recordTimers,
-    besides(host).timers,
+    statePaths(host).timers,
     ...timers,
   ]);
 }
@@ -49,14 +49,14 @@ export async function holdRestarts(host: Machine): Promise<void> {
  * Starts the timers that a run has stopped. This function is idempotent.
  * @throws HOST_UNKNOWN
  */
-export async function releaseRestarts(host: Machine): Promise<void> {
-  const timers = timersOf(host.package);
-  await host.query(`restart ${timers.join(' and ')}`, startTimers, [besides(host).timers, ...timers]);
+export async function restoreUpgradeTimers(host: InstalledNode): Promise<void> {
+  const timers = upgradeTimers(host.package);
+  await host.query(`restart ${timers.join(' and ')}`, startTimers, [statePaths(host).timers, ...timers]);
 }
 
-const findScript = program(import.meta.url, './find-restarts.sh');
+const findScript = loadScript(import.meta.url, './find-restarts.sh');
 
-export async function restartObstacles(host: Machine): Promise<Obstacle[]> {
+export async function restartObstacles(host: InstalledNode): Promise<Obstacle[]> {
   const { service, node } = host;
   const [unit, name] =
     'name' in host.package && service.kind === 'systemd' ? [service.unit, host.package.name] : ['', ''];
@@ -110,7 +110,7 @@ export async function restartObstacles(host: Machine): Promise<Obstacle[]> {
  * Reports a distribution's unit that is still enabled although another unit, such as Patroni, runs the node.
  */
 function leftoverUnitObstacle(
-  { node, manager }: Machine,
+  { node, manager }: InstalledNode,
   [unit = '', startConf]: readonly string[],
 ): Obstacle {
   const command =

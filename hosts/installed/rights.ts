@@ -1,29 +1,29 @@
 import { dirname } from 'node:path';
 import type { Obstacle } from '../../core/index.js';
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { taggedValues } from '../../shell/output.js';
 import { quoted } from '../../shell/reach.js';
-import { besides } from './data-files.js';
-import type { Machine } from './machine.js';
+import { statePaths } from './data-files.js';
+import type { InstalledNode } from './machine.js';
 import type { RootCommand } from './root-command.js';
-import { ruleFor, rulesIn } from './sudo-rules.js';
+import { ruleFor, parseSudoRules } from './sudo-rules.js';
 
 /* Checks in advance that the SSH user can run the required commands through sudo without a password. */
 
 /** The maximum number of missing commands that a message lists. */
 const maxListed = 3;
 
-const checkScript = program(import.meta.url, './missing-rights.sh');
+const checkScript = loadScript(import.meta.url, './missing-rights.sh');
 
 /** Replaces each command by its legacy form if sudo permits only that form without a password. */
-export async function asPermitted(
-  host: Machine,
+export async function choosePermitted(
+  host: InstalledNode,
   commands: readonly RootCommand[],
 ): Promise<readonly RootCommand[]> {
   if (commands.every(({ legacy }) => !legacy)) return commands;
   // The pipe keeps sudo from wrapping lines.
   const listing = await host.asLogin('[ "$(id -u)" = 0 ] || sudo -n -k -ll | cat', []);
-  const rules = rulesIn(listing.stdout.toString('utf8'));
+  const rules = parseSudoRules(listing.stdout.toString('utf8'));
   const isPermitted = (command: readonly string[]): boolean =>
     ruleFor(rules, 'root', command)?.password === 'not asked';
   return commands.map((command) =>
@@ -35,14 +35,14 @@ export async function asPermitted(
  * Returns a blocker for the first permission problem that would prevent a run from executing the `wanted`
  * commands as root, acting as the data's owner, or writing its state files. This function is read-only.
  */
-export async function missingRights(host: Machine, wanted: readonly RootCommand[]): Promise<Obstacle[]> {
-  const commands = await asPermitted(host, wanted);
+export async function checkPermissions(host: InstalledNode, wanted: readonly RootCommand[]): Promise<Obstacle[]> {
+  const commands = await choosePermitted(host, wanted);
   const { node, user } = host;
-  const stateDir = dirname(besides(host).token);
+  const stateDir = dirname(statePaths(host).token);
   const output = await host.query('check sudo permissions', checkScript, [
     user,
     stateDir,
-    ...commands.map(inShell),
+    ...commands.map(quoteCommand),
   ]);
   const [report = '', listing] = output.split('\nrules\n');
   const [first = '', ...lines] = report.trim().split('\n');
@@ -65,7 +65,7 @@ export async function missingRights(host: Machine, wanted: readonly RootCommand[
     );
   }
   const needsPassword = /(?:password|authentication) is required/.test(sudoError);
-  const displayed = new Map(commands.map((command) => [`missing ${inShell(command)}`, forDisplay(command)]));
+  const displayed = new Map(commands.map((command) => [`missing ${quoteCommand(command)}`, forDisplay(command)]));
   const missing = lines.flatMap((line) =>
     line.startsWith('missing ') && !(needsPassword && line.startsWith('missing any command'))
       ? [displayed.get(line) ?? line.slice('missing '.length)]
@@ -99,14 +99,14 @@ export async function missingRights(host: Machine, wanted: readonly RootCommand[
 /**
  * The directory may be missing on a new host, because systemd creates a `StateDirectory` at the first start.
  */
-function stateDirRemedy({ user, dataDir, record }: Machine): string {
+function stateDirRemedy({ user, dataDir, record }: InstalledNode): string {
   if (record === undefined)
     return `Set the node's host.record to a directory that ${user} can write to, such as ${dataDir}/.rollgate.`;
   const directory = dirname(record) === dataDir ? dataDir : record;
   return `Run "install -d -o ${user} -m 700 ${directory}" as root on the host, or set the node's host.record to another directory.`;
 }
 
-export const inShell = (command: readonly string[]): string => command.map(quoted).join(' ');
+export const quoteCommand = (command: readonly string[]): string => command.map(quoted).join(' ');
 
 /** Formats a command for a message, quoting only the words that need it in a shell. */
 const forDisplay = (command: readonly string[]): string =>
@@ -114,11 +114,11 @@ const forDisplay = (command: readonly string[]): string =>
 
 /** Lists the commands that would prompt for a password. `sudo -l COMMAND` reports those as permitted too. */
 async function findPasswordPrompts(
-  host: Machine,
+  host: InstalledNode,
   listing: string,
   commands: readonly RootCommand[],
 ): Promise<string[]> {
-  const rules = rulesIn(listing);
+  const rules = parseSudoRules(listing);
   const wanted = [
     { user: host.user, command: ['/bin/sh'] },
     ...commands.map((command) => ({ user: 'root', command })),

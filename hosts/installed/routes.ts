@@ -1,14 +1,14 @@
-import type { Quickened, Quickening } from '../../core/index.js';
+import type { QuickackResult, QuickackRequest } from '../../core/index.js';
 import { outputLines } from '../../shell/output.js';
-import { setErrand } from '../../shell/watchdog.js';
-import { program } from '../../shell/load-script.js';
+import { armWatchdog } from '../../shell/watchdog.js';
+import { loadScript } from '../../shell/load-script.js';
 import { sha256Hex } from '../artifact-digest.js';
-import type { Machine } from './machine.js';
-import { must, unknownHost } from './unknown.js';
+import type { InstalledNode } from './machine.js';
+import { requireSuccess, unknownHost } from './unknown.js';
 
-const findScript = program(import.meta.url, './find-slow-routes.sh');
-const enableScript = program(import.meta.url, './enable-quickack.sh');
-const restoreScript = program(import.meta.url, './restore-routes.sh');
+const findScript = loadScript(import.meta.url, './find-slow-routes.sh');
+const enableScript = loadScript(import.meta.url, './enable-quickack.sh');
+const restoreScript = loadScript(import.meta.url, './restore-routes.sh');
 
 const notPermittedCode = 77;
 
@@ -17,18 +17,18 @@ const notPermittedCode = 77;
  * watchdog that restores the routes is armed first, so they are restored even if every worker fails. The
  * result `borrowed` means that routes were changed.
  */
-export async function quickenRoutes(
-  host: Machine,
-  { program: processName, peers, forMs }: Quickening,
-): Promise<Quickened> {
+export async function enableQuickack(
+  host: InstalledNode,
+  { program: processName, peers, forMs }: QuickackRequest,
+): Promise<QuickackResult> {
   const result = await host.asLogin(findScript, [processName, ...peers]);
   if (result.code === notPermittedCode) return 'not-permitted';
-  const addresses = outputLines(must(host, 'read the routing table', result).stdout);
+  const addresses = outputLines(requireSuccess(host, 'read the routing table', result).stdout);
   if (addresses.length === 0) return 'not-needed';
   // An armed watchdog keeps its original arguments, so each set of addresses needs its own name.
   const name = `routes-${sha256Hex(addresses.join()).slice(0, 8)}`;
   const watchdog = { name, afterMs: forMs, script: restoreScript, args: addresses };
-  if (!(await setErrand((script, args) => host.asLogin(script, args), watchdog, host.ctx)))
+  if (!(await armWatchdog((script, args) => host.asLogin(script, args), watchdog, host.ctx)))
     throw unknownHost(
       host.node,
       'cannot change network routes while the watchdog is restoring their original settings',

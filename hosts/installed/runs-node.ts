@@ -1,10 +1,10 @@
 import type { LaunchSpec, Obstacle } from '../../core/index.js';
-import { program } from '../../shell/load-script.js';
-import type { Machine } from './machine.js';
+import { loadScript } from '../../shell/load-script.js';
+import type { InstalledNode } from './machine.js';
 import type { Script } from './service/service.js';
 
-const unitOfScript = program(import.meta.url, './unit-of.sh');
-const serverScript = program(import.meta.url, './node-process.sh');
+const unitOfScript = loadScript(import.meta.url, './unit-of.sh');
+const serverScript = loadScript(import.meta.url, './node-process.sh');
 
 interface ProcessInfo {
   /** The process ID, or `0` if no process is running. */
@@ -27,7 +27,7 @@ const parseProcess = (output: string): ProcessInfo => {
  * passes. If the system has no PID file, the service must be running the expected binary.
  */
 export async function serviceObstacles(
-  host: Machine,
+  host: InstalledNode,
   { pidFile, executable, supervisor }: LaunchSpec,
 ): Promise<Obstacle[]> {
   const { printPid, name } = host.manager;
@@ -73,7 +73,7 @@ const isRunBy = (service: ProcessInfo, server: ProcessInfo, isSupervised: boolea
     : service.pid === server.pid;
 };
 
-const isInServiceUnit = ({ manager }: Machine, { unit }: ProcessInfo): boolean =>
+const isInServiceUnit = ({ manager }: InstalledNode, { unit }: ProcessInfo): boolean =>
   unit.replace(/\.service$/, '') === manager.name.replace(/\.service$/, '');
 
 /**
@@ -81,13 +81,13 @@ const isInServiceUnit = ({ manager }: Machine, { unit }: ProcessInfo): boolean =
  * connections, and systemd reports no main process until then. See
  * https://manpages.debian.org/bookworm/postgresql-common/pg_ctlcluster.1.en.html.
  */
-export const isStarting = (host: Machine): Promise<boolean> => succeeds(host, host.manager.isStarting);
+export const isStarting = (host: InstalledNode): Promise<boolean> => succeeds(host, host.manager.isStarting);
 
-export const succeeds = async (host: Machine, { text, args }: Script): Promise<boolean> =>
+export const succeeds = async (host: InstalledNode, { text, args }: Script): Promise<boolean> =>
   (await host.asLogin(text, args)).code === 0;
 
 /** Checks that `host.user`, which signals the server and changes its data, owns the process or is root. */
-const ownerObstacles = ({ node, user }: Machine, { pid, command, owner }: ProcessInfo): Obstacle[] =>
+const ownerObstacles = ({ node, user }: InstalledNode, { pid, command, owner }: ProcessInfo): Obstacle[] =>
   pid === '0' || owner === user || user === 'root'
     ? []
     : [

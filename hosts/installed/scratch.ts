@@ -4,14 +4,14 @@ import { chmodSync, mkdirSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { type ArtifactSpec, type DirectoryArtifact, type NodeSpec, RollgateError } from '../../core/index.js';
-import { digestDirectory, digestOf, sha256Hex } from '../artifact-digest.js';
+import { digestDirectory, digestEntries, sha256Hex } from '../artifact-digest.js';
 import { scratchNode as localScratchNode } from '../local/scratch.js';
-import { requireUnchanged } from '../verify-artifact.js';
-import type { Machine } from './machine.js';
-import { entriesThere } from './package/directory.js';
-import { placeNow, programsThere } from './package/file.js';
-import { versionIn } from './package/package.js';
-import { must } from './unknown.js';
+import { requireVerified } from '../verify-artifact.js';
+import type { InstalledNode } from './machine.js';
+import { listOnHost } from './package/directory.js';
+import { locateRelease, listBinaries } from './package/file.js';
+import { extractVersion } from './package/package.js';
+import { requireSuccess } from './unknown.js';
 
 /*
  * Provides temporary (scratch) nodes on the worker, in which a remote node's backup is verified without
@@ -32,8 +32,8 @@ interface BinaryRequest {
   readonly directory: string;
 }
 
-export async function fetchPrograms(
-  host: Machine,
+export async function fetchBinaries(
+  host: InstalledNode,
   version: string,
   artifact: ArtifactSpec | undefined,
   request: BinaryRequest,
@@ -46,30 +46,30 @@ export async function fetchPrograms(
 
 /** Downloads binaries from the host. The digest verifies the listing, and the listing verifies each file. */
 async function downloadBinaries(
-  host: Machine,
+  host: InstalledNode,
   version: string,
   artifact: DirectoryArtifact,
   { names, directory }: BinaryRequest,
 ): Promise<void> {
   const { path, sha256: expected } = artifact;
-  const source = await placeNow(host, path);
+  const source = await locateRelease(host, path);
   const entries =
     host.package.kind === 'file' && source === dirname(host.package.path)
-      ? await programsThere(host, host.package.path)
-      : ((await entriesThere(host, source)) ?? []);
+      ? await listBinaries(host, host.package.path)
+      : ((await listOnHost(host, source)) ?? []);
   const throwMismatch = (actual: string) =>
-    requireUnchanged(host.node, version, artifact, {
+    requireVerified(host.node, version, artifact, {
       kind: 'differs',
       expected: expected ?? 'a digest declared in the cluster file',
       actual,
     });
-  const actual = digestOf(entries);
+  const actual = digestEntries(entries);
   if (actual !== expected) throwMismatch(actual);
   for (const name of names) {
     const listed = entries.find((e) => e.path === name && e.kind === 'executable');
     if (!listed) throw missingBinaries(host.node, version, `${path} contains no ${name} binary`);
     const result = await host.asLogin('exec cat "$1"', [join(source, name)], fetchMs);
-    const { stdout } = must(host, `read the ${name} ${version} binary`, result);
+    const { stdout } = requireSuccess(host, `read the ${name} ${version} binary`, result);
     const fileDigest = sha256Hex(stdout);
     if (fileDigest !== listed.content) throwMismatch(fileDigest);
     await writeFile(join(directory, name), stdout, { mode: 0o755 });
@@ -115,7 +115,7 @@ const isExecutable = (path: string): Promise<boolean> =>
 async function readVersion(binary: string): Promise<string | undefined> {
   if (!(await isExecutable(binary))) return undefined;
   return promisify(execFile)(binary, ['--version'], { timeout: 10_000 }).then(
-    ({ stdout }) => versionIn(stdout),
+    ({ stdout }) => extractVersion(stdout),
     () => undefined,
   );
 }

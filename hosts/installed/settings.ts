@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { AbsolutePath, Command, Reach, UserName, Word } from '../../shell/settings.js';
+import { AbsolutePath, Command, HostConnection, UserName, Word } from '../../shell/settings.js';
 
 /** The schema of `host.service`, which starts and stops the server. */
 const ServiceSettings = z.discriminatedUnion('kind', [
@@ -72,7 +72,7 @@ export const InstalledHostSettings = z.strictObject({
     .describe(
       'Manage an existing local or remote installation through the service manager and package manager of its host.',
     ),
-  machine: Reach.describe('How the worker connects to the host.'),
+  machine: HostConnection.describe('How the worker connects to the host.'),
   service: ServiceSettings.describe('How the server is started and stopped.'),
   package: PackageSettings.describe('How server versions are installed.'),
   dataDir: AbsolutePath.describe("Path of the node's data directory."),

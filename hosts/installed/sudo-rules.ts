@@ -12,7 +12,7 @@ export interface SudoRule {
 }
 
 /** Returns the rules in the order of the sudoers files. */
-export function rulesIn(listing: string): SudoRule[] {
+export function parseSudoRules(listing: string): SudoRule[] {
   const rules: SudoRule[] = [];
   let [users, options] = ['', ''];
   for (const line of listing.split('\n')) {

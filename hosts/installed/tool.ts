@@ -1,18 +1,18 @@
 import type { ToolRun } from '../../core/index.js';
 import type { ToolResult } from '../../core/ports/node/exec.js';
-import { program } from '../../shell/load-script.js';
-import type { Machine } from './machine.js';
-import { placeNow } from './package/file.js';
+import { loadScript } from '../../shell/load-script.js';
+import type { InstalledNode } from './machine.js';
+import { locateRelease } from './package/file.js';
 
 /* Runs tools, such as `pg_controldata` or `etcdutl`, on an installed host (the `NodeExec` port). */
 
-const tryBinary = program(import.meta.url, './try-program.sh');
-const runScript = program(import.meta.url, './run-tool.sh');
+const tryBinary = loadScript(import.meta.url, './try-program.sh');
+const runScript = loadScript(import.meta.url, './run-tool.sh');
 
 /** Runs a tool as the owner of the data. The host enforces the timeout, so it applies even if the connection is lost. */
-export async function runTool(host: Machine, tool: ToolRun): Promise<ToolResult> {
+export async function runTool(host: InstalledNode, tool: ToolRun): Promise<ToolResult> {
   const { artifact, executable, args, timeoutMs, input = '', env = {} } = tool;
-  const binary = artifact === '' ? executable : `${await placeNow(host, artifact)}/${executable}`;
+  const binary = artifact === '' ? executable : `${await locateRelease(host, artifact)}/${executable}`;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const seconds = String(Math.ceil(timeoutMs / 1000));
   const scriptArgs = [host.dataDir, seconds, input, ...variables, '--', binary, ...args];
@@ -21,7 +21,7 @@ export async function runTool(host: Machine, tool: ToolRun): Promise<ToolResult>
 }
 
 /** Runs a binary of an installation directory, if it exists there, and returns the reason if it fails. */
-export async function whyToolFails(host: Machine, tool: ToolRun): Promise<string | undefined> {
+export async function whyToolFails(host: InstalledNode, tool: ToolRun): Promise<string | undefined> {
   const { code, stderr } = await host.asOwner(tryBinary, [tool.artifact, tool.executable, ...tool.args]);
   return code === 0 ? undefined : `exit code ${code}: ${stderr}`;
 }

@@ -1,5 +1,5 @@
-import { machineUnasked, messageOf, RollgateError } from '../../core/index.js';
-import type { Answer } from '../../shell/shell.js';
+import { hostCommandFailure, messageOf, RollgateError } from '../../core/index.js';
+import type { ScriptResult } from '../../shell/shell.js';
 
 /* The HOST_UNKNOWN errors of an installed host, which mean that its state could not be read or changed. */
 
@@ -9,7 +9,7 @@ const remedy =
 /** The host returned no result for a script, for example because SSH or sudo failed. */
 export class ShellUnavailable extends RollgateError {
   constructor(node: string, cause: unknown) {
-    super('HOST_UNKNOWN', `node ${node}: ${machineUnasked}: ${messageOf(cause)}`, remedy, { cause });
+    super('HOST_UNKNOWN', `node ${node}: ${hostCommandFailure}: ${messageOf(cause)}`, remedy, { cause });
   }
 }
 
@@ -21,7 +21,7 @@ export const unknownHost = (node: string, reason: string, cause?: unknown): Roll
  * @param action Completes the message "could not ...", for example `read the mode file`.
  * @throws HOST_UNKNOWN if the script failed.
  */
-export function must({ node }: { readonly node: string }, action: string, result: Answer): Answer {
+export function requireSuccess({ node }: { readonly node: string }, action: string, result: ScriptResult): ScriptResult {
   if (result.code === 0) return result;
   const output = (result.stderr || result.stdout.toString('utf8').trim()).slice(-1000);
   throw unknownHost(node, `could not ${action} (exit code ${result.code}): ${output || 'no output'}`);

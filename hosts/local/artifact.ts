@@ -3,10 +3,10 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { type ArtifactSpec, type LaunchSpec, messageOf } from '../../core/index.js';
 import { errorCode } from '../../util/errors.js';
 import { digestDirectory, fingerprintDirectory } from '../artifact-digest.js';
-import { type ArtifactState, compareDigest, requireDirectory, requireUnchanged } from '../verify-artifact.js';
+import { type ArtifactState, compareDigest, requireDirectory, requireVerified } from '../verify-artifact.js';
 import { ensureDirectory, linkDurably } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { lastStep } from './last-step.js';
+import { guardedOps } from './last-step.js';
 import type { Layout, LocalNode } from './layout.js';
 import { requireStopped } from './running-process.js';
 
@@ -21,7 +21,7 @@ type Digest = (path: string, onProgress: () => void) => Promise<string>;
  * Returns a digest function that caches its result while the directory is unchanged, because the final
  * verification happens while the node is down. Concurrent calls for a path share one computation.
  */
-export function createKeptDigest(): Digest {
+export function createCachedDigest(): Digest {
   const cache = new Map<string, { readonly fingerprint: string; readonly digest: string }>();
   const pending = new Map<string, Promise<string>>();
   const compute: Digest = async (path, onProgress) => {
@@ -89,12 +89,12 @@ export async function installVersion(
 ): Promise<void> {
   const { node, ctx } = local;
   const declared = requireDirectory(node, version, artifact);
-  requireUnchanged(node, version, declared, await inspectArtifact(declared, () => ctx.heartbeat(), digest));
+  requireVerified(node, version, declared, await inspectArtifact(declared, () => ctx.heartbeat(), digest));
   const previous = await readInstalled(local);
   const path = resolve(declared.path);
   if (previous?.version === version && previous.artifact === path) return;
   await requireStopped(local, launch, `install version ${version}`);
-  const { move } = lastStep(local, ctx);
+  const { move } = guardedOps(local, ctx);
   await ensureDirectory(local.versions);
   await linkDurably(path, join(local.versions, version), move);
   await linkDurably(join('versions', version), local.current, move);

@@ -24,7 +24,7 @@ import {
   withFile,
 } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { lastStep } from './last-step.js';
+import { guardedOps } from './last-step.js';
 import { type LocalNode, unknownState } from './layout.js';
 import { heartbeating } from './run-as.js';
 import { requireNoneRecorded, requireStopped } from './running-process.js';
@@ -49,7 +49,7 @@ export async function copyData(from: LocalNode, to: LocalNode, launch: LaunchSpe
   }
   from.ctx.signal.throwIfAborted();
   const bytes = await stageCopy(from, to, launch);
-  await lastStep(to, to.ctx).claim();
+  await guardedOps(to, to.ctx).claim();
   await commitCopy(to);
   const detail = { from: from.dataDir, bytes };
   await appendToJournal(to, { action: 'copy-data', detail });
@@ -216,7 +216,7 @@ export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
     throw unknownState(to, `cannot take over data directory ${from.dataDir}, which does not exist`);
   }
   from.ctx.signal.throwIfAborted();
-  await lastStep(to, to.ctx).claim();
+  await guardedOps(to, to.ctx).claim();
   if (!(isAtSource && (await tryRename(from, to)))) await moveByCopy(from, to);
   const detail = { from: from.dataDir };
   await appendToJournal(to, { action: 'adopt-data', detail });

@@ -4,18 +4,18 @@ import { dirname, join } from 'node:path';
 import type { LaunchSpec } from '../../core/index.js';
 import type { DataDirectoryFacts } from '../../core/ports/node/data.js';
 import { ifExists } from '../../util/errors.js';
-import { placeTaken, requireSuffix } from '../paths.js';
+import { targetExistsError, requireSuffix } from '../paths.js';
 import { flushDirectory, openNoFollow, pathExists, withFile } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { lastStep } from './last-step.js';
+import { guardedOps } from './last-step.js';
 import type { LocalNode } from './layout.js';
-import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
+import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import { requireStopped } from './running-process.js';
 
 /* Measures, creates and renames the data directory of a local node (the `NodeData` port). */
 
 /** Returns the size and free disk space of the directory, or undefined if it does not exist. */
-export async function dataFacts(
+export async function inspectDataDirectory(
   local: LocalNode,
   subdirectory = '',
 ): Promise<DataDirectoryFacts | undefined> {
@@ -47,7 +47,7 @@ async function treeSize(directory: string, signal: AbortSignal): Promise<number>
  */
 export async function makeDataDirectory(local: LocalNode): Promise<void> {
   const path = local.dataDir;
-  const owner = await ownerOf(local);
+  const owner = await resolveOwner(local);
   const entries = await ifExists(readdir(path));
   if (entries !== undefined && entries.length > 0) return;
   if (entries === undefined) await mkdir(path, { mode: 0o700 });
@@ -79,8 +79,8 @@ export async function moveDataAside(local: LocalNode, suffix: string, launch: La
   await realpath(local.scratchOf ?? dirname(local.dataDir));
   if (!(await pathExists(local.dataDir))) return target;
   await requireStopped(local, launch, 'move the data directory');
-  if (await pathExists(target)) throw placeTaken(local, target);
-  await lastStep(local, local.ctx).move(local.dataDir, target);
+  if (await pathExists(target)) throw targetExistsError(local, target);
+  await guardedOps(local, local.ctx).move(local.dataDir, target);
   await flushDirectory(dirname(target));
   await lstat(target);
   await appendToJournal(local, { action: 'move-data-aside', detail: { to: target } });

@@ -6,7 +6,7 @@ import { isNormalizedRelative, isWithin } from '../paths.js';
 import { dataFileChange, type FileChange } from '../records/file-change.js';
 import { flushDirectory, openNoFollow, withFile, writeDurably } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { lastStep } from './last-step.js';
+import { guardedOps } from './last-step.js';
 import type { Layout, LocalNode } from './layout.js';
 import type { ProcessOwner } from './run-as.js';
 
@@ -79,7 +79,7 @@ export async function applyFileChange(
   change: FileChange,
   permissions: { mode: number; owner?: ProcessOwner },
 ): Promise<void> {
-  const { move, remove } = lastStep(local, local.ctx);
+  const { move, remove } = guardedOps(local, local.ctx);
   if (change.content === undefined) {
     await remove(path);
     await flushDirectory(dirname(path));

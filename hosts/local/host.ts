@@ -8,19 +8,19 @@ import {
   RollgateError,
   type ToolRun,
 } from '../../core/index.js';
-import { acquireLock, holderOf, releaseLock } from '../records/run-lock.js';
+import { acquireLock, readLockHolder, releaseLock } from '../records/run-lock.js';
 import { checkRunnable, requireDirectory } from '../verify-artifact.js';
-import { createKeptDigest, inspectArtifact, installVersion, readInstalled } from './artifact.js';
+import { createCachedDigest, inspectArtifact, installVersion, readInstalled } from './artifact.js';
 import { adoptData, copyData } from './copy-data.js';
-import { dataFacts, makeDataDirectory, moveDataAside } from './data-directory.js';
+import { inspectDataDirectory, makeDataDirectory, moveDataAside } from './data-directory.js';
 import { readDataFile, readHead, setDataFile } from './data-file.js';
 import { lockFileOf } from './holder.js';
-import { stoppedByUs } from './journal.js';
-import { lastStep } from './last-step.js';
+import { wasStoppedByRollgate } from './journal.js';
+import { guardedOps } from './last-step.js';
 import { type Layout, layoutOf, type LocalNode, unknownState } from './layout.js';
 import { changeMode, readMode } from './mode.js';
-import { placeObstacles, signalObstacles } from './obstacles.js';
-import { ownerOf } from './run-as.js';
+import { pathObstacles, signalObstacles } from './obstacles.js';
+import { resolveOwner } from './run-as.js';
 import { locateProcess } from './running-process.js';
 import { makeScratchDirectory, removeScratch, scratchNode } from './scratch.js';
 import { startNode } from './start.js';
@@ -43,7 +43,7 @@ interface LocalHostDeps {
 export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
   const now = deps.now ?? (() => new Date());
   const graceMs = deps.startGraceMs ?? 250;
-  const cachedDigest = createKeptDigest();
+  const cachedDigest = createCachedDigest();
 
   return (node) => {
     const layout = layoutOf(node);
@@ -55,14 +55,14 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
         stop: (launch, options, ctx) => onHost(bind(ctx), (local) => stopNode(local, launch, options)),
         preflight: (launch, _artifacts, ctx) =>
           onHost(bind(ctx), async () => [
-            ...(await placeObstacles(layout)),
+            ...(await pathObstacles(layout)),
             ...(await signalObstacles(layout, launch)),
           ]),
       },
       software: {
         installedVersion: (ctx) =>
           onHost(bind(ctx), async () => {
-            await ownerOf(layout);
+            await resolveOwner(layout);
             return (await readInstalled(layout))?.version;
           }),
         async verify(version, artifact, ctx, launch) {
@@ -74,8 +74,8 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
           onReadyHost(bind(ctx), (local) => installVersion(local, version, artifact, launch, cachedDigest)),
       },
       lock: {
-        claim: (ctx) => onHost(bind(ctx), (local) => lastStep(local, ctx).claim()),
-        holder: (ctx) => onHost(bind(ctx), () => holderOf(lockFileOf(layout))),
+        claim: (ctx) => onHost(bind(ctx), (local) => guardedOps(local, ctx).claim()),
+        holder: (ctx) => onHost(bind(ctx), () => readLockHolder(lockFileOf(layout))),
         acquire: (holder, ctx) => onHost(bind(ctx), () => acquireLock(lockFileOf(layout), holder)),
         release: (runId, ctx) => onHost(bind(ctx), () => releaseLock(lockFileOf(layout), runId)),
       },
@@ -86,7 +86,7 @@ export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
         remove: (path, ctx) => onHost(bind(ctx), (local) => setDataFile(local, path, undefined)),
       },
       data: {
-        inspect: (ctx, below) => onHost(bind(ctx), (local) => dataFacts(local, below)),
+        inspect: (ctx, below) => onHost(bind(ctx), (local) => inspectDataDirectory(local, below)),
         create: (ctx) => onReadyHost(bind(ctx), makeDataDirectory),
         moveAside: (suffix, launch, ctx) =>
           onHost(bind(ctx), (local) => moveDataAside(local, suffix, launch)),
@@ -113,7 +113,7 @@ async function readStatus(layout: Layout, launch: LaunchSpec): Promise<HostStatu
   try {
     const version = (await readInstalled(layout))?.version;
     const server = await locateProcess(layout, launch);
-    if (!server) return { kind: 'stopped', version, ours: await stoppedByUs(layout, launch) };
+    if (!server) return { kind: 'stopped', version, ours: await wasStoppedByRollgate(layout, launch) };
     return { kind: 'running', pid: server.pid, startedAt: server.startedAt.toISOString(), version };
   } catch (error) {
     return { kind: 'unknown', reason: messageOf(error) };

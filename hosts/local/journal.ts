@@ -33,7 +33,7 @@ export async function readJournal(layout: Layout): Promise<JournalLine[]> {
 }
 
 /** Returns true if rollgate stopped the server and nothing has started it since. */
-export async function stoppedByUs(layout: Layout, { startFile }: LaunchSpec): Promise<boolean> {
+export async function wasStoppedByRollgate(layout: Layout, { startFile }: LaunchSpec): Promise<boolean> {
   const stoppedAt = lastStopTime(await readJournal(layout));
   if (stoppedAt === undefined) return false;
   const started = startFile === undefined ? undefined : await ifExists(stat(join(layout.dataDir, startFile)));

@@ -3,11 +3,11 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { type EffectContext, messageOf, RollgateError } from '../../core/index.js';
 import { environment } from '../../shell/environment.js';
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { throwIfSuperseded, tokenArgument } from '../records/fencing-token.js';
 import { contentDiffers } from '../records/run-lock.js';
 import { type Layout, unknownState } from './layout.js';
-import { processFacts, type ProcessFacts } from './process-facts.js';
+import { inspectProcess, type ProcessFacts } from './process-facts.js';
 
 /*
  * Performs the final step of each change to a local node, such as a rename or a signal, in a child shell that
@@ -18,15 +18,15 @@ import { processFacts, type ProcessFacts } from './process-facts.js';
 /** The exit code of a script that could not lock the token file. */
 const lockFailedCode = 74;
 
-const script = program(import.meta.url, './last-step.sh');
-const ifUnchanged = program(import.meta.url, './if-unchanged.sh');
+const script = loadScript(import.meta.url, './last-step.sh');
+const ifUnchanged = loadScript(import.meta.url, './if-unchanged.sh');
 
 /**
  * These options (-T in GNU and BusyBox, -h in BSD) replace a link at the destination instead of following it.
  */
 const move = ['mv', process.platform === 'darwin' ? '-fh' : '-fT'];
 
-export interface LastStep {
+export interface GuardedOps {
   /** Stores the fencing token, so that older operations can no longer change this node. */
   claim(): Promise<void>;
   /** Renames a file, link or directory within one file system. */
@@ -43,7 +43,7 @@ export interface LastStep {
  * Every returned method throws EFFECT_OVERTAKEN if superseded, or HOST_UNKNOWN if the token cannot be
  * checked.
  */
-export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
+export function guardedOps(layout: Layout, ctx: EffectContext): GuardedOps {
   const run = async (...argv: string[]): Promise<string | undefined> => {
     ctx.signal.throwIfAborted();
     const args = ['-c', script, 'rollgate', tokenArgument(ctx), ...argv];
@@ -66,7 +66,7 @@ export function lastStep(layout: Layout, ctx: EffectContext): LastStep {
     remove: (path) => runOrThrow('rm', '-f', path),
     async signal(target, signal) {
       const failure = await run('kill', '-s', signal.replace('SIG', ''), String(target.pid));
-      if (failure === undefined || (await processFacts(target.pid))?.token !== target.token) return;
+      if (failure === undefined || (await inspectProcess(target.pid))?.token !== target.token) return;
       throw new RollgateError(
         'HOST_UNKNOWN',
         `node ${layout.node}: the worker could not send a signal to process ${target.pid} (${failure})`,

@@ -38,7 +38,7 @@ export interface LocalNode extends Layout {
 }
 
 /** The name of rollgate's state directory within a node's directory. */
-export const recordName = 'rollgate';
+export const stateDirName = 'rollgate';
 /** Matches the name of a scratch node's directory within the state directory. */
 export const scratchName = /^scratch-[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/;
 
@@ -51,7 +51,7 @@ export function layoutOf(node: NodeSpec): Layout {
   // `resolve` removes a trailing slash, so that appending a suffix names a sibling.
   const directory = resolve(settings.directory);
   const dataDir = resolve(settings.dataDir ?? join(directory, 'data'));
-  const record = join(directory, recordName);
+  const record = join(directory, stateDirName);
   return {
     node: node.id,
     runAs: settings.runAs,
@@ -76,7 +76,7 @@ function scratchOf(directory: string, dataDir: string): string | undefined {
   const parent = dirname(directory);
   const isScratch =
     scratchName.test(basename(directory)) &&
-    basename(parent) === recordName &&
+    basename(parent) === stateDirName &&
     dataDir === join(directory, 'data');
   return isScratch ? dirname(parent) : undefined;
 }

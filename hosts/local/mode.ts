@@ -2,7 +2,7 @@ import { realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { ModeRecord } from '../../core/index.js';
 import { ifExists } from '../../util/errors.js';
-import { modeChange, notUnderstood, parseMode, requireStartable } from '../records/mode-file.js';
+import { modeChange, invalidModeFile, parseMode, requireStartable } from '../records/mode-file.js';
 import { applyFileChange } from './data-file.js';
 import { openNoFollow, withFile } from './durable-file.js';
 import type { Layout, LocalNode } from './layout.js';
@@ -16,7 +16,7 @@ import type { Layout, LocalNode } from './layout.js';
 export async function readMode(layout: Layout): Promise<ModeRecord | undefined> {
   const text = await ifExists(withFile(openNoFollow(layout.mode), (file) => file.readFile('utf8'))).catch(
     (error: unknown) => {
-      throw notUnderstood(layout, error);
+      throw invalidModeFile(layout, error);
     },
   );
   if (text === undefined) {
@@ -37,6 +37,6 @@ export async function changeMode(local: LocalNode, record: ModeRecord | undefine
  * Rejects a node whose data a run is still preparing.
  * @throws HOST_PREPARING, FORMAT_UNKNOWN
  */
-export async function refuseIfPreparing(layout: Layout): Promise<void> {
+export async function requireNotPreparing(layout: Layout): Promise<void> {
   requireStartable(layout, await readMode(layout));
 }

@@ -19,7 +19,7 @@ interface PathProblem {
 }
 
 /** Checks the type, permissions and free disk space of the paths that a run writes to. */
-export async function placeObstacles(layout: Layout): Promise<Obstacle[]> {
+export async function pathObstacles(layout: Layout): Promise<Obstacle[]> {
   const { directory, dataDir, versions, record, log, journal, token, holder } = layout;
   const directories = [directory, dirname(dataDir), dataDir, versions, record, dirname(log)];
   const results = await Promise.all([

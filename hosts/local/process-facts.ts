@@ -23,8 +23,8 @@ export interface ProcessFacts extends ProcessIdentity {
  * Inspects a process. Returns undefined if it does not exist or is a zombie, which holds no resources.
  * @throws Error if the process cannot be inspected. Callers must not treat that as an exit.
  */
-export function processFacts(pid: number): Promise<ProcessFacts | undefined> {
-  return process.platform === 'linux' ? fromProc(pid) : processFactsFromPs(pid);
+export function inspectProcess(pid: number): Promise<ProcessFacts | undefined> {
+  return process.platform === 'linux' ? fromProc(pid) : inspectProcessWithPs(pid);
 }
 
 async function fromProc(pid: number): Promise<ProcessFacts | undefined> {
@@ -54,7 +54,7 @@ async function fromProc(pid: number): Promise<ProcessFacts | undefined> {
  * BSD, macOS and Linux all add the fields `lstart` and `stat` to
  * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/ps.html.
  */
-export async function processFactsFromPs(pid: number): Promise<ProcessFacts | undefined> {
+export async function inspectProcessWithPs(pid: number): Promise<ProcessFacts | undefined> {
   const args = ['-ww', '-o', 'lstart=', '-o', 'stat=', '-o', 'command=', '-p', String(pid)];
   const { stdout } = await run('ps', args, { env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' } }).catch(
     (error: unknown) => {

@@ -14,7 +14,7 @@ export interface ProcessOwner {
  * Resolves the `runAs` setting of a local node. Returns undefined if its processes run as the worker's user.
  * @throws HOST_USER_UNKNOWN if the user does not exist or the worker cannot switch to it.
  */
-export async function ownerOf(layout: Layout): Promise<ProcessOwner | undefined> {
+export async function resolveOwner(layout: Layout): Promise<ProcessOwner | undefined> {
   const { runAs, node } = layout;
   if (runAs === undefined) return undefined;
   const owner = await lookUpUser(runAs, node);

@@ -5,9 +5,9 @@ import { ifExists } from '../../util/errors.js';
 import { stillRunning } from '../process.js';
 import { readDataFile } from './data-file.js';
 import { writeDurably } from './durable-file.js';
-import type { LastStep } from './last-step.js';
+import type { GuardedOps } from './last-step.js';
 import { type Layout, unknownState } from './layout.js';
-import { processFacts, type ProcessFacts } from './process-facts.js';
+import { inspectProcess, type ProcessFacts } from './process-facts.js';
 
 /* Determines whether the server of a local node is running, and as which process. */
 
@@ -36,7 +36,7 @@ export const findServer = (layout: Layout, launch: LaunchSpec): Promise<ProcessF
     throw unknownState(layout, messageOf(error));
   });
 
-export async function recordProcess(layout: Layout, facts: ProcessFacts, { move }: LastStep): Promise<void> {
+export async function recordProcess(layout: Layout, facts: ProcessFacts, { move }: GuardedOps): Promise<void> {
   const record: PidRecord = { pid: facts.pid, token: facts.token };
   await writeDurably(layout.pid, `${JSON.stringify(record)}\n`, { mode: 0o644, move });
 }
@@ -46,7 +46,7 @@ async function recordedProcess(layout: Layout): Promise<ProcessFacts | undefined
   const text = await ifExists(readFile(layout.pid, 'utf8'));
   if (text === undefined) return undefined;
   const record = JSON.parse(text) as PidRecord;
-  const facts = await processFacts(record.pid);
+  const facts = await inspectProcess(record.pid);
   return facts?.token === record.token ? facts : undefined;
 }
 
@@ -69,7 +69,7 @@ async function fromPidFile(layout: Layout, launch: LaunchSpec): Promise<ProcessF
       `the first line of ${launch.pidFile} is ${JSON.stringify(firstLine)}, which is not a valid process ID`,
     );
   }
-  const facts = await processFacts(Number(firstLine));
+  const facts = await inspectProcess(Number(firstLine));
   if (!facts?.programs.includes(basename(launch.executable))) return undefined;
   if (await usesDataDir(layout, facts)) return facts;
   // A process that is younger than the PID file has only reused the ID.

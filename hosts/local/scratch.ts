@@ -13,8 +13,8 @@ import {
   withFile,
 } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { layoutOf, type LocalNode, recordName, scratchName } from './layout.js';
-import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
+import { layoutOf, type LocalNode, stateDirName, scratchName } from './layout.js';
+import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import { requireNoneRecorded } from './running-process.js';
 import { requireNoTools } from './tool.js';
 
@@ -70,7 +70,7 @@ export async function makeScratchDirectory(local: LocalNode): Promise<void> {
   await ensureDirectory(local.directory);
   await requireRealDirectory(local, local.scratchOf, local.directory);
   for (const path of [local.record, local.versions, dirname(local.log)]) await ensureDirectory(path);
-  const owner = await ownerOf(local);
+  const owner = await resolveOwner(local);
   if (!owner) return;
   const { mode } = await stat(stateDir);
   if ((mode & 0o011) !== 0o011) await chmod(stateDir, (mode & 0o777) | 0o011);
@@ -138,6 +138,6 @@ async function requireRealDirectory(local: LocalNode, scratchOf: string, path: s
 const refused = (local: LocalNode, reason: string) =>
   pathRefused(
     local.node,
-    `${local.directory} ${reason} (rollgate's temporary directories must be real directories inside the node's "${recordName}" subdirectory)`,
-    `Check the node's host.directory setting, and remove any symbolic links from its "${recordName}" subdirectory.`,
+    `${local.directory} ${reason} (rollgate's temporary directories must be real directories inside the node's "${stateDirName}" subdirectory)`,
+    `Check the node's host.directory setting, and remove any symbolic links from its "${stateDirName}" subdirectory.`,
   );

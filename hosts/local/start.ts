@@ -4,17 +4,17 @@ import { access, open, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type LaunchSpec, messageOf, RollgateError } from '../../core/index.js';
 import { environment } from '../../shell/environment.js';
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { supersededExitCode, throwIfSuperseded, tokenArgument } from '../records/fencing-token.js';
 import { readInstalled } from './artifact.js';
 import { readDataFile } from './data-file.js';
 import { ensureDirectory, openForAppend, withFile } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { lastStep } from './last-step.js';
+import { guardedOps } from './last-step.js';
 import { type LocalNode, unknownState } from './layout.js';
-import { refuseIfPreparing } from './mode.js';
-import { processFacts } from './process-facts.js';
-import { ownerOf, type ProcessOwner } from './run-as.js';
+import { requireNotPreparing } from './mode.js';
+import { inspectProcess } from './process-facts.js';
+import { resolveOwner, type ProcessOwner } from './run-as.js';
 import { findServer, locateProcess, recordProcess } from './running-process.js';
 
 /*
@@ -23,28 +23,28 @@ import { findServer, locateProcess, recordProcess } from './running-process.js';
  * running.
  */
 
-const startScript = program(import.meta.url, './start.sh');
+const startScript = loadScript(import.meta.url, './start.sh');
 
 /** Starts the installed version unless it is running. A process that survives `graceMs` counts as started. */
 export async function startNode(local: LocalNode, launch: LaunchSpec, graceMs: number): Promise<void> {
-  await refuseIfPreparing(local);
+  await requireNotPreparing(local);
   if (await findServer(local, launch)) return;
   const installed = await readInstalled(local);
   if (!installed) throw unknownState(local, `no version is installed (${local.current} does not exist)`);
-  const owner = await ownerOf(local);
+  const owner = await resolveOwner(local);
 
   await ensureDirectory(local.record);
   local.ctx.signal.throwIfAborted();
   const launched = await launchProcess(local, installed.artifact, launch, owner);
   try {
-    const facts = launched.pid === undefined ? undefined : await processFacts(launched.pid);
+    const facts = launched.pid === undefined ? undefined : await inspectProcess(launched.pid);
     if (facts) {
-      await recordProcess(local, facts, lastStep(local, local.ctx));
+      await recordProcess(local, facts, guardedOps(local, local.ctx));
       const detail = { version: installed.version, pid: facts.pid, process: facts.token };
       await appendToJournal(local, { action: 'start', detail });
     }
     // Check again. Any run that changes the mode file after this point finds the recorded process.
-    await refuseIfPreparing(local);
+    await requireNotPreparing(local);
   } catch (error) {
     await launched.withdraw();
     throw error;

@@ -2,9 +2,9 @@ import type { LaunchSpec } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import { restartedExternally, type StopOptions, stopTimedOut } from '../process.js';
 import { appendToJournal, readJournal } from './journal.js';
-import { lastStep } from './last-step.js';
+import { guardedOps } from './last-step.js';
 import { type LocalNode, unknownState } from './layout.js';
-import { processFacts, type ProcessFacts } from './process-facts.js';
+import { inspectProcess, type ProcessFacts } from './process-facts.js';
 import { findServer } from './running-process.js';
 
 /**
@@ -16,14 +16,14 @@ export async function stopNode(local: LocalNode, launch: LaunchSpec, options: St
   const target = await findServer(local, launch);
   if (!target) return;
 
-  const guarded = lastStep(local, local.ctx);
+  const guarded = guardedOps(local, local.ctx);
   await guarded.claim();
   await journalOnce(local, target, launch);
   await guarded.signal(target, launch.stopSignal);
   const { pid, token } = target;
   const details = () => ({ node: local.node, waitingFor: 'stop', pid });
   const [facts, isEnough] = await poll(
-    () => Promise.all([processFacts(pid), options.enough?.()]),
+    () => Promise.all([inspectProcess(pid), options.enough?.()]),
     ([facts, isEnough]) => facts?.token !== token || isEnough === true,
     { pollMs: options.pollMs, timeoutMs: deadline - performance.now(), soon: true, details },
     local.ctx,

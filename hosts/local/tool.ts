@@ -12,8 +12,8 @@ import { poll } from '../../util/poll.js';
 import { isNormalizedRelative, pathRefused } from '../paths.js';
 import { ensureDirectory, writeDurably } from './durable-file.js';
 import { type LocalNode, unknownState } from './layout.js';
-import { processFacts } from './process-facts.js';
-import { heartbeating, ownerOf, type ProcessOwner } from './run-as.js';
+import { inspectProcess } from './process-facts.js';
+import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import type { PidRecord } from './running-process.js';
 
 /* Runs tools, such as `pg_controldata` or `etcdutl`, for a local node (the `NodeExec` port). */
@@ -33,7 +33,7 @@ type Outcome =
  */
 export async function runTool(local: LocalNode, tool: ToolRun): Promise<ToolResult> {
   const binary = resolveBinary(local, tool);
-  const owner = await ownerOf(local);
+  const owner = await resolveOwner(local);
   // Without this check, `spawn` would report a missing directory as a missing executable.
   await stat(local.directory);
   await waitForTools(local, tool.timeoutMs);
@@ -178,7 +178,7 @@ const pollMs = 50;
  * Returns the path of the record, which the caller must remove, or undefined if the tool has already exited.
  */
 async function recordTool(local: LocalNode, pid: number, binary: string): Promise<string | undefined> {
-  const facts = await processFacts(pid);
+  const facts = await inspectProcess(pid);
   if (!facts) return undefined;
   await ensureDirectory(local.record);
   await ensureDirectory(local.tools);
@@ -218,7 +218,7 @@ async function runningTools(directory: string): Promise<ToolRecord[]> {
     const text = await ifExists(readFile(join(directory, name), 'utf8'));
     if (text === undefined) continue;
     const record = JSON.parse(text) as ToolRecord;
-    if ((await processFacts(record.pid))?.token === record.token) running.push(record);
+    if ((await inspectProcess(record.pid))?.token === record.token) running.push(record);
     else await rm(join(directory, name), { force: true });
   }
   return running;

@@ -32,7 +32,7 @@ export function parseMode(location: ModeLocation, text: string): ModeRecord {
   try {
     return ModeFile.parse(JSON.parse(text));
   } catch (error) {
-    throw notUnderstood(location, error);
+    throw invalidModeFile(location, error);
   }
 }
 
@@ -53,7 +53,7 @@ export function modeChange(
   return { action: 'mode', detail, content: wanted && `${JSON.stringify(wanted, null, 2)}\n` };
 }
 
-export function notUnderstood({ node, dataDir, mode }: ModeLocation, error: unknown): RollgateError {
+export function invalidModeFile({ node, dataDir, mode }: ModeLocation, error: unknown): RollgateError {
   const reason =
     error instanceof z.ZodError
       ? error.issues.map((i) => `${i.path.join('.') || 'top level'}: ${i.message}`).join('; ')

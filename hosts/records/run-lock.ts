@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { describeHolder, type Holder, isAnothers, RollgateError } from '../../core/index.js';
+import { describeHolder, type Holder, isLockConflict, RollgateError } from '../../core/index.js';
 
 /*
  * The run lock prevents two runs from working on the same data directory. Each host kind supplies the file
@@ -39,7 +39,7 @@ function parseHolder(file: LockFile, text: string | undefined): Holder | undefin
   }
 }
 
-export const holderOf = async (file: LockFile): Promise<Holder | undefined> =>
+export const readLockHolder = async (file: LockFile): Promise<Holder | undefined> =>
   parseHolder(file, await file.read());
 
 /**
@@ -51,7 +51,7 @@ export async function acquireLock(file: LockFile, wanted: Holder): Promise<void>
   for (;;) {
     const text = await file.read();
     const holder = parseHolder(file, text);
-    if (holder && isAnothers(holder, wanted)) {
+    if (holder && isLockConflict(holder, wanted)) {
       const { message, remedy } = describeHolder(file.node, holder, wanted);
       throw new RollgateError('DATA_HELD', message, `${remedy} The lock file is ${file.path}.`);
     }

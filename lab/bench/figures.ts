@@ -8,7 +8,7 @@ export function median(values: readonly number[]): number {
 }
 
 /** Formats the median, maximum and count of a list of durations. */
-export const pauses = (ms: readonly number[]): string =>
+export const formatDurations = (ms: readonly number[]): string =>
   `p50 ${Math.round(median(ms))} ms   max ${Math.round(Math.max(...ms))} ms   of ${ms.length}`;
 
 /** Formats a rate in thousands of rows per second. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { EffectContext, RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { reach } from '../../shell/reach.js';
+import { buildInvocation } from '../../shell/reach.js';
 import { openShell } from '../../shell/shell.js';
 import { createHosts } from '../../registry/hosts.js';
 import { createSystems } from '../../registry/systems.js';
@@ -21,7 +21,7 @@ import {
 } from '../machines/postgres-cluster.js';
 import { runOn } from '../scenario/run.js';
 import { median } from './figures.js';
-import { completed, unwatched, withTemporal } from './stage.js';
+import { requireCompleted, withoutFaults, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
 const intervalMs = 20;
@@ -40,7 +40,7 @@ export async function benchMachines(): Promise<void> {
   await withTemporal(async () => {
     for (let round = 1; round <= rounds; round++) {
       gaps.script.push(await measureScript());
-      gaps.rollgate.push((await rollOnMachines()).writes?.writeGaps[0]?.ms ?? Number.NaN);
+      gaps.rollgate.push((await upgradeOnMachines()).writes?.writeGaps[0]?.ms ?? Number.NaN);
       console.error(`round ${round}: ${JSON.stringify(gaps)}`);
     }
   });
@@ -50,7 +50,7 @@ export async function benchMachines(): Promise<void> {
   );
 }
 
-export function rollOnMachines(): Promise<RunState> {
+export function upgradeOnMachines(): Promise<RunState> {
   return runOn(
     {
       make: createMachineCluster,
@@ -66,8 +66,8 @@ export function rollOnMachines(): Promise<RunState> {
           }),
         }),
     },
-    unwatched,
-  ).then(completed);
+    withoutFaults,
+  ).then(requireCompleted);
 }
 
 /** Runs the scripted switchover on a new cluster and returns its write gap in milliseconds. */
@@ -100,7 +100,7 @@ async function measureScript(): Promise<number> {
  */
 async function scriptedSwitchover(sample: MachineCluster): Promise<void> {
   const shell = openShell(
-    reach({ kind: 'ssh', destination: machineName(1), config: sshConfig() }, ['/bin/sh']),
+    buildInvocation({ kind: 'ssh', destination: machineName(1), config: sshConfig() }, ['/bin/sh']),
   );
   const run = async (script: string): Promise<string> => {
     const { code, stdout, stderr } = await shell.run(script, [], { timeoutMs: 20_000, signal: ctx.signal });

@@ -1,11 +1,11 @@
 import { loadavg } from 'node:os';
 import { RollgateError } from '../../core/index.js';
-import { besideMachines } from '../machines/machine.js';
-import { benchMachines, rollOnMachines } from './machines.js';
+import { runWithMachines } from '../machines/machine.js';
+import { benchMachines, upgradeOnMachines } from './machines.js';
 import { benchCommits, benchMigration } from './migration/bench.js';
 import { benchStarts } from './migration/starts.js';
 import { benchNodes } from './nodes.js';
-import { benchPatroni, rollUnderPatroni } from './patroni.js';
+import { benchPatroni, upgradeUnderPatroni } from './patroni.js';
 import { benchPlan } from './plan.js';
 import { benchTrace } from './trace/trace.js';
 import { benchKilled, benchRelease, benchUpgrade, localRoll } from './upgrade.js';
@@ -23,8 +23,8 @@ const benches: Readonly<Record<string, (signal: AbortSignal) => Promise<void>>> 
   machines: benchMachines,
   patroni: benchPatroni,
   trace: benchTrace('A switchover on one machine', localRoll),
-  'trace machines': benchTrace('A switchover over ssh and systemd', rollOnMachines),
-  'trace patroni': benchTrace('A switchover under Patroni', rollUnderPatroni),
+  'trace machines': benchTrace('A switchover over ssh and systemd', upgradeOnMachines),
+  'trace patroni': benchTrace('A switchover under Patroni', upgradeUnderPatroni),
 };
 
 const words = process.argv.slice(2);
@@ -34,7 +34,7 @@ if (!chosen) {
   console.error(`there is no bench "${words.join(' ')}"; there are: ${Object.keys(benches).join(', ')}`);
   process.exitCode = 2;
 } else if (onMachines && process.env['LAB_SSH_CONFIG'] === undefined) {
-  process.exitCode = await besideMachines('dist/lab/bench/main.js', words);
+  process.exitCode = await runWithMachines('dist/lab/bench/main.js', words);
 } else {
   const interrupt = new AbortController();
   // npm forwards Ctrl-C, so it arrives twice. Test machines need no cleanup, because they stop with this process.

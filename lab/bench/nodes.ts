@@ -1,11 +1,11 @@
 import { makePlan } from '../../activities/make-plan.js';
 import { settlePrimary } from '../../activities/settle-primary.js';
-import { wire } from '../../worker/wiring.js';
+import { wireDependencies } from '../../worker/wiring.js';
 import { createSampleCluster } from '../postgres/cluster.js';
 import { type SampleCluster, sampleContext } from '../postgres/sample-cluster.js';
 import { sampleUpgrade } from '../scenario/run.js';
 import { median } from './figures.js';
-import { describeLoad, type Spent, spentOn } from './processors.js';
+import { describeLoad, type CpuSample, measureCpu } from './processors.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
 
@@ -19,14 +19,14 @@ export async function benchNodes(): Promise<void> {
     for (const nodes of [3, 30]) samples.push(await createSampleCluster({ nodes, name: `of-${nodes}` }));
     const timings = samples.map((sample) => ({
       work: createOperations(sample),
-      plan: [] as Spent[],
-      turn: [] as Spent[],
+      plan: [] as CpuSample[],
+      turn: [] as CpuSample[],
     }));
     // Round 0 is a warm-up.
     for (let round = 0; round <= rounds; round++) {
       for (const timing of timings) {
         for (const operation of ['plan', 'turn'] as const) {
-          const spent = await spentOn(() => timing.work[operation]());
+          const spent = await measureCpu(() => timing.work[operation]());
           if (round > 0) timing[operation].push(spent);
         }
       }
@@ -46,7 +46,7 @@ export async function benchNodes(): Promise<void> {
 }
 
 function createOperations({ cluster, directory }: SampleCluster) {
-  const deps = wire({ artifacts: directory, temporal: 'bench' });
+  const deps = wireDependencies({ artifacts: directory, temporal: 'bench' });
   const target = { cluster, runId: sampleContext.runId };
   return {
     async plan(): Promise<void> {

@@ -7,13 +7,13 @@ import { RollingUpgradeSpec } from '../../core/spec.js';
 import { PostgresSettings } from '../../systems/postgres/settings.js';
 import { machineAddress, onMachine } from '../machines/machine.js';
 import { machineOf, packageOf } from '../machines/postgres-cluster.js';
-import { type ClientsAccount, countErrors, describeAccount, sendClients } from '../patroni/clients.js';
-import { createPatroniCluster, type PatroniCluster, untilWhole } from '../patroni/cluster.js';
+import { type ClientReport, countErrors, describeClientReport, startClients } from '../patroni/clients.js';
+import { createPatroniCluster, type PatroniCluster, untilPatroniHealthy } from '../patroni/cluster.js';
 import { routerMachine } from '../patroni/routers.js';
-import { runOn, type Sample, type ScenarioSteps, type Stage } from '../scenario/run.js';
+import { runOn, type Sample, type ScenarioSteps, type ScenarioSetup } from '../scenario/run.js';
 import { type Bar, drawBars } from './bars.js';
-import { median, pauses } from './figures.js';
-import { completed, unwatched, withTemporal } from './stage.js';
+import { median, formatDurations } from './figures.js';
+import { requireCompleted, withoutFaults, withTemporal } from './stage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 3);
 /** Selects procedures by name. */
@@ -28,10 +28,10 @@ const chartPath = process.env['ROLLGATE_BENCH_PICTURE'];
 export const benchPatroni = (): Promise<void> => withTemporal(compare);
 
 /** Runs one rolling upgrade under the same client load. */
-export const rollUnderPatroni = (): Promise<RunState> =>
+export const upgradeUnderPatroni = (): Promise<RunState> =>
   withCluster(async (sample) => {
     const { result, account: report } = await underClients(upgradeByRollgate, sample);
-    console.log(`the clients: ${describeAccount(report)}`);
+    console.log(`the clients: ${describeClientReport(report)}`);
     return result;
   });
 
@@ -52,12 +52,12 @@ const upgrades: Readonly<Record<string, Procedure>> = {
 };
 
 async function compare(): Promise<void> {
-  const results = new Map<string, ClientsAccount[]>();
+  const results = new Map<string, ClientReport[]>();
   const watch = async (name: string, procedure: Procedure, sample: PatroniCluster): Promise<void> => {
     const { account: report } = await underClients(procedure, sample);
     const reports = [...(results.get(name) ?? []), report];
     results.set(name, reports);
-    console.error(`${reports.length}, ${name}: ${describeAccount(report)}`);
+    console.error(`${reports.length}, ${name}: ${describeClientReport(report)}`);
   };
   const chosen = (procedures: Readonly<Record<string, Procedure>>) =>
     Object.entries(procedures).filter(([name]) => only.test(name));
@@ -79,7 +79,7 @@ async function compare(): Promise<void> {
     bars.push({ label: name, waitMs: median(waits), errors: Math.round(median(errors)) });
     const lost = reports.reduce((sum, a) => sum + a.lost, 0);
     console.log(
-      `${name.padEnd(38)} longest wait ${pauses(waits)}   errors p50 ${median(errors)}, max ${Math.max(...errors)}   lost ${lost}`,
+      `${name.padEnd(38)} longest wait ${formatDurations(waits)}   errors p50 ${median(errors)}, max ${Math.max(...errors)}   lost ${lost}`,
     );
   }
   if (chartPath !== undefined) {
@@ -101,13 +101,13 @@ async function withCluster<T>(use: Procedure<T>): Promise<T> {
 async function underClients<T>(
   procedure: Procedure<T>,
   sample: PatroniCluster,
-): Promise<{ result: T; account: ClientsAccount }> {
+): Promise<{ result: T; account: ClientReport }> {
   await routeThroughHaproxy();
-  const clients = await sendClients();
+  const clients = await startClients();
   try {
     await delay(2000);
     const result = await procedure(sample);
-    await untilWhole(sample);
+    await untilPatroniHealthy(sample);
     await onMachine(routerMachine, waitForHaproxy);
     await delay(2000);
     const report = await clients.finish();
@@ -183,7 +183,7 @@ async function upgradeManually(sample: PatroniCluster): Promise<void> {
   const upgradeNode = async (id: NodeId): Promise<void> => {
     await install(id);
     await patronictl(`restart ${sample.cluster.name} ${id}`);
-    await untilWhole(sample);
+    await untilPatroniHealthy(sample);
   };
   const members = await sample.members();
   for (const role of ['replica', 'sync_standby']) {
@@ -191,7 +191,7 @@ async function upgradeManually(sample: PatroniCluster): Promise<void> {
   }
   const primary = await findByRole(sample, 'leader');
   await switchOver(sample);
-  await untilWhole(sample);
+  await untilPatroniHealthy(sample);
   await upgradeNode(primary);
 }
 
@@ -234,9 +234,9 @@ function withQuickAcknowledgements(sample: PatroniCluster): Promise<void> {
 
 function runRollgate(
   sample: PatroniCluster,
-  { start, during }: Pick<Stage<Sample>, 'start'> & Pick<ScenarioSteps<Sample>, 'during'>,
+  { start, during }: Pick<ScenarioSetup<Sample>, 'start'> & Pick<ScenarioSteps<Sample>, 'during'>,
 ): Promise<RunState> {
   // Do not let the scenario destroy the cluster, which the clients still use.
   const make = (): Promise<Sample> => Promise.resolve({ ...sample, destroy: () => Promise.resolve() });
-  return runOn({ make, start }, { ...unwatched, ...(during && { during }) }).then(completed);
+  return runOn({ make, start }, { ...withoutFaults, ...(during && { during }) }).then(requireCompleted);
 }

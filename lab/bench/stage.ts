@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, type RunState } from '../../core/index.js';
+import { currentFailure, outcomeOf, type RunState } from '../../core/index.js';
 import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
 import { startTemporal } from '../temporal.js';
 
@@ -21,12 +21,12 @@ export async function withTemporal<T>(body: () => Promise<T>): Promise<T> {
 }
 
 /** Disables fault injection, whose disk write in every activity would distort the measurements. */
-export const unwatched = { env: { ROLLGATE_FAULTS: '' } };
+export const withoutFaults = { env: { ROLLGATE_FAULTS: '' } };
 
 /** Returns the run state, or throws if the run failed or lost writes, which invalidates its measurements. */
-export function completed({ state }: { readonly state: RunState }): RunState {
+export function requireCompleted({ state }: { readonly state: RunState }): RunState {
   if (outcomeOf(state) !== 'completed')
-    throw new Error(`the run is ${outcomeOf(state)}: ${failedWith(state)?.message ?? 'no reason'}`);
+    throw new Error(`the run is ${outcomeOf(state)}: ${currentFailure(state)?.message ?? 'no reason'}`);
   // A drain has no probe. The benchmark's clients count their own lost writes.
   if (state.kind !== 'NodeDrain' && state.writes?.lost !== 0)
     throw new Error('writes were lost, or not counted');

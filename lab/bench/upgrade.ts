@@ -14,8 +14,8 @@ import { createSampleCluster } from '../postgres/cluster.js';
 import { slotOf } from '../postgres/configuration.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../postgres/sample-cluster.js';
 import { runScenario, type Scenario } from '../scenario/run.js';
-import { median, pauses } from './figures.js';
-import { completed, unwatched, withTemporal } from './stage.js';
+import { median, formatDurations } from './figures.js';
+import { requireCompleted, withoutFaults, withTemporal } from './stage.js';
 import { prepareRelease } from '../released.js';
 
 /*
@@ -51,8 +51,8 @@ export async function benchUpgrade(): Promise<void> {
     `script ${median(script)} ms   rollgate ${median(rollgate)} ms   ratio ${(median(rollgate) / median(script)).toFixed(2)}`;
   console.log(`median of ${rounds}, 8 writers with a pause of ${intervalMs} ms, 3 nodes, synchronous ANY 1
 write gap of a switchover        ${compare(gaps)}
-  the only worker is killed      ${pauses(gaps.one)}
-  one of two workers is killed   ${pauses(gaps.two)}
+  the only worker is killed      ${formatDurations(gaps.one)}
+  one of two workers is killed   ${formatDurations(gaps.two)}
 whole roll                       ${compare(rolls)}`);
 }
 
@@ -65,13 +65,13 @@ export async function benchRelease(): Promise<void> {
   await withTemporal(async () => {
     for (let round = 1; round <= rounds; round++) {
       for (const name of order.reverse())
-        gaps[name].push(figuresOf(await localRoll({ ...unwatched, firstBuild: builds[name] })).gapMs);
+        gaps[name].push(figuresOf(await localRoll({ ...withoutFaults, firstBuild: builds[name] })).gapMs);
       console.error(`round ${round}: ${JSON.stringify(gaps)}`);
     }
   });
   console.log(`Write gap of a switchover in ${rounds} rounds
-release ${release}   ${pauses(gaps.released)}
-this checkout      ${pauses(gaps.current)}
+release ${release}   ${formatDurations(gaps.released)}
+this checkout      ${formatDurations(gaps.current)}
 ratio of medians   ${(median(gaps.current) / median(gaps.released)).toFixed(2)}`);
 }
 
@@ -81,12 +81,12 @@ export async function benchKilled(): Promise<void> {
   await withTemporal(async () => {
     for (let round = 1; round <= rounds; round++) gaps.push(await killed(2));
   });
-  console.log(`write gap when one of two workers is killed   ${pauses(gaps)}`);
+  console.log(`write gap when one of two workers is killed   ${formatDurations(gaps)}`);
 }
 
 export const localRoll = (
-  options: Pick<Scenario, 'faults' | 'workers' | 'env' | 'firstBuild'> = unwatched,
-): Promise<RunState> => runScenario({ ...options, upgrade: { soak: '0ms', probe: writers } }).then(completed);
+  options: Pick<Scenario, 'faults' | 'workers' | 'env' | 'firstBuild'> = withoutFaults,
+): Promise<RunState> => runScenario({ ...options, upgrade: { soak: '0ms', probe: writers } }).then(requireCompleted);
 
 /** Returns the longest write gap, and the time from the first drain until the last node is upgraded. */
 function figuresOf(state: RunState): { gapMs: number; tookMs: number } {

@@ -1,15 +1,15 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { inCheckout } from '../checkout.js';
-import { keepCondaProgram } from '../conda-forge.js';
-import { cacheDirectory, works } from '../found-program.js';
+import { installCondaBinary } from '../conda-forge.js';
+import { cacheDirectory, isRunnable } from '../found-program.js';
 import { scriptDirectories } from '../source-directories.js';
 
 /* The linters of `npm run lint` that are not npm packages: ShellCheck for scripts and actionlint for GitHub workflows. */
 
 async function install(name: string, version: string): Promise<string> {
   const binary = join(cacheDirectory(), `${name}-${version}`);
-  if (!(await works(binary))) await keepCondaProgram(`${name}=${version}`, name, binary, console.error);
+  if (!(await isRunnable(binary))) await installCondaBinary(`${name}=${version}`, name, binary, console.error);
   return binary;
 }
 

@@ -3,7 +3,7 @@ import { RollingUpgradeSpec } from '../../core/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createEtcdSampleCluster } from '../etcd/cluster.js';
 import type { PlannedFault } from '../faults.js';
-import { say } from './print.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const kills: readonly PlannedFault[] = [
@@ -19,7 +19,7 @@ const kills: readonly PlannedFault[] = [
 export async function playEtcd(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   const onProgress = (line: string): void => console.log(`  ${line}`);
-  say('etcd 3.5.35: three members');
+  printHeading('etcd 3.5.35: three members');
   const { program } = await prepareGoTool('linearizability', onProgress);
   const sample = await createEtcdSampleCluster({
     directory: join(work, 'cluster'),
@@ -42,12 +42,12 @@ export async function playEtcd(stage: DemoStage): Promise<boolean> {
       probe: { writers: 8, interval: '10ms' },
     });
     const plan = await stage.show(() => client.plan(cluster, upgrade));
-    say(`Changing the version to ${to} while eight clients write continuously`);
+    printHeading(`Changing the version to ${to} while eight clients write continuously`);
     const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
     return stage.follow(handle, { expected: 'completed', kills: killed });
   };
   const upgraded = await run('config-3.6.16', '3.6.16', kills.length);
   if (!upgraded) return false;
-  say('Downgrade to etcd 3.5.35');
+  printHeading('Downgrade to etcd 3.5.35');
   return run('config-3.5.35', '3.5.35', 0);
 }

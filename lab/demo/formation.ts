@@ -3,7 +3,7 @@ import { ClusterFormationSpec, formationStages } from '../../core/spec.js';
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createEtcdSampleCluster } from '../etcd/cluster.js';
 import type { PlannedFault } from '../faults.js';
-import { say } from './print.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const kills: readonly PlannedFault[] = [
@@ -17,7 +17,7 @@ const keys = 1000;
 export async function playFormation(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   const onProgress = (line: string): void => console.log(`  ${line}`);
-  say('etcd 3.6.16: one standalone node, and two empty nodes to be added');
+  printHeading('etcd 3.6.16: one standalone node, and two empty nodes to be added');
   const { program } = await prepareGoTool('linearizability', onProgress);
   const sample = await createEtcdSampleCluster({
     directory: join(work, 'cluster'),
@@ -43,7 +43,7 @@ export async function playFormation(stage: DemoStage): Promise<boolean> {
   });
   const stages = formationStages;
   const plan = await stage.show(() => client.planFormation(cluster, formation, stages));
-  say('Forming the cluster (eight clients start writing when the first member is up)');
+  printHeading('Forming the cluster (eight clients start writing when the first member is up)');
   const handle = await client.startFormation({ cluster, formation, stages, expectPlan: plan.hash });
   const passed = await stage.follow(handle, { expected: 'completed', kills: kills.length });
 

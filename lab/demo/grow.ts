@@ -2,12 +2,12 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type NodeId, RollingUpgradeSpec } from '../../core/index.js';
 import { onMachine } from '../machines/machine.js';
-import { askNode, createMachineCluster, unit } from '../machines/postgres-cluster.js';
+import { queryColumn, createMachineCluster, unit } from '../machines/postgres-cluster.js';
 import { clusterDocument } from '../postgres/configuration.js';
-import { loseLog } from '../postgres/lose-log.js';
+import { invalidateSlot } from '../postgres/lose-log.js';
 import { until } from '../postgres/sample-cluster.js';
 import { sampleGrowth } from '../scenario/postgres-growth.js';
-import { say } from './print.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const load = { soak: '1s', probe: { writers: 8, interval: '20ms' } };
@@ -19,7 +19,7 @@ const digest = "SELECT count(*) || ' orders, md5 ' || md5(string_agg(item, '' OR
  */
 export async function playGrow(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
-  say(
+  printHeading(
     'One standalone PostgreSQL 17.5 server under systemd, and two Debian hosts with PostgreSQL installed but no data',
   );
   const sample = await createMachineCluster({
@@ -32,7 +32,7 @@ export async function playGrow(stage: DemoStage): Promise<boolean> {
   await mkdir(sample.directory, { recursive: true });
   await writeFile(join(sample.directory, 'cluster.yaml'), clusterDocument(cluster));
   const query = async (node: NodeId, statement: string): Promise<string> =>
-    (await askNode(sample, node, statement)).join();
+    (await queryColumn(sample, node, statement)).join();
   await query(
     'n1',
     'CREATE TABLE orders AS SELECT id, md5(random()::text) AS item FROM generate_series(1, 500000) id',
@@ -46,10 +46,10 @@ export async function playGrow(stage: DemoStage): Promise<boolean> {
     nodes: readonly NodeId[],
     kills: number,
   ): Promise<boolean> => {
-    say(`rollgate grow cluster.yaml --${action} ${nodes.join(' ')}`);
+    printHeading(`rollgate grow cluster.yaml --${action} ${nodes.join(' ')}`);
     const growth = sampleGrowth(cluster, { ...load, name: action, [action]: nodes });
     const plan = await stage.show(() => client.planGrowth({ cluster, growth }));
-    say('Running the plan while eight clients write continuously');
+    printHeading('Running the plan while eight clients write continuously');
     return stage.follow(await client.startGrowth({ cluster, growth, expectPlan: plan.hash }), {
       expected: 'completed',
       kills,
@@ -57,15 +57,15 @@ export async function playGrow(stage: DemoStage): Promise<boolean> {
   };
   if (!(await grow('add', ['n2', 'n3'], 1))) return false;
 
-  say('Rolling upgrade of the three-node cluster: 17.5 → 17.10');
+  printHeading('Rolling upgrade of the three-node cluster: 17.5 → 17.10');
   const upgrade = RollingUpgradeSpec.parse({ ...load, name: 'to-17.10', cluster: 'orders', to: '17.10' });
   if (!(await stage.follow(await client.start({ cluster, upgrade }), { expected: 'completed', kills: 0 })))
     return false;
 
   const primary = (await query('n2', 'SELECT pg_is_in_recovery()')) === 'false' ? 'n2' : 'n3';
-  say(`Stopping replica n1 until primary ${primary} has removed WAL that n1 still needs`);
+  printHeading(`Stopping replica n1 until primary ${primary} has removed WAL that n1 still needs`);
   await onMachine(1, `systemctl stop ${unit}`);
-  await loseLog((statement) => askNode(sample, primary, statement), 'n1');
+  await invalidateSlot((statement) => queryColumn(sample, primary, statement), 'n1');
   await onMachine(1, `systemctl start ${unit}`);
   await until('the plan reports PG_LOG_GONE', async () => {
     const { refusals } = await client.plan(cluster, { ...upgrade, to: '17.5' });
@@ -75,7 +75,7 @@ export async function playGrow(stage: DemoStage): Promise<boolean> {
   });
   if (!(await grow('rebuild', ['n1'], 0))) return false;
 
-  say('Verifying the version, replication setting and data on each node');
+  printHeading('Verifying the version, replication setting and data on each node');
   const expected = `17.10  ANY 1 ("n1", "n2", "n3")  ${orders}`;
   for (const { id } of cluster.nodes) {
     const values = await Promise.all(

@@ -7,7 +7,7 @@ import { RollingUpgradeSpec } from '../../core/spec.js';
 import { inCheckout } from '../checkout.js';
 import { boot, cutPower, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
 import { createMachineCluster, machineOf, packageOf } from '../machines/postgres-cluster.js';
-import { say } from './print.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 /**
@@ -16,12 +16,12 @@ import type { DemoStage } from './stage.js';
  */
 export async function playMachines(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
-  say('Three Debian hosts: PostgreSQL 17.5 packages, systemd, synchronous replication (ANY 1)');
+  printHeading('Three Debian hosts: PostgreSQL 17.5 packages, systemd, synchronous replication (ANY 1)');
   const sample = await createMachineCluster({ directory: join(work, 'cluster'), name: 'orders' });
   stage.onCleanup(() => sample.destroy());
 
   const replica = `postgres://postgres@${machineAddress(2)}:5432`;
-  say(`rollgate discover ${replica} --login rollgate > cluster.yaml`);
+  printHeading(`rollgate discover ${replica} --login rollgate > cluster.yaml`);
   const options = ['--name', 'orders', '--login', 'rollgate', '--ssh-config', sshConfig()];
   const file = join(work, 'cluster.yaml');
   const yaml = await rollgate(['discover', replica, ...options]);
@@ -40,7 +40,7 @@ export async function playMachines(stage: DemoStage): Promise<boolean> {
     probe: { writers: 8, interval: '5ms' },
   });
   const plan = await stage.show(() => client.plan(cluster, upgrade));
-  say('Upgrading while eight clients write continuously and a replica host loses power');
+  printHeading('Upgrading while eight clients write continuously and a replica host loses power');
   const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
   const passed = await stage.follow(handle, {
     expected: 'completed',
@@ -55,7 +55,7 @@ export async function playMachines(stage: DemoStage): Promise<boolean> {
     },
   });
 
-  say('Checking that plain apt still works: downgrading each host to 17.5 and upgrading it to 17.10 again');
+  printHeading('Checking that plain apt still works: downgrading each host to 17.5 and upgrading it to 17.10 again');
   for (const { id } of cluster.nodes) {
     const number = machineOf(id);
     const versions = [];

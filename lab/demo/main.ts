@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { besideMachines } from '../machines/machine.js';
+import { runWithMachines } from '../machines/machine.js';
 import { playEtcd } from './etcd.js';
 import { playFormation } from './formation.js';
 import { playGrow } from './grow.js';
@@ -10,8 +10,8 @@ import { playMigration } from './migration.js';
 import { playOwnService } from './own-service.js';
 import { playPatroni } from './patroni.js';
 import { playPostgres } from './postgres.js';
-import { say } from './print.js';
-import { onStage, type DemoStage } from './stage.js';
+import { printHeading } from './print.js';
+import { runDemo, type DemoStage } from './stage.js';
 import { playTrain } from './train.js';
 import { playValkey } from './valkey.js';
 
@@ -65,13 +65,13 @@ if (!chosen || positionals.length > 1) {
   ['machines', 'patroni', 'grow', 'major'].includes(name) &&
   process.env['LAB_SSH_CONFIG'] === undefined
 ) {
-  process.exitCode = await besideMachines('dist/lab/demo/main.js', process.argv.slice(2));
+  process.exitCode = await runWithMachines('dist/lab/demo/main.js', process.argv.slice(2));
 } else {
   const interrupt = new AbortController();
   // npm forwards Ctrl-C a second time, so the handler must stay installed until cleanup has finished.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => interrupt.abort());
   const { cluster, play } = chosen;
-  process.exitCode = await onStage(
+  process.exitCode = await runDemo(
     async (stage) => {
       const passed = await play(stage);
       if (flags.keep && passed) printKeepHint(stage, cluster);
@@ -82,7 +82,7 @@ if (!chosen || positionals.length > 1) {
 }
 
 function printKeepHint({ temporal, work }: DemoStage, cluster: string): void {
-  say('The demo environment is still running. Try these commands in another terminal:');
+  printHeading('The demo environment is still running. Try these commands in another terminal:');
   console.log(`  export TEMPORAL_ADDRESS=${temporal.address}`);
   console.log(`  node dist/client/cli/main.js status ${cluster}`);
   console.log('  node dist/client/cli/main.js list');

@@ -1,18 +1,18 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { RollgateError, waitsFor } from '../../core/index.js';
+import { RollgateError, awaitedApproval } from '../../core/index.js';
 import { Size, StorageMigrationSpec } from '../../core/spec.js';
 import { onMachine, realDisk } from '../machines/machine.js';
 import { runSql } from '../machines/majors.js';
 import { machineOf } from '../machines/postgres-cluster.js';
-import { describeAccount, few, sendClients } from '../patroni/clients.js';
+import { describeClientReport, lightLoad, startClients } from '../patroni/clients.js';
 import { createPatroniPair } from '../patroni/major-pair.js';
 import { pooler } from '../patroni/routers.js';
 import { shop } from '../postgres/shop.js';
-import { sendShoppers } from '../postgres/shoppers.js';
-import { cutBackOnce } from './cut-back.js';
-import { printPromises, say } from './print.js';
+import { startShoppers } from '../postgres/shoppers.js';
+import { rollBackOnce } from './cut-back.js';
+import { printChecks, printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const GiB = 2 ** 30;
@@ -49,7 +49,7 @@ const sampleDataSql = (bytes: number): string => `${shop(Math.round(bytes / 10_0
 export async function playMajor(stage: DemoStage, { size }: { readonly size: string }): Promise<boolean> {
   const { client, work } = stage;
   const content = sampleDataSql(await parseDataSize(size));
-  say(
+  printHeading(
     `Source cluster: PostgreSQL 14 with Patroni on three Debian hosts, behind HAProxy and PgBouncer, with ${size} of sample data`,
   );
   const sample = await createPatroniPair({
@@ -62,11 +62,11 @@ export async function playMajor(stage: DemoStage, { size }: { readonly size: str
   const { cluster, destination } = sample;
   for (const { name, role, state } of await sample.members()) console.log(`  ${name}  ${role}, ${state}`);
   console.log(`  Database size: ${await runSql(1, 'app', "SELECT pg_size_pretty(pg_database_size('app'))")}`);
-  say(
+  printHeading(
     'Target cluster: three empty hosts with PostgreSQL 14 and 18 installed, and Patroni stopped and configured with a new scope',
   );
   for (const { id, address } of destination.nodes) console.log(`  ${id}  ${address}`);
-  say(
+  printHeading(
     'HAProxy has one port per cluster, and reads go to the primary until finalization. Both cluster files contain:',
   );
   console.log(stringify({ routing: cluster.routing }).trimEnd().replace(/^/gm, '  '));
@@ -82,18 +82,18 @@ export async function playMajor(stage: DemoStage, { size }: { readonly size: str
   });
   const input = { cluster, destination, migration };
   const plan = await stage.show(() => client.planMigration(input));
-  say(
+  printHeading(
     'Upgrading while four writers, four readers and four simulated shop customers connect through PgBouncer',
   );
-  const clients = await sendClients(few);
+  const clients = await startClients(lightLoad);
   stage.onCleanup(() => clients.leave());
-  const customers = sendShoppers([{ ...pooler, database: 'app' }], { count: 4, pauseMs: 100 });
+  const customers = startShoppers([{ ...pooler, database: 'app' }], { count: 4, pauseMs: 100 });
   stage.onCleanup(() => customers.leave());
   const handle = await client.startMigration({ ...input, expectPlan: plan.hash });
-  const rollBack = cutBackOnce(5000);
+  const rollBack = rollBackOnce(5000);
   const onApproval: typeof rollBack = async (...input) => {
     // The plan asks the operator to do this before the cutover.
-    if (waitsFor(input[1])?.step === 'cutover') {
+    if (awaitedApproval(input[1])?.step === 'cutover') {
       console.log('  → Enabling Patroni at boot on the target hosts: systemctl enable patroni');
       await Promise.all(
         destination.nodes.map(({ id }) => onMachine(machineOf(id), 'systemctl enable -q patroni')),
@@ -106,10 +106,10 @@ export async function playMajor(stage: DemoStage, { size }: { readonly size: str
   const [report, lost] = [await clients.finish(), await customers.finish()];
   const errors = [...Object.keys(report.errors), ...customers.errors()];
   for (const error of new Set(errors)) console.log(`  ${error}`);
-  const served = printPromises([
+  const served = printChecks([
     [
       Object.keys(report.errors).length + report.lost === 0,
-      `Application clients: ${describeAccount(report)}`,
+      `Application clients: ${describeClientReport(report)}`,
     ],
     [
       customers.errors().length + lost.length === 0 && customers.confirmed() > 0,

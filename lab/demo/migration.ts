@@ -2,9 +2,9 @@ import { join } from 'node:path';
 import { StorageMigrationSpec } from '../../core/spec.js';
 import type { PlannedFault } from '../faults.js';
 import { makeMigrationSample } from '../scenario/migration.js';
-import { sendShoppers } from '../postgres/shoppers.js';
-import { cutBackOnce } from './cut-back.js';
-import { say } from './print.js';
+import { startShoppers } from '../postgres/shoppers.js';
+import { rollBackOnce } from './cut-back.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const kills: readonly PlannedFault[] = [
@@ -19,7 +19,7 @@ const kills: readonly PlannedFault[] = [
  */
 export async function playMigration(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
-  say(
+  printHeading(
     'Source cluster: PostgreSQL 17.10 with two replicas. Target cluster: PostgreSQL 18.4 with one replica and no data',
   );
   const directory = join(work, 'pair');
@@ -41,10 +41,10 @@ export async function playMigration(stage: DemoStage): Promise<boolean> {
   });
   const input = { cluster, destination, migration };
   const plan = await stage.show(() => client.planMigration(input));
-  say('Upgrading while eight clients write continuously and four simulated shop customers place orders');
+  printHeading('Upgrading while eight clients write continuously and four simulated shop customers place orders');
   const handle = await client.startMigration({ ...input, expectPlan: plan.hash });
   const { source, destination: target } = sample.pair;
-  const customers = sendShoppers(
+  const customers = startShoppers(
     [source, target].flatMap((side) => side.cluster.nodes.map(({ id }) => side.connection(id))),
     { count: 4, pauseMs: 20 },
   );
@@ -53,7 +53,7 @@ export async function playMigration(stage: DemoStage): Promise<boolean> {
     expected: 'completed',
     kills: kills.length,
     // Including the observation period, clients write to the target for one minute.
-    onApproval: cutBackOnce(40_000),
+    onApproval: rollBackOnce(40_000),
   });
   const lost = await customers.finish();
   console.log(`  Shop purchases and invoices: ${customers.confirmed()} acknowledged, ${lost.length} lost`);

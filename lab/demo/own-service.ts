@@ -6,7 +6,7 @@ import { PipelineSpec, RollingUpgradeSpec, VersionSwitchSpec } from '../../core/
 import { prepareGoTool } from '../etcd/binaries.js';
 import type { PlannedFault } from '../faults.js';
 import { createShelfCluster, type ShelfCluster } from '../shelf/cluster.js';
-import { say } from './print.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const kills: readonly PlannedFault[] = [
@@ -22,7 +22,7 @@ const kills: readonly PlannedFault[] = [
 export async function playOwnService(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
   const onProgress = (line: string): void => console.log(`  ${line}`);
-  say('shelf 1.0.0: a five-node custom service with a shell script as its adapter');
+  printHeading('shelf 1.0.0: a five-node custom service with a shell script as its adapter');
   const { program } = await prepareGoTool('linearizability', onProgress);
   const sample = await createShelfCluster({ directory: join(work, 'cluster'), nodes: 5, onProgress });
   stage.onCleanup(() => sample.destroy());
@@ -41,7 +41,7 @@ export async function playOwnService(stage: DemoStage): Promise<boolean> {
   const names = ['release-2', 'level-2', 'release-3'];
   const pipeline = PipelineSpec.parse({ name: 'new-etags', cluster: cluster.name, stages: names });
 
-  say(
+  printHeading(
     'Three-stage pipeline: upgrade to release 2, switch to feature level 2, then upgrade to release 3, which requires that level',
   );
   await stage.show(() => client.plan(cluster, first.upgrade));
@@ -53,7 +53,7 @@ export async function playOwnService(stage: DemoStage): Promise<boolean> {
 
 /** Replays one node's Raft log in a separate process and checks that the switch is at the reported index. */
 async function showSwitch(sample: ShelfCluster, reported: number | undefined): Promise<boolean> {
-  say('Replaying the Raft log of n5 with release 2 in a separate process');
+  printHeading('Replaying the Raft log of n5 with release 2 in a separate process');
   await sample.node('n5', 'stop');
   const replay = async (...args: string[]): Promise<string> => {
     const data = ['replay', '--data', join(sample.directory, 'n5', 'data'), ...args];

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { describeAccount, sendClients } from '../patroni/clients.js';
+import { describeClientReport, startClients } from '../patroni/clients.js';
 import { createPatroniCluster } from '../patroni/cluster.js';
 import type { PlannedFault } from '../faults.js';
-import { say } from './print.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const kills: readonly PlannedFault[] = [
@@ -16,7 +16,7 @@ const kills: readonly PlannedFault[] = [
  */
 export async function playPatroni(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
-  say('Three Debian hosts: PostgreSQL 17.5 with Patroni in synchronous mode, behind HAProxy and PgBouncer');
+  printHeading('Three Debian hosts: PostgreSQL 17.5 with Patroni in synchronous mode, behind HAProxy and PgBouncer');
   const sample = await createPatroniCluster({ directory: join(work, 'cluster'), name: 'orders' });
   stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;
@@ -30,15 +30,15 @@ export async function playPatroni(stage: DemoStage): Promise<boolean> {
     soak: '2s',
   });
   const plan = await stage.show(() => client.plan(cluster, upgrade));
-  say(
+  printHeading(
     'Upgrading with eight writers and eight readers connected through PgBouncer (the demo kills the worker during the switchover)',
   );
-  const clients = await sendClients();
+  const clients = await startClients();
   stage.onCleanup(() => clients.leave());
   const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
   const passed = await stage.follow(handle, { expected: 'completed', kills: kills.length });
   const report = await clients.finish();
-  say(`Application clients: ${describeAccount(report)}`);
+  printHeading(`Application clients: ${describeClientReport(report)}`);
   for (const [error, times] of Object.entries(report.errors))
     console.log(`  ${times.length} × ${error}, first at ${times[0] ?? ''}`);
   return passed && report.lost === 0 && Object.keys(report.errors).length === 0;

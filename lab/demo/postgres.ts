@@ -3,7 +3,7 @@ import { RollingUpgradeSpec } from '../../core/spec.js';
 import type { PlannedFault } from '../faults.js';
 import { withBrokenTarget } from '../postgres/binaries.js';
 import { createSampleCluster } from '../postgres/cluster.js';
-import { say } from './print.js';
+import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 
 const kills: readonly PlannedFault[] = [
@@ -18,7 +18,7 @@ const kills: readonly PlannedFault[] = [
  */
 export async function playPostgres(stage: DemoStage, { fail }: { fail: boolean }): Promise<boolean> {
   const { client, work } = stage;
-  say('PostgreSQL 17.5: three nodes with synchronous replication (ANY 1)');
+  printHeading('PostgreSQL 17.5: three nodes with synchronous replication (ANY 1)');
   const sample = await createSampleCluster({ directory: join(work, 'cluster'), name: 'orders' });
   stage.onCleanup(() => sample.destroy());
   const cluster = fail ? await withBrokenTarget(sample.cluster, work, 'dies') : sample.cluster;
@@ -35,7 +35,7 @@ export async function playPostgres(stage: DemoStage, { fail }: { fail: boolean }
     probe: { writers: 8, interval: '5ms' },
   });
   const plan = await stage.show(() => client.plan(cluster, upgrade));
-  say('Upgrading while eight clients write continuously');
+  printHeading('Upgrading while eight clients write continuously');
   if (!fail)
     console.log(
       '  The demo kills its only worker three times. One kill interrupts the switchover, so writes stop until the worker has restarted.',

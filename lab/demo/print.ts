@@ -7,7 +7,7 @@ import type { PlannedFault } from '../faults.js';
 
 /* Console output that the demos share. */
 
-export const say = (title: string): void => console.log(`\n${styleText('bold', title)}`);
+export const printHeading = (title: string): void => console.log(`\n${styleText('bold', title)}`);
 
 export function describeFault(fault: PlannedFault): string {
   if (fault.activity === 'drainNode') return 'a replica drain';
@@ -17,7 +17,7 @@ export function describeFault(fault: PlannedFault): string {
 }
 
 /** Prints the run summary and the demo's final checks. Returns true if all checks pass. */
-export function printEnd(state: RunState, wanted: { expected: Outcome; kills: number }): boolean {
+export function printResult(state: RunState, wanted: { expected: Outcome; kills: number }): boolean {
   const summary = summarize(state);
   console.log(`\n${renderText(summary)}`);
   const lost = state.writes?.lost;
@@ -38,11 +38,11 @@ export function printEnd(state: RunState, wanted: { expected: Outcome; kills: nu
         ] satisfies [boolean, string][])),
     [state.borrowed.length === 0 && state.leftUndone.length === 0, 'All temporary changes were reverted'],
   ];
-  return printPromises(checks);
+  return printChecks(checks);
 }
 
 /** Prints each check with its result. Returns true if all checks pass. */
-export function printPromises(checks: readonly (readonly [boolean, string])[]): boolean {
+export function printChecks(checks: readonly (readonly [boolean, string])[]): boolean {
   for (const [passed, text] of checks)
     console.log(`${passed ? styleText('green', '✓') : styleText('red', '✗')} ${text}`);
   return checks.every(([passed]) => passed);

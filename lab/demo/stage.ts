@@ -1,9 +1,9 @@
-import { waitsFor } from '../../core/run/status.js';
+import { awaitedApproval } from '../../core/run/status.js';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { createEventTeller } from '../../client/cli/run-lines.js';
+import { createEventTracker } from '../../client/cli/run-lines.js';
 import { createRollgateClient, type RollgateClient, type RunHandle } from '../../client/index.js';
 import { isOver, RollgateError, type Outcome, type Plan, type RunState } from '../../core/index.js';
 import { describePlan } from '../../core/plan/describe.js';
@@ -13,7 +13,7 @@ import { connectTemporal } from '../../temporal/connection.js';
 import { faultFiles, firedFaults, type PlannedFault } from '../faults.js';
 import { startTemporal, type TemporalServer } from '../temporal.js';
 import { statusOrNothing, superviseWorker } from '../worker-process.js';
-import { describeFault, printEnd, say } from './print.js';
+import { describeFault, printResult, printHeading } from './print.js';
 
 /** The expected result of a demo run, and how the demo handles approvals. */
 interface FollowOptions {
@@ -51,7 +51,7 @@ interface DemoOptions {
 }
 
 /** Sets up the environment, runs the demo and cleans up. Returns the exit code. */
-export async function onStage(
+export async function runDemo(
   play: (stage: DemoStage) => Promise<boolean>,
   { keep, interrupt }: DemoOptions,
 ): Promise<number> {
@@ -64,7 +64,7 @@ export async function onStage(
   const cleanUp: (() => Promise<void>)[] = [];
   let code = 1;
   try {
-    say('Temporal');
+    printHeading('Temporal');
     const temporal = await startTemporal({
       ui: true,
       outlive: true,
@@ -110,8 +110,8 @@ export async function onStage(
         cleanUp.push(() => worker.stop());
       },
       show: async (plan) => {
-        say('Plan');
-        const result = await planWhenServed(plan);
+        printHeading('Plan');
+        const result = await retryUntilWorkerReady(plan);
         console.log(describePlan(result).replace(/^/gm, '  '));
         return result;
       },
@@ -125,7 +125,7 @@ export async function onStage(
         const state = { ...ended, faults: fired.slice(reportedKills) };
         reportedKills = fired.length;
         const { directory } = await writeArtifacts(state, artifacts);
-        const ok = printEnd(state, options);
+        const ok = printResult(state, options);
         console.log(`\n${join(directory, 'summary.json')}`);
         return ok;
       },
@@ -144,7 +144,7 @@ export async function onStage(
 }
 
 /** Retries while the newly started worker is not polling yet. */
-export async function planWhenServed<T>(plan: () => Promise<T>): Promise<T> {
+export async function retryUntilWorkerReady<T>(plan: () => Promise<T>): Promise<T> {
   for (let tries = 0; ; tries++) {
     try {
       return await plan();
@@ -160,7 +160,7 @@ async function followToEnd(
   interrupt: AbortSignal,
   onApproval: FollowOptions['onApproval'],
 ): Promise<RunState> {
-  const newEvents = createEventTeller();
+  const newEvents = createEventTracker();
   let handledStep: string | undefined;
   for (;;) {
     if (interrupt.aborted) throw new RollgateError('WAIT_TIMED_OUT', 'interrupted', 'Start the demo again.');
@@ -168,7 +168,7 @@ async function followToEnd(
     if (state) {
       for (const { at, text } of newEvents(state.timeline)) console.log(`  ${at.slice(11, 23)}  ${text}`);
       if (isOver(state)) return handle.result();
-      const waiting = waitsFor(state);
+      const waiting = awaitedApproval(state);
       if (waiting && waiting.step !== handledStep) {
         handledStep = waiting.step;
         if ((await onApproval?.(handle, state)) !== true) await approve(handle, state);
@@ -181,7 +181,7 @@ async function followToEnd(
 /** Approves the waiting step and prints the command that an operator would use. */
 async function approve(handle: RunHandle, state: RunState): Promise<void> {
   const { plan } = state;
-  const waiting = waitsFor(state);
+  const waiting = awaitedApproval(state);
   if (!waiting || !plan) return;
   const { step } = waiting;
   console.log(

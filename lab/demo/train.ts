@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse, stringify } from 'yaml';
-import { createEventTeller } from '../../client/cli/run-lines.js';
+import { createEventTracker } from '../../client/cli/run-lines.js';
 import { runCli } from '../../client/cli/program.js';
 import type { TrainHandle } from '../../client/index.js';
 import { apiVersion, type ClusterSpec, RollgateError } from '../../core/index.js';
@@ -14,15 +14,15 @@ import {
   type TrainEvent,
   waitLines,
   waitsOf,
-  writesOf,
+  sumProbeResults,
 } from '../../core/train/view.js';
 import { writeTrainReport } from '../../report/write-artifacts.js';
 import { withBrokenTarget } from '../postgres/binaries.js';
 import { createSampleCluster } from '../postgres/cluster.js';
 import type { SampleCluster } from '../postgres/sample-cluster.js';
 import { statusOrNothing } from '../worker-process.js';
-import { printPromises, say } from './print.js';
-import { type DemoStage, planWhenServed } from './stage.js';
+import { printChecks, printHeading } from './print.js';
+import { type DemoStage, retryUntilWorkerReady } from './stage.js';
 
 const name = 'postgres-17.10';
 
@@ -90,7 +90,7 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
     );
   };
 
-  say('PostgreSQL 17.5: six clusters, each with one primary and one replica');
+  printHeading('PostgreSQL 17.5: six clusters, each with one primary and one replica');
   let fixClusterFile = (): Promise<void> => Promise.resolve();
   for (const [cluster, labels] of Object.entries(fleet)) {
     const sample = await createSampleCluster({
@@ -113,17 +113,17 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
     stopIfInterrupted(stage);
   }
   stage.plan([{ activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' }]);
-  await planWhenServed(async () => {
+  await retryUntilWorkerReady(async () => {
     if ((await client.workers()).length === 0)
       throw new RollgateError('NO_WORKER', 'the worker did not start', 'Start the demo again.');
   });
   await writeFile(join(folder, 'train.yaml'), stringify(trainDocument(Date.now())));
 
-  say(
+  printHeading(
     `Plan (the maintenance window alternates between ${openMs / 1000} s open and ${closedMs / 1000} s closed)`,
   );
   await runCommand(stage, 'plan', '-f', folder);
-  say('Train');
+  printHeading('Train');
   await runCommand(stage, 'start', '-f', folder);
   if (temporal.uiUrl !== undefined)
     console.log(
@@ -168,10 +168,10 @@ export async function playTrain(stage: DemoStage): Promise<boolean> {
       );
     }
   });
-  say('Result');
+  printHeading('Result');
   await runCommand(stage, 'train', 'status', name);
   console.log();
-  const passed = printPromises(finalChecks(train, stage.faults().length));
+  const passed = printChecks(finalChecks(train, stage.faults().length));
   console.log(`\n${(await writeTrainReport(train, stage.artifacts, stage.faults())).files.join('\n')}`);
   return passed;
 }
@@ -210,7 +210,7 @@ async function followToEnd(
   handle: TrainHandle,
   operate: (train: Train) => Promise<void>,
 ): Promise<Train> {
-  const newEvents = createEventTeller<TrainEvent>();
+  const newEvents = createEventTracker<TrainEvent>();
   let closed = false;
   for (;;) {
     stopIfInterrupted(stage);
@@ -233,7 +233,7 @@ function finalChecks(train: Train, kills: number): [boolean, string][] {
   const { status, spans = [] } = train.progress;
   const clusters = clustersOf(train);
   const done = clusters.filter((c) => c.status === 'done').length;
-  const writes = writesOf(train);
+  const writes = sumProbeResults(train);
   const occurred = (kind: TrainSpan['kind']): boolean =>
     spans.some((span) => span.kind === kind && span.to !== undefined);
   return [

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { inCheckout } from '../checkout.js';
 import { prepareGoModule } from '../go-module.js';
-import { type KeptArtifact } from '../kept-artifact.js';
+import { type CachedArtifact } from '../kept-artifact.js';
 
 const programs = inCheckout('lab/programs');
 
@@ -29,7 +29,7 @@ export const usualEtcdVersions = ['3.5.35', '3.6.16'] as const satisfies readonl
 export const prepareEtcd = (
   version: EtcdVersion,
   onProgress?: (line: string) => void,
-): Promise<KeptArtifact> =>
+): Promise<CachedArtifact> =>
   prepareGoModule(
     {
       name: folders[version],
@@ -48,7 +48,7 @@ export const prepareEtcd = (
 export async function prepareGoTool(
   name: string,
   onProgress?: (line: string) => void,
-): Promise<KeptArtifact & { readonly program: string }> {
+): Promise<CachedArtifact & { readonly program: string }> {
   const takes = 'a few seconds plus download time';
   const cached = await prepareGoModule(
     { name, sources: join(programs, name), programs: { [name]: '.' }, label: `lab/programs/${name}`, takes },

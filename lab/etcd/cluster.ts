@@ -7,7 +7,7 @@ import { createLocalHost } from '../../hosts/local/host.js';
 import { layoutOf } from '../../hosts/local/layout.js';
 import { launchAmong } from '../../systems/etcd/launch.js';
 import { freePort } from '../free-port.js';
-import { type KeptArtifact, newReachableDirectory } from '../kept-artifact.js';
+import { type CachedArtifact, newReachableDirectory } from '../kept-artifact.js';
 import { until } from '../postgres/sample-cluster.js';
 import { type EtcdVersion, prepareEtcd } from './binaries.js';
 import { isHealthy, membersAt, statusOf } from './inspect.js';
@@ -42,7 +42,7 @@ export async function createEtcdSampleCluster(
   options: EtcdSampleClusterOptions = {},
 ): Promise<EtcdSampleCluster> {
   const version = options.version ?? '3.5.35';
-  const artifacts: Record<string, KeptArtifact> = {};
+  const artifacts: Record<string, CachedArtifact> = {};
   for (const declared of new Set([version, ...(options.artifacts ?? (['3.5.35', '3.6.16'] as const))])) {
     artifacts[declared] = await prepareEtcd(declared, options.onProgress);
   }
@@ -127,7 +127,7 @@ function etcdSampleSpec(sample: {
   directory: string;
   nodes: readonly EtcdSampleNode[];
   args: readonly string[];
-  artifacts: Readonly<Record<string, KeptArtifact>>;
+  artifacts: Readonly<Record<string, CachedArtifact>>;
 }): ClusterSpec {
   return ClusterSpec.parse({
     name: sample.name,

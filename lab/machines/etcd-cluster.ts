@@ -5,7 +5,7 @@ import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { type EtcdVersion, prepareEtcd } from '../etcd/binaries.js';
 import { isHealthy, statusOf } from '../etcd/inspect.js';
 import type { Sample } from '../scenario/run.js';
-import { letIn, machineAddress, machineName, onMachine, sshConfig } from './machine.js';
+import { grantAccessScript, machineAddress, machineName, onMachine, sshConfig } from './machine.js';
 
 const numbers = [1, 2, 3] as const;
 const versions = ['3.5.35', '3.6.16'] as const satisfies EtcdVersion[];
@@ -99,7 +99,7 @@ export async function createEtcdMachines({
   await Promise.all(
     cluster.nodes.map(({ host }, i) => {
       const sudoRules = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
-      return onMachine(i + 1, `${resetScript(i + 1, dataDir)}\n${install(version)}\n${letIn(sudoRules)}`);
+      return onMachine(i + 1, `${resetScript(i + 1, dataDir)}\n${install(version)}\n${grantAccessScript(sudoRules)}`);
     }),
   );
   const members = single ? [1] : numbers;

@@ -48,7 +48,7 @@ const lab = (...args: string[]) => promisify(execFile)(inCheckout('lab/machines/
  * Runs a Node.js script with three test machines and returns its exit code. Code 69 means that this host
  * cannot run containers, and the reason has been printed.
  */
-export async function besideMachines(script: string, args: readonly string[]): Promise<number> {
+export async function runWithMachines(script: string, args: readonly string[]): Promise<number> {
   const command = ['3', process.execPath, inCheckout(script), ...args];
   const child = spawn(inCheckout('lab/machines/with-machines.sh'), command, { stdio: 'inherit' });
   const [code] = (await once(child, 'exit')) as [number | null];
@@ -66,13 +66,13 @@ export async function boot(number: number): Promise<void> {
 }
 
 /** Destroys a test machine and its files. The next boot with this number creates a new one. */
-export const scrap = (number: number) => lab('scrap', String(number));
+export const destroyMachine = (number: number) => lab('scrap', String(number));
 
 /** Replace all machines by new ones, as they are at the start of `with-machines.sh`. */
 export const resetMachines = (): Promise<unknown> => lab('reset');
 
 /** Returns a script that gives the user `rollgate` SSH access and exactly the given sudo rules. */
-export const letIn = (sudoRules: string): string => `
+export const grantAccessScript = (sudoRules: string): string => `
   id rollgate >/dev/null 2>&1 || useradd -m -s /bin/sh rollgate
   install -d -m 700 -o rollgate -g rollgate /home/rollgate/.ssh
   install -m 600 -o rollgate -g rollgate /root/.ssh/authorized_keys /home/rollgate/.ssh/
@@ -81,7 +81,7 @@ ${sudoRules}SUDOERS
   chmod 440 /etc/sudoers.d/rollgate; visudo -cqf /etc/sudoers.d/rollgate`;
 
 /** Returns a command prefix that runs its arguments as root in a test machine, like `docker exec -i`. */
-export async function commandInto(number: number): Promise<string[]> {
+export async function execPrefix(number: number): Promise<string[]> {
   const pidFile = join(dirname(sshConfig()), machineName(number), 'pid');
   const nspawnPid = (await readFile(pidFile, 'utf8')).trim();
   const { stdout } = await promisify(execFile)('pgrep', ['-P', nspawnPid]);

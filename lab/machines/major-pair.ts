@@ -7,12 +7,12 @@ import { machineAddress, onMachine } from './machine.js';
 import {
   bootNewMachines,
   installMajor,
-  letWorkerIn,
+  workerAccessScript,
   newIds,
   packagedNode,
   removeMajor,
   runSql,
-  scrapMachines,
+  destroyMachines,
 } from './majors.js';
 import { machineOf, unit as unitOf17 } from './postgres-cluster.js';
 
@@ -75,7 +75,7 @@ export async function createDebianPair({
           `systemctl stop patroni ${unitOf17}`,
           installMajor(14),
           createCluster(14),
-          letWorkerIn(cluster, node),
+          workerAccessScript(cluster, node),
         ].join('\n'),
       ),
     ),
@@ -106,7 +106,7 @@ export async function createDebianPair({
     cluster,
     destination,
     async destroy() {
-      await scrapMachines(destination);
+      await destroyMachines(destination);
       await Promise.all([1, 2].map((n) => onMachine(n, `systemctl stop ${unitOf(14)}\n${removeMajor(14)}`)));
     },
   };

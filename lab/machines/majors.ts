@@ -1,7 +1,7 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
 import { sudoers } from '../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../hosts/installed/settings.js';
-import { boot, isUp, letIn, machineAddress, machineName, onMachine, scrap, sshConfig } from './machine.js';
+import { boot, isUp, grantAccessScript, machineAddress, machineName, onMachine, destroyMachine, sshConfig } from './machine.js';
 import { machineOf } from './postgres-cluster.js';
 
 /* Installs PostgreSQL 14 and 18 on the test machines, whose base image contains only 17. */
@@ -41,30 +41,30 @@ export const packagedNode = (
 export const newIds = (count: number): NodeId[] => Array.from({ length: count }, (_, i) => `n${5 + i}`);
 
 /** Returns a script that grants the worker the permissions that `rollgate host-access` prints. */
-export const letWorkerIn = ({ artifacts }: ClusterSpec, { host }: ClusterSpec['nodes'][number]): string =>
-  letIn(sudoers('rollgate', InstalledHostSettings.parse(host), artifacts));
+export const workerAccessScript = ({ artifacts }: ClusterSpec, { host }: ClusterSpec['nodes'][number]): string =>
+  grantAccessScript(sudoers('rollgate', InstalledHostSettings.parse(host), artifacts));
 
 /**
  * Boots a new test machine for each node, with PostgreSQL 14 and 18 installed and no data.
  * @param setUp returns an additional setup script for a node
  */
 export async function bootNewMachines(cluster: ClusterSpec, setUp: (node: NodeId) => string): Promise<void> {
-  await scrapMachines(cluster);
+  await destroyMachines(cluster);
   await Promise.all(
     cluster.nodes.map(async (node) => {
       await boot(machineOf(node.id));
       const steps = ['pg_dropcluster 17 main', installMajor(14), installMajor(18), setUp(node.id)];
-      await onMachine(machineOf(node.id), [...steps, letWorkerIn(cluster, node)].join('\n'));
+      await onMachine(machineOf(node.id), [...steps, workerAccessScript(cluster, node)].join('\n'));
     }),
   );
 }
 
-export async function scrapMachines({ nodes }: ClusterSpec): Promise<void> {
+export async function destroyMachines({ nodes }: ClusterSpec): Promise<void> {
   await Promise.all(
     nodes
       .map(({ id }) => machineOf(id))
       .filter(isUp)
-      .map(scrap),
+      .map(destroyMachine),
   );
 }
 

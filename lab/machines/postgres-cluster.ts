@@ -2,10 +2,10 @@ import { Client } from 'pg';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { sudoers } from '../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../hosts/installed/settings.js';
-import { columnOf } from '../../systems/postgres/server/query.js';
+import { queryValues } from '../../systems/postgres/server/query.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';
-import { commandInto, letIn, machineAddress, machineName, onMachine, sshConfig } from './machine.js';
+import { execPrefix, grantAccessScript, machineAddress, machineName, onMachine, sshConfig } from './machine.js';
 
 export const dataDir = '/var/lib/postgresql/17/main';
 export const etc = '/etc/postgresql/17/main';
@@ -64,7 +64,7 @@ export async function createMachineCluster({
       const sudoRules = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
       return onMachine(
         machineOf(id),
-        `${resetScript(id)}\n${single ? standaloneScript(id) : ''}\n${letIn(sudoRules)}`,
+        `${resetScript(id)}\n${single ? standaloneScript(id) : ''}\n${grantAccessScript(sudoRules)}`,
       );
     }),
   );
@@ -134,13 +134,13 @@ const standaloneScript = (id: NodeId): string => `
   [ ${id} = n1 ] || rm -r ${dataDir}`;
 
 /** Runs a statement on a node and returns the first column of each row. */
-export async function askNode(
+export async function queryColumn(
   sample: Pick<MachineCluster, 'connect'>,
   node: NodeId,
   statement: string,
 ): Promise<unknown[]> {
   const client = await sample.connect(node);
-  return columnOf(client, statement).finally(() => client.end());
+  return queryValues(client, statement).finally(() => client.end());
 }
 
 const customCommands = {
@@ -169,7 +169,7 @@ async function specOf(name: string, by: 'packages' | 'commands'): Promise<Cluste
       return {
         ...common,
         ...customCommands,
-        machine: { kind: 'command', command: await commandInto(number) },
+        machine: { kind: 'command', command: await execPrefix(number) },
       };
     }
     return {

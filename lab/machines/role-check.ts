@@ -4,7 +4,7 @@ import { onMachine } from './machine.js';
  * Installs an HTTP role check for HAProxy on test machines without Patroni. As with Patroni, `/primary` and
  * `/replica` on port 8008 return 200 if the server has that role.
  */
-export async function answerRoles(machines: readonly number[]): Promise<void> {
+export async function installRoleCheck(machines: readonly number[]): Promise<void> {
   await Promise.all(
     machines.map((number) =>
       onMachine(

@@ -25,7 +25,7 @@ const areCompatible = (a: Change, b: Change): boolean =>
  * Generates pairs deterministically from `seed`. Every change is used once before any is repeated, unless no
  * unused change is compatible.
  */
-export function pairsOf(all: readonly Change[], seed: number, count: number): Pair[] {
+export function generatePairs(all: readonly Change[], seed: number, count: number): Pair[] {
   const next = random(seed);
   const shuffled = (): Change[] =>
     all

@@ -5,12 +5,12 @@ import { patroniChanges } from './patroni/changes.js';
 import { makeManaged } from './patroni/managed.js';
 import { postgresChanges } from './postgres/changes.js';
 import { makeServers } from './postgres/servers.js';
-import type { Ground } from './run.js';
+import type { Testbed } from './run.js';
 
 const testbed = <C extends Change>(
   changes: readonly C[],
-  make: (changes: readonly C[], where: Parameters<Ground['make']>[1]) => ReturnType<Ground['make']>,
-): Ground => ({
+  make: (changes: readonly C[], where: Parameters<Testbed['make']>[1]) => ReturnType<Testbed['make']>,
+): Testbed => ({
   changes,
   make: (selected, where) =>
     make(
@@ -20,7 +20,7 @@ const testbed = <C extends Change>(
 });
 
 /** The cluster types that `--on` selects in the pairwise test. `patroni` needs the test machines. */
-export const grounds: Readonly<Record<string, Ground>> = {
+export const testbeds: Readonly<Record<string, Testbed>> = {
   postgres: testbed(postgresChanges, makeServers),
   etcd: testbed(etcdChanges, makeMembers),
   patroni: testbed(patroniChanges, makeManaged),

@@ -1,10 +1,10 @@
 import { parseArgs } from 'node:util';
 import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
-import { besideMachines } from '../machines/machine.js';
+import { runWithMachines } from '../machines/machine.js';
 import { sweepAfterwards } from '../sweep.js';
 import { startTemporal } from '../temporal.js';
-import { type Pair, pairsOf } from './generate.js';
-import { grounds } from './grounds.js';
+import { type Pair, generatePairs } from './generate.js';
+import { testbeds } from './grounds.js';
 import { runPair } from './run.js';
 
 /*
@@ -27,12 +27,12 @@ const { values } = parseArgs({
   },
 });
 
-const testbed = grounds[values.on];
-if (!testbed) throw new Error(`--on must be one of ${Object.keys(grounds).join(', ')}`);
+const testbed = testbeds[values.on];
+if (!testbed) throw new Error(`--on must be one of ${Object.keys(testbeds).join(', ')}`);
 const seed = Number(values.seed ?? Math.floor(Math.random() * 1_000_000));
 const pairs =
   values.changes === undefined
-    ? pairsOf(testbed.changes, seed, Number(values.pairs))
+    ? generatePairs(testbed.changes, seed, Number(values.pairs))
     : [parsePair(values.changes)];
 
 function parsePair(names: string): Pair {
@@ -48,7 +48,7 @@ function parsePair(names: string): Pair {
 }
 
 if (values.on === 'patroni' && process.env['LAB_SSH_CONFIG'] === undefined) {
-  process.exit(await besideMachines('dist/lab/pairs/main.js', process.argv.slice(2)));
+  process.exit(await runWithMachines('dist/lab/pairs/main.js', process.argv.slice(2)));
 }
 const cleanUp = sweepAfterwards();
 const temporal = await startTemporal({ onProgress: (line) => console.error(line) });

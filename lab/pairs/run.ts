@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { createRollgateClient, type RollgateClient, type RunHandle } from '../../client/index.js';
 import {
   type ClusterSpec,
-  failedWith,
+  currentFailure,
   isOver,
   messageOf,
   outcomeOf,
@@ -27,7 +27,7 @@ import type { Writer } from './writer.js';
  */
 
 /** A cluster to which a pair of changes has been made. */
-export interface Changed {
+export interface ChangedCluster {
   /** The contents of the cluster file. */
   readonly cluster: ClusterSpec;
   readonly to: string;
@@ -43,9 +43,9 @@ export interface Changed {
 }
 
 /** A cluster type and the changes that can be applied to it. */
-export interface Ground {
+export interface Testbed {
   readonly changes: readonly Change[];
-  make(changes: readonly Change[], where: { name: string; directory: string }): Promise<Changed>;
+  make(changes: readonly Change[], where: { name: string; directory: string }): Promise<ChangedCluster>;
 }
 
 export interface Verdict {
@@ -62,7 +62,7 @@ export interface Verdict {
 const longestGapMs = 20_000;
 const runTimeoutMs = 6 * 60_000;
 
-export async function runPair(testbed: Ground, pair: Pair, planOnly: boolean): Promise<Verdict> {
+export async function runPair(testbed: Testbed, pair: Pair, planOnly: boolean): Promise<Verdict> {
   const work = mkdtempSync(join(tmpdir(), 'rollgate-pair-'));
   chmodSync(work, 0o755);
   const cleanUp: (() => Promise<void>)[] = [];
@@ -98,7 +98,7 @@ export async function runPair(testbed: Ground, pair: Pair, planOnly: boolean): P
 }
 
 async function upgrade(
-  changed: Changed,
+  changed: ChangedCluster,
   writer: Writer,
   pair: Pair,
   client: RollgateClient,
@@ -182,7 +182,7 @@ async function waitForEnd(handle: RunHandle): Promise<RunState | undefined> {
     state = (await statusOrNothing(handle)) ?? state;
     if (state && isOver(state)) return handle.result();
     // A run that is blocked by NO_PRIMARY resumes automatically when a primary appears.
-    if (state?.status.kind === 'blocked' && failedWith(state)?.code !== 'NO_PRIMARY') break;
+    if (state?.status.kind === 'blocked' && currentFailure(state)?.code !== 'NO_PRIMARY') break;
     await delay(250);
   }
   await handle.abort().catch(() => undefined);
@@ -191,7 +191,7 @@ async function waitForEnd(handle: RunHandle): Promise<RunState | undefined> {
 
 function describeEnd(state: RunState | undefined): string {
   if (!state) return 'reported no state';
-  const { code = '', message = '' } = failedWith(state) ?? {};
+  const { code = '', message = '' } = currentFailure(state) ?? {};
   const failure = state.timeline.find((e) => e.kind === 'failure')?.text ?? 'no failure';
   return `is ${state.status.kind === 'ended' ? state.status.outcome : state.status.kind} (${code} ${message}): ${failure}`;
 }

@@ -4,7 +4,7 @@ import { inCheckout } from '../checkout.js';
 /**
  * The results of the simulated application clients. Durations cover whole transactions, including retries.
  */
-export interface ClientsAccount {
+export interface ClientReport {
   /** The number of acknowledged write transactions. */
   readonly writes: number;
   readonly reads: number;
@@ -28,7 +28,7 @@ export interface LoadOptions {
 }
 
 /** A light load for tests that measure errors and waits rather than throughput. */
-export const few: LoadOptions = { writers: 4, readers: 4, pauseMs: 25 };
+export const lightLoad: LoadOptions = { writers: 4, readers: 4, pauseMs: 25 };
 
 /** Simulated application clients that run during an upgrade. */
 export interface Clients {
@@ -37,7 +37,7 @@ export interface Clients {
   /** Stops the clients without verifying their writes. */
   leave(): Promise<void>;
   /** Stops the clients and verifies all acknowledged writes. Repeated calls return the same report. */
-  finish(): Promise<ClientsAccount>;
+  finish(): Promise<ClientReport>;
 }
 
 /**
@@ -45,7 +45,7 @@ export interface Clients {
  * run in a separate process (`load.ts`), so that a busy event loop in the caller does not count as a client
  * wait.
  */
-export async function sendClients(options: Partial<LoadOptions> = {}): Promise<Clients> {
+export async function startClients(options: Partial<LoadOptions> = {}): Promise<Clients> {
   const load: LoadOptions = { writers: 8, readers: 8, pauseMs: 20, ...options };
   const child = fork(inCheckout('dist/lab/patroni/load.js'), [JSON.stringify(load)]);
   const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()));
@@ -61,7 +61,7 @@ export async function sendClients(options: Partial<LoadOptions> = {}): Promise<C
       );
     });
   await nextReply();
-  let report: Promise<ClientsAccount> | undefined;
+  let report: Promise<ClientReport> | undefined;
   return {
     confirmed: () => confirmed,
     async leave() {
@@ -70,7 +70,7 @@ export async function sendClients(options: Partial<LoadOptions> = {}): Promise<C
     },
     finish() {
       if (!report) {
-        report = nextReply() as Promise<ClientsAccount>;
+        report = nextReply() as Promise<ClientReport>;
         child.send('finish');
       }
       return report;
@@ -82,15 +82,15 @@ export async function sendClients(options: Partial<LoadOptions> = {}): Promise<C
  * Returns all errors except the read errors that a worker crash can cause. If the worker does not update
  * HAProxy in time, its health checks terminate read sessions on the promoted replica.
  */
-export const errorsBesideReads = ({ errors }: ClientsAccount): string[] =>
+export const unexpectedErrors = ({ errors }: ClientReport): string[] =>
   Object.entries(errors).flatMap(([error, times]) =>
     /^reading: .*crashed/.test(error) ? [] : `${error}, at ${times.join(', ')}`,
   );
 
-export const countErrors = ({ errors }: ClientsAccount): number => Object.values(errors).flat().length;
+export const countErrors = ({ errors }: ClientReport): number => Object.values(errors).flat().length;
 
 /** Formats a report as one line. */
-export function describeAccount(report: ClientsAccount): string {
+export function describeClientReport(report: ClientReport): string {
   const longest = Math.max(report.longestWriteMs, report.longestReadMs);
   return (
     `${countErrors(report)} failed, ${report.lost} lost, longest wait ${Math.round(longest)} ms ` +

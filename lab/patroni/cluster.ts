@@ -3,12 +3,12 @@ import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { routeRule, sudoers } from '../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { createEtcdMachines } from '../machines/etcd-cluster.js';
-import { letIn, machineAddress, machineName, onMachine } from '../machines/machine.js';
+import { grantAccessScript, machineAddress, machineName, onMachine } from '../machines/machine.js';
 import { installMajor, packagedNode, removeMajor, runSql } from '../machines/majors.js';
 import { machineOf, packageOf, unit as plainUnit, etc as plainEtc } from '../machines/postgres-cluster.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';
-import { heldClients, routerMachine, routing, setUpRouters } from './routers.js';
+import { pausedDatabases, routerMachine, routing, setUpRouters } from './routers.js';
 
 export const dataDirOf = (major: number): string => `/var/lib/postgresql/${major}/patroni`;
 export const dataDir = dataDirOf(17);
@@ -64,7 +64,7 @@ export async function createPatroniCluster({
     cluster.nodes.map(({ id, host }) => {
       const sudoRules =
         sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts) + routeRule('rollgate');
-      return onMachine(machineOf(id), `${resetScript(id, name, synchronous, major)}\n${letIn(sudoRules)}`);
+      return onMachine(machineOf(id), `${resetScript(id, name, synchronous, major)}\n${grantAccessScript(sudoRules)}`);
     }),
   );
   const sample: PatroniCluster = {
@@ -81,7 +81,7 @@ export async function createPatroniCluster({
     async members() {
       for (const id of ids) {
         try {
-          return ((await askPatroni(id, 'cluster')) as { members: PatroniMember[] }).members;
+          return ((await callPatroniApi(id, 'cluster')) as { members: PatroniMember[] }).members;
         } catch {
           // Try the next member.
         }
@@ -120,12 +120,12 @@ export async function createPatroniCluster({
   if (content !== undefined) await runSql(1, 'app', content);
   if (!single && content !== undefined) await startReplicas();
   await setUpRouters(ids.map((id) => ({ id, address: machineAddress(machineOf(id)) })));
-  if (!single) await untilWhole(sample, synchronous);
+  if (!single) await untilPatroniHealthy(sample, synchronous);
   return sample;
 }
 
 /** Waits for a leader and two streaming replicas, one of them synchronous if `synchronous` is set. */
-export async function untilWhole(sample: PatroniCluster, synchronous = true): Promise<void> {
+export async function untilPatroniHealthy(sample: PatroniCluster, synchronous = true): Promise<void> {
   await until('the cluster is healthy', async () => {
     const members = await sample.members();
     const roles = members.map((m) => m.role).sort();
@@ -137,21 +137,21 @@ export async function untilWhole(sample: PatroniCluster, synchronous = true): Pr
 }
 
 /** Waits until the cluster is healthy, no clients are paused, and rollgate has left nothing behind. */
-export async function untilAlone(sample: PatroniCluster, synchronous = true): Promise<void> {
-  await untilWhole(sample, synchronous);
+export async function untilCleanedUp(sample: PatroniCluster, synchronous = true): Promise<void> {
+  await untilPatroniHealthy(sample, synchronous);
   await until('rollgate has cleaned up', async () => {
-    const leftovers = await leftOfOurs();
+    const leftovers = await findRunLeftovers();
     if (leftovers.length > 0) throw new Error(`left: ${leftovers.join(', ')}`);
     return true;
   });
 }
 
 /** Lists what a run has left in Patroni's configuration, in PgBouncer and on the hosts. */
-export async function leftOfOurs(): Promise<string[]> {
-  const settings = (await askPatroni('n1', 'config')) as object;
+export async function findRunLeftovers(): Promise<string[]> {
+  const settings = (await callPatroniApi('n1', 'config')) as object;
   return [
     ...['pause', 'rollgate'].filter((key) => key in settings),
-    ...(await heldClients()),
+    ...(await pausedDatabases()),
     ...(await Promise.all([...ids.map(machineOf), routerMachine].map(findLeftoverFiles))).flat(),
   ];
 }
@@ -187,7 +187,7 @@ export const versionsOf = (sample: PatroniCluster): Promise<string[]> =>
 async function countStreaming(members: readonly PatroniMember[]): Promise<number> {
   const leader = members.find((m) => m.role === 'leader' && m.state === 'running');
   if (!leader) return 0;
-  const { replication = [] } = (await askPatroni(leader.name, 'patroni')) as {
+  const { replication = [] } = (await callPatroniApi(leader.name, 'patroni')) as {
     readonly replication?: readonly { readonly state: string }[];
   };
   return replication.filter((r) => r.state === 'streaming').length;
@@ -196,14 +196,14 @@ async function countStreaming(members: readonly PatroniMember[]): Promise<number
 /** Sends a no-op configuration change, which runs Patroni's HA loop without waiting for `loop_wait`. */
 async function wakeLeader(members: readonly PatroniMember[]): Promise<void> {
   const leader = members.find((m) => m.role === 'leader');
-  if (leader) await askPatroni(leader.name, 'config', { loop_wait: 10 });
+  if (leader) await callPatroniApi(leader.name, 'config', { loop_wait: 10 });
 }
 
 /**
  * Calls Patroni's REST API with GET, or with PATCH if `patch` is given, and returns the parsed response.
  * @throws Error unless the status is 200
  */
-export async function askPatroni(node: NodeId, path: string, patch?: object): Promise<unknown> {
+export async function callPatroniApi(node: NodeId, path: string, patch?: object): Promise<unknown> {
   const response = await fetch(`http://${machineAddress(machineOf(node))}:8008/${path}`, {
     signal: AbortSignal.timeout(5000),
     ...(patch && { method: 'PATCH', body: JSON.stringify(patch) }),
@@ -224,7 +224,7 @@ const resetScript = (id: NodeId, scope: string, synchronous: boolean, major: num
   ${major === 17 ? '' : installMajor(major)}
   rm -rf ${dataDirOf(major)} ${dataDirOf(major)}.*; systemctl reset-failed ${unit} 2>/dev/null || true; systemctl enable -q ${unit}
   cat > /etc/patroni/config.yml <<'X'
-${configuration({ id, machine: machineOf(id), scope, synchronous, ...usualFor(major) })}X
+${configuration({ id, machine: machineOf(id), scope, synchronous, ...memberDefaults(major) })}X
   apt-get update >/dev/null 2>&1`;
 
 interface Member {
@@ -239,7 +239,7 @@ interface Member {
   readonly api: number;
 }
 
-export const usualFor = (major: number) =>
+export const memberDefaults = (major: number) =>
   ({ binDir: `/usr/lib/postgresql/${major}/bin`, dataDir: dataDirOf(major), port: 5432, api: 8008 }) as const;
 
 /**

@@ -45,7 +45,7 @@ export async function restartPatroni(node: NodeId): Promise<void> {
  * Simulates a manual failover to the synchronous standby by another operator.
  * @param target if given, the failover waits until this node is the synchronous standby
  */
-export async function failOverByHand(sample: PatroniCluster, target?: NodeId): Promise<void> {
+export async function failOverManually(sample: PatroniCluster, target?: NodeId): Promise<void> {
   let candidate = '';
   await until(`${target ?? 'a standby'} is synchronous`, async () => {
     const standby = (await sample.members()).find((m) => m.role === 'sync_standby')?.name;

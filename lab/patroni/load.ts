@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Client, type ClientConfig, type QueryResult } from 'pg';
 import { messageOf } from '../../core/index.js';
 import { until } from '../postgres/sample-cluster.js';
-import type { ClientsAccount, LoadOptions } from './clients.js';
+import type { ClientReport, LoadOptions } from './clients.js';
 import { pooler } from './routers.js';
 
 /** A wait longer than this counts as an error. */
@@ -30,7 +30,7 @@ interface Entry {
  * Starts the clients and returns a function that stops them and verifies their writes. Like an application,
  * each client keeps its connection, and reconnects and retries after an error.
  */
-async function startLoad({ writers, readers, pauseMs }: LoadOptions): Promise<() => Promise<ClientsAccount>> {
+async function startLoad({ writers, readers, pauseMs }: LoadOptions): Promise<() => Promise<ClientReport>> {
   const [primary, replicas]: ClientConfig[] = ['app', 'app_ro'].map((database) => ({
     ...pooler,
     database,

@@ -1,7 +1,7 @@
 import { ClusterSpec } from '../../core/index.js';
 import { machineAddress } from '../machines/machine.js';
 import type { MajorPair } from '../machines/major-pair.js';
-import { bootNewMachines, newIds, packagedNode, scrapMachines } from '../machines/majors.js';
+import { bootNewMachines, newIds, packagedNode, destroyMachines } from '../machines/majors.js';
 import { machineOf } from '../machines/postgres-cluster.js';
 import { samplePgDump } from '../postgres/binaries.js';
 import {
@@ -10,7 +10,7 @@ import {
   dataDirOf,
   type PatroniCluster,
   unit,
-  usualFor,
+  memberDefaults,
 } from './cluster.js';
 import { routeBoth } from './routers.js';
 
@@ -52,7 +52,7 @@ export async function createPatroniPair({
     bootNewMachines(
       destination,
       (id) => `cat > /etc/patroni/config.yml <<'X'
-${configuration({ id, machine: machineOf(id), scope, synchronous: false, ...usualFor(18) })}X`,
+${configuration({ id, machine: machineOf(id), scope, synchronous: false, ...memberDefaults(18) })}X`,
     ),
   ]);
   const serversOf = ({ nodes }: ClusterSpec) =>
@@ -63,7 +63,7 @@ ${configuration({ id, machine: machineOf(id), scope, synchronous: false, ...usua
     cluster: { ...source.cluster, settings, routing },
     destination: { ...destination, routing },
     async destroy() {
-      await scrapMachines(destination);
+      await destroyMachines(destination);
       await source.destroy();
     },
   };

@@ -6,14 +6,14 @@ import { createRouters } from '../../registry/routers.js';
 import { createSystems } from '../../registry/systems.js';
 import { createSecretResolver } from '../../registry/secrets.js';
 import { killSelf } from '../faults.js';
-import type { MoveOrder } from './mover.js';
+import type { SwitchoverRequest } from './mover.js';
 
 /*
  * The child process that `mover.ts` forks. It performs a Patroni switchover with the worker's activity code,
  * without Temporal, and kills itself at the requested crash point (`dies`).
  */
-const { cluster, from, to, epoch, begun, dies } = JSON.parse(process.argv[2] ?? '') as MoveOrder;
-const crashAt = (point: MoveOrder['dies']): void => {
+const { cluster, from, to, epoch, begun, dies } = JSON.parse(process.argv[2] ?? '') as SwitchoverRequest;
+const crashAt = (point: SwitchoverRequest['dies']): void => {
   if (point === dies) killSelf();
 };
 
@@ -54,7 +54,7 @@ const switchover: FencedSwitchover = {
   },
 };
 // https://github.com/nodejs/undici/blob/v6.x/docs/docs/api/DiagnosticsChannel.md
-const onFailover = (event: string, point: MoveOrder['dies']): void =>
+const onFailover = (event: string, point: SwitchoverRequest['dies']): void =>
   subscribe(event, (message) => {
     if ((message as { request: { path: string } }).request.path === '/failover') crashAt(point);
   });

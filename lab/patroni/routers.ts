@@ -1,4 +1,4 @@
-import { boot, isUp, letIn, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
+import { boot, isUp, grantAccessScript, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
 import { until } from '../postgres/sample-cluster.js';
 
 /* Sets up HAProxy and PgBouncer (the routers) in front of a sample PostgreSQL cluster. */
@@ -30,7 +30,7 @@ export function routing() {
 }
 
 /** Lists the paused databases (column 12 of SHOW DATABASES) of each running PgBouncer process. */
-export async function heldClients(): Promise<string[]> {
+export async function pausedDatabases(): Promise<string[]> {
   const output = await onMachine(
     routerMachine,
     `for i in 1 2; do
@@ -116,7 +116,7 @@ KillSignal=SIGINT
 WantedBy=multi-user.target
 X
   systemctl daemon-reload
-  ${letIn('rollgate ALL=(postgres) NOPASSWD: ALL\n')}
+  ${grantAccessScript('rollgate ALL=(postgres) NOPASSWD: ALL\n')}
   usermod -aG haproxy rollgate
   systemctl enable -q --now haproxy pgbouncer@1 pgbouncer@2`,
   );

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import type { ClusterSpec } from '../../core/index.js';
 import { digestDirectory } from '../../hosts/artifact-digest.js';
 import { withCondaPackage } from '../conda-forge.js';
-import { keepArtifact, type KeptArtifact } from '../kept-artifact.js';
+import { cacheArtifact, type CachedArtifact } from '../kept-artifact.js';
 
 export const sampleVersions = ['13.23', '14.23', '15.18', '16.14', '17.5', '17.10', '18.4'] as const;
 export type SampleVersion = (typeof sampleVersions)[number];
@@ -19,9 +19,9 @@ export function preparePostgres(
   version: SampleVersion,
   home?: string,
   onProgress: (line: string) => void = (line) => console.error(line),
-): Promise<KeptArtifact> {
+): Promise<CachedArtifact> {
   const name = `postgresql-${version}${home === undefined ? '' : home.replaceAll('/', '-')}`;
-  return keepArtifact(name, async (to, cached) => {
+  return cacheArtifact(name, async (to, cached) => {
     const directory = join(dirname(to), 'package');
     await withCondaPackage(`postgresql=${version}`, { directory, home: home ?? cached }, onProgress, () =>
       copyTree(directory, to, isNeeded),
@@ -67,7 +67,7 @@ case "$*" in *" -C "*) exit ;; esac
 `;
 
 /** Fake `postgres` binaries that pass the digest and preflight checks but fail to start. */
-export const brokenPrograms = {
+export const brokenBinaries = {
   /** Exits like a server that lacks a shared library. */
   dies: `${preflightStub}echo "postgres: error while loading shared libraries: libicuuc.so.60" >&2\nexit 127\n`,
   /** Keeps running but never accepts connections. */
@@ -80,12 +80,12 @@ export const brokenPrograms = {
 export async function withBrokenTarget(
   cluster: ClusterSpec,
   directory: string,
-  failure: keyof typeof brokenPrograms,
+  failure: keyof typeof brokenBinaries,
 ): Promise<ClusterSpec> {
   const path = join(directory, `broken-17.10-${failure}`);
   await mkdir(join(path, 'bin'), { recursive: true });
   const binary = join(path, 'bin', 'postgres');
-  await writeFile(binary, brokenPrograms[failure]);
+  await writeFile(binary, brokenBinaries[failure]);
   await chmod(binary, 0o755);
   const artifact = { path, sha256: await digestDirectory(path) };
   return { ...cluster, artifacts: { ...cluster.artifacts, '17.10': artifact } };

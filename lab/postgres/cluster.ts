@@ -4,9 +4,9 @@ import { Client } from 'pg';
 import type { ClusterSpec, NodeSpec } from '../../core/index.js';
 import { createLocalHost } from '../../hosts/local/host.js';
 import { layoutOf } from '../../hosts/local/layout.js';
-import { ownerOf } from '../../hosts/local/run-as.js';
+import { resolveOwner } from '../../hosts/local/run-as.js';
 import { freePort } from '../free-port.js';
-import { type KeptArtifact, newReachableDirectory, requireReachable } from '../kept-artifact.js';
+import { type CachedArtifact, newReachableDirectory, requireReachable } from '../kept-artifact.js';
 import { preparePostgres, type SampleVersion } from './binaries.js';
 import {
   clusterDocument,
@@ -18,7 +18,7 @@ import {
   slotOf,
   superuser,
 } from './configuration.js';
-import { initialise, makeReplicas, newPassword, writeOwned } from './first-node.js';
+import { initializePrimary, makeReplicas, newPassword, writeOwned } from './first-node.js';
 import {
   openSampleCluster,
   type SampleCluster,
@@ -60,7 +60,7 @@ export interface SampleClusterOptions {
  */
 export async function createSampleCluster(options: SampleClusterOptions = {}): Promise<SampleCluster> {
   const version = options.version ?? '17.5';
-  const artifacts: Partial<Record<SampleVersion, KeptArtifact>> = {};
+  const artifacts: Partial<Record<SampleVersion, CachedArtifact>> = {};
   for (const declared of new Set([...(options.artifacts ?? (['17.5', '17.10'] as const)), version])) {
     artifacts[declared] = await preparePostgres(declared);
   }
@@ -103,13 +103,13 @@ async function build(
   const [first, ...others] = cluster.nodes;
   const artifact = cluster.artifacts[version];
   if (!first || !artifact?.path) throw new Error('a sample cluster needs a node and an artifact');
-  const owner = await ownerOf(layoutOf(first));
+  const owner = await resolveOwner(layoutOf(first));
   const confOf = (node: NodeSpec) =>
     postgresqlConf({ id: node.id, port: portOf(node), version, nodes: cluster.nodes.length, ...settings });
   for (const node of cluster.nodes) await mkdir(layoutOf(node).directory, { mode: 0o755 });
 
   const password = sample.connection(first.id).password;
-  await initialise(layoutOf(first), owner, {
+  await initializePrimary(layoutOf(first), owner, {
     artifact: artifact.path,
     version,
     password,

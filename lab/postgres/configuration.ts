@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { apiVersion, ClusterSpec, NodeSpec } from '../../core/index.js';
-import { type KeptArtifact, sampleUser } from '../kept-artifact.js';
+import { type CachedArtifact, sampleUser } from '../kept-artifact.js';
 import { majorOfSample, type SampleVersion } from './binaries.js';
 
 /* Generates the configuration files and cluster specs of local sample PostgreSQL clusters. */
@@ -113,7 +113,7 @@ export function sampleSpec(sample: {
   name: string;
   directory: string;
   nodes: readonly NodeSpec[];
-  artifacts: Readonly<Record<string, KeptArtifact>>;
+  artifacts: Readonly<Record<string, CachedArtifact>>;
 }): ClusterSpec {
   return ClusterSpec.parse({
     name: sample.name,

@@ -2,7 +2,7 @@ import { chown, copyFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeSpec } from '../../core/index.js';
 import { layoutOf } from '../../hosts/local/layout.js';
-import { ownerOf } from '../../hosts/local/run-as.js';
+import { resolveOwner } from '../../hosts/local/run-as.js';
 import { ifExists } from '../../util/errors.js';
 import { freePort } from '../free-port.js';
 import { newReachableDirectory } from '../kept-artifact.js';
@@ -31,7 +31,7 @@ export async function createEmptyDestination(
   for (let i = 1; i <= options.nodes; i++) nodes.push(sampleNode(`new-${i}`, await freePort(), directory));
   for (const layout of nodes.map(layoutOf)) {
     await mkdir(layout.directory, { recursive: true, mode: 0o755 });
-    const owner = await ownerOf(layout);
+    const owner = await resolveOwner(layout);
     if (owner) await chown(layout.directory, owner.uid, owner.gid);
   }
   const artifacts = { '18.4': await preparePostgres('18.4') };
@@ -51,16 +51,16 @@ export async function createEmptyDestination(
 }
 
 /** Returns the directory, next to the data directory, in which rollgate copies and upgrades the standby. */
-export const workOf = (node: NodeSpec): string => `${layoutOf(node).dataDir}.rollgate-major`;
+export const upgradeWorkDir = (node: NodeSpec): string => `${layoutOf(node).dataDir}.rollgate-major`;
 
 /** Simulates a power failure by killing the copy job and its servers. Returns how many were running. */
 export async function killCopy(node: NodeSpec): Promise<number> {
   let killed = 0;
   for (const file of ['job/pid', 'old/postmaster.pid', 'new/postmaster.pid']) {
-    const pid = parseInt((await ifExists(readFile(join(workOf(node), file), 'utf8'))) ?? '', 10);
+    const pid = parseInt((await ifExists(readFile(join(upgradeWorkDir(node), file), 'utf8'))) ?? '', 10);
     // The PID may have been reused by another process.
     const command = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
-    if (!command.includes(workOf(node))) continue;
+    if (!command.includes(upgradeWorkDir(node))) continue;
     const children = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => '');
     for (const target of [-pid, pid, ...children.split(' ').filter(Boolean).map(Number)]) {
       try {

@@ -19,7 +19,7 @@ const run = promisify(execFile);
 export const newPassword = (): string => randomBytes(18).toString('base64url');
 
 /** Runs `initdb` for the primary as the user that will run the server. */
-export async function initialise(
+export async function initializePrimary(
   layout: Layout,
   owner: ProcessOwner | undefined,
   options: { artifact: string; version: SampleVersion; password: string; conf: string; checksums: boolean },

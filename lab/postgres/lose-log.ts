@@ -4,7 +4,7 @@ import { until } from './sample-cluster.js';
  * Makes the primary remove WAL that a stopped replica still needs, by exceeding `max_slot_wal_keep_size`.
  * @param query runs a statement on the primary
  */
-export async function loseLog(
+export async function invalidateSlot(
   query: (statement: string) => Promise<readonly unknown[]>,
   slot: string,
 ): Promise<void> {

@@ -13,7 +13,7 @@ import {
 } from '../../core/index.js';
 import { createLocalHost } from '../../hosts/local/host.js';
 import { layoutOf } from '../../hosts/local/layout.js';
-import { processFacts } from '../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../hosts/local/process-facts.js';
 import { ifExists } from '../../util/errors.js';
 import { superuser } from './configuration.js';
 
@@ -131,7 +131,7 @@ export async function loseNode(sample: SampleCluster, id: string): Promise<void>
   const pids = await signalNode(sample, id, 'SIGKILL');
   // PostgreSQL cannot restart while any process is attached to the old shared memory.
   await until(`every process of ${id} is gone`, async () => {
-    const facts = await Promise.all(pids.map(processFacts));
+    const facts = await Promise.all(pids.map(inspectProcess));
     return facts.every((info) => info === undefined);
   });
 }

@@ -26,7 +26,7 @@ const tenantEvery = 4;
  * @param nodes the nodes of both clusters, whose user and password are ignored
  * @param pauseMs the pause between a client's transactions
  */
-export function sendShoppers(
+export function startShoppers(
   nodes: readonly ClientConfig[],
   { count, pauseMs }: { readonly count: number; readonly pauseMs: number },
 ): Shoppers {

@@ -1,7 +1,7 @@
 import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { layoutOf } from '../../hosts/local/layout.js';
-import { ownerOf } from '../../hosts/local/run-as.js';
+import { resolveOwner } from '../../hosts/local/run-as.js';
 import { freePort } from '../free-port.js';
 import { clusterDocument, replicationUser, sampleNode } from './configuration.js';
 import { openSampleCluster, type SampleCluster } from './sample-cluster.js';
@@ -16,7 +16,7 @@ export async function withSpareNodes(
   for (const layout of nodes.map(layoutOf)) {
     await mkdir(layout.directory, { recursive: true, mode: 0o755 });
     // The node's user must be able to create the base backup next to the data directory.
-    const owner = await ownerOf(layout);
+    const owner = await resolveOwner(layout);
     if (owner) await chown(layout.directory, owner.uid, owner.gid);
   }
   const settings = { ...cluster.settings, replication: await replicationOf(directory) };

@@ -23,7 +23,7 @@ export async function newDisk(sample: SampleCluster): Promise<string> {
 }
 
 /** Lists the files and slots that a storage change has left in or next to a node's data directory. */
-export async function leftOfChange(sample: SampleCluster, node: string): Promise<string[]> {
+export async function findStorageLeftovers(sample: SampleCluster, node: string): Promise<string[]> {
   const data = dataOf(sample, node);
   const names = [
     ...(await readdir(data)),

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { examples } from '../../client/cli/examples.js';
 import { exitCodes } from '../../client/cli/print-error.js';
 import { buildProgram } from '../../client/cli/program.js';
-import type { Explained } from '../../client/codes/explained.js';
+import type { CodeExplanation } from '../../client/codes/explained.js';
 import { codes } from '../../client/codes/index.js';
 import { type ErrorCode, errorCatalogue } from '../../core/errors.js';
 import { apiSections } from './api.js';
@@ -38,7 +38,7 @@ ${sections.map(([code, explained]) => codeSection(code, explained)).join('\n\n')
 `;
 }
 
-function codeSection(code: string, { means, help, accept, see }: Explained): string {
+function codeSection(code: string, { means, help, accept, see }: CodeExplanation): string {
   const error = code in errorCatalogue ? errorCatalogue[code as ErrorCode] : undefined;
   return [
     `## ${code}`,

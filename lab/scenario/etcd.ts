@@ -8,7 +8,7 @@ import {
 import { prepareGoTool } from '../etcd/binaries.js';
 import { createEtcdSampleCluster, type EtcdSampleClusterOptions } from '../etcd/cluster.js';
 import type { EtcdSampleCluster } from '../etcd/sample-cluster.js';
-import { runOn, type ScenarioResult, type ScenarioSteps, type Stage } from './run.js';
+import { runOn, type ScenarioResult, type ScenarioSteps, type ScenarioSetup } from './run.js';
 
 export interface EtcdScenario extends ScenarioSteps<EtcdSampleCluster> {
   readonly sample?: EtcdSampleClusterOptions;
@@ -36,7 +36,7 @@ export async function runEtcdScenario(scenario: EtcdScenario): Promise<ScenarioR
   const { program } = await prepareGoTool('linearizability');
   const env = { ROLLGATE_HISTORY_CHECKER: program };
   const { formation, growth, upgrade, pipeline, sample } = scenario;
-  const stage: Stage<EtcdSampleCluster> = {
+  const stage: ScenarioSetup<EtcdSampleCluster> = {
     env,
     make: (where) =>
       createEtcdSampleCluster({

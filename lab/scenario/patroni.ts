@@ -1,5 +1,5 @@
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { type Clients, sendClients } from '../patroni/clients.js';
+import { type Clients, startClients } from '../patroni/clients.js';
 import { createPatroniCluster, type PatroniCluster } from '../patroni/cluster.js';
 import { runOn, type ScenarioResult, type ScenarioSteps } from './run.js';
 
@@ -18,7 +18,7 @@ export const runPatroniScenario = (
       async make(where): Promise<ServedCluster> {
         const sample = await createPatroniCluster(where);
         // The run takes minutes, so a light load is sufficient and saves CPU time.
-        const clients = await sendClients({ writers: 3, readers: 3, pauseMs: 100 });
+        const clients = await startClients({ writers: 3, readers: 3, pauseMs: 100 });
         return {
           ...sample,
           clients,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createRollgateClient, type RollgateClient, type RunHandle } from '../../client/index.js';
 import {
-  failedWith,
+  currentFailure,
   isOver,
   phaseOf,
   type ClusterSpec,
@@ -49,7 +49,7 @@ export interface ScenarioContext<S extends Sample = SampleCluster> {
 }
 
 /** Defines how a scenario creates its cluster and starts its run. */
-export interface Stage<S extends Sample> {
+export interface ScenarioSetup<S extends Sample> {
   make(where: { readonly name: string; readonly directory: string }): Promise<S>;
   start(client: RollgateClient, cluster: ClusterSpec): Promise<RunHandle>;
   /** Environment of the worker. */
@@ -117,7 +117,7 @@ export const runScenario = (scenario: Scenario): Promise<ScenarioResult> =>
  * `steps`, and removes everything afterward.
  */
 export async function runOn<S extends Sample>(
-  setup: Stage<S>,
+  setup: ScenarioSetup<S>,
   steps: ScenarioSteps<S>,
 ): Promise<ScenarioResult> {
   const work = mkdtempSync(join(tmpdir(), 'rollgate-scenario-'));
@@ -210,7 +210,7 @@ export async function runOn<S extends Sample>(
 /** Describes how a run ended. After a rollback, the failure appears only in the timeline. */
 const describeEnd = (state: RunState): string => {
   const lastFailure = state.timeline.findLast((e) => e.kind === 'failure')?.text;
-  return `the run is ${phaseOf(state)}: ${failedWith(state)?.message ?? lastFailure ?? 'no failure'}`;
+  return `the run is ${phaseOf(state)}: ${currentFailure(state)?.message ?? lastFailure ?? 'no failure'}`;
 };
 
 /** A run whose timeline does not grow for this long is stuck. A run that is only slow must not fail a test. */

@@ -1,7 +1,7 @@
 import { cp, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withCondaPackage } from '../conda-forge.js';
-import { keepArtifact, type KeptArtifact } from '../kept-artifact.js';
+import { cacheArtifact, type CachedArtifact } from '../kept-artifact.js';
 
 /** Both versions write RDB format 80, so a downgrade is possible. */
 export const valkeyVersions = ['9.0.3', '9.1.0'] as const;
@@ -17,8 +17,8 @@ const files = ['bin/valkey-server', 'bin/valkey-cli', 'lib/libssl.so.3', 'lib/li
 export const prepareValkey = (
   version: ValkeyVersion,
   onProgress: (line: string) => void = () => undefined,
-): Promise<KeptArtifact> =>
-  keepArtifact(`valkey-${version}`, async (to, home) => {
+): Promise<CachedArtifact> =>
+  cacheArtifact(`valkey-${version}`, async (to, home) => {
     const directory = `${to}.package`;
     await withCondaPackage(`valkey-server=${version}`, { directory, home }, onProgress, async () => {
       for (const folder of ['bin', 'lib']) await mkdir(join(to, folder), { recursive: true });

@@ -18,7 +18,7 @@ export const valkeyUpgrade = ({ name }: ClusterSpec, fields?: object): RollingUp
 export const valkeyDowngrade = { name: 'back', to: '9.0.3', downgrade: true } as const;
 
 /** Returns faults that kill the worker immediately before and after the switchover of each given primary. */
-export const killsAroundMoves = (...primaries: NodeId[]): PlannedFault[] =>
+export const killsAroundSwitchovers = (...primaries: NodeId[]): PlannedFault[] =>
   primaries.flatMap((node) =>
     (['before', 'after'] as const).map((at) => ({ activity: 'settlePrimary', at, nth: 1, node })),
   );

@@ -80,7 +80,7 @@ export function planSection({ plan, steps, migration }: Summary): Markup | undef
 /**
  * Lists the temporary overrides still in effect (`borrowed`) and the undo actions that failed (`leftUndone`).
  */
-export function borrowedSection({ borrowed, leftUndone, run }: Summary): Markup {
+export function overridesSection({ borrowed, leftUndone, run }: Summary): Markup {
   const isCleanedUp = run.outcome !== 'running' && leftUndone.length === 0;
   const emptyText = isCleanedUp
     ? 'None. Any settings that the run changed temporarily have been restored.'

@@ -4,7 +4,7 @@ import { stepName } from '../../core/plan/step-name.js';
 import { lostByGroup } from '../../core/run/ledger.js';
 import {
   failureLocation,
-  formatAim,
+  formatGoal,
   formatClock,
   formatDuring,
   formatElapsed,
@@ -24,7 +24,7 @@ import { callout, type Content, html, type Markup, ms, time } from './markup.js'
  * that writes throughout the run.
  */
 
-export const outcomeWords: Readonly<Record<Summary['run']['outcome'], string>> = {
+export const outcomeLabels: Readonly<Record<Summary['run']['outcome'], string>> = {
   completed: 'Completed',
   'rolled-back': 'Rolled back',
   aborted: 'Aborted',
@@ -35,24 +35,24 @@ export const outcomeWords: Readonly<Record<Summary['run']['outcome'], string>> =
 export const heading = (summary: Summary): Markup =>
   html`<header>
     <p class="kicker">rollgate · ${kindNamed(summary.run.kind)?.title}</p>
-    <h1>${summary.run.cluster} <span class="versions">${summary.run.system} ${formatAim(summary)}</span></h1>
-    ${howItEnded(summary)}
+    <h1>${summary.run.cluster} <span class="versions">${summary.run.system} ${formatGoal(summary)}</span></h1>
+    ${statusLines(summary)}
   </header>`;
 
 /** Renders the run's outcome or current phase, its period, its ID and its plan hash. */
-export function howItEnded(summary: Summary): Markup {
+export function statusLines(summary: Summary): Markup {
   const { run, asOf } = summary;
   return html`<p class="outcome o-${run.outcome}">
-      <b>${outcomeWords[run.outcome]}</b
+      <b>${outcomeLabels[run.outcome]}</b
       >${run.outcome === 'running' && html` <span>${summary.phase}${summary.direction === 'back' ? ', rolling back' : ''}</span>`}
     </p>
     <p class="meta">
-      ${span(run, asOf)} · run <code>${run.id}</code> · plan <code>${summary.plan?.hash ?? 'none'}</code>
+      ${periodText(run, asOf)} · run <code>${run.id}</code> · plan <code>${summary.plan?.hash ?? 'none'}</code>
     </p>`;
 }
 
 /** Renders the start and end times, or the start and the last update while in progress. */
-export const span = (run: Period, asOf: string): Markup =>
+export const periodText = (run: Period, asOf: string): Markup =>
   run.endedAt === undefined
     ? html`Started ${time(run.startedAt)}, last updated ${time(asOf)} UTC`
     : html`${formatSpan(run.startedAt, run.endedAt)} UTC`;

@@ -2,14 +2,14 @@ import { counted, formatBytes, formatCount, formatMs } from '../../core/format.j
 import { indexesText } from '../../core/kinds/major-upgrade/view.js';
 import { formatClock, formatElapsed, sideLabel } from '../format.js';
 import {
-  differenceWords,
-  evidenceOf,
+  differenceLabels,
+  describeEvidence,
   formatCell,
   formatEquality,
   formatKey,
   formatLossWindow,
-  formatMove,
-  moveWords,
+  formatCutover,
+  cutoverLabels,
   phaseSpans,
 } from '../migration-text.js';
 import type { MigrationSummary, Summary } from '../summary-schema.js';
@@ -28,7 +28,7 @@ export function migrationSection(summary: Summary): Content {
   if (!migration) return undefined;
   const { phase, authority, source, destination, copy, standby, cuts, switches } = migration;
   const lost = formatLossWindow(migration);
-  const evidence = evidenceOf(summary).map(([scope, finding]) => ({ Scope: bold(scope), Finding: finding }));
+  const evidence = describeEvidence(summary).map(([scope, finding]) => ({ Scope: bold(scope), Finding: finding }));
   const overview = facts({
     Phase: phase,
     'Active cluster': `${migration[authority]} (${sideLabel(authority)})`,
@@ -76,8 +76,8 @@ function validationsSection(validations: MigrationSummary['cuts']): Markup {
 
 function cutoversSection(migration: MigrationSummary): Markup {
   const rows = migration.switches.map((cutover) => ({
-    Direction: bold(formatMove(cutover, migration)),
-    Result: chip(`h-${cutover.result === 'undone' ? 'restored' : cutover.result}`, moveWords[cutover.result]),
+    Direction: bold(formatCutover(cutover, migration)),
+    Result: chip(`h-${cutover.result === 'undone' ? 'restored' : cutover.result}`, cutoverLabels[cutover.result]),
     'Write pause': formatMeasuredMs(cutover.writeGapMs),
     'Probe write gap': formatMeasuredMs(cutover.measuredGapMs),
     'Writes resumed': cutover.openedAt && formatClock(cutover.openedAt),
@@ -102,7 +102,7 @@ function differencesCard(validation: MigrationSummary['cuts'][number]): Markup {
     (columns.length > 0 ? columns : [undefined]).map((column, i) => ({
       Table: i === 0 && code(name),
       Row: i === 0 && code(formatKey(key)),
-      Difference: i === 0 && differenceWords[kind],
+      Difference: i === 0 && differenceLabels[kind],
       Column: column && code(column.name),
       'Source value': column && code(formatCell(column.source)),
       'Target value': column && code(formatCell(column.destination)),

@@ -2,7 +2,7 @@ import { capitalized, formatCount } from '../../core/format.js';
 import { chaptersOf, type RunState } from '../../core/index.js';
 import { kindNamed } from '../../core/kinds/registry.js';
 import { stepName } from '../../core/plan/step-name.js';
-import { formatAim, formatClock, formatElapsed } from '../format.js';
+import { formatGoal, formatClock, formatElapsed } from '../format.js';
 import type { PipelineSummary } from '../pipeline-schema.js';
 import {
   chapterAnchor,
@@ -20,11 +20,11 @@ import type { StageState } from '../summarize-pipeline.js';
 import type { Summary } from '../summary-schema.js';
 import {
   durationTile,
-  howItEnded,
+  statusLines,
   keyFigures,
   lostTile,
-  outcomeWords,
-  span,
+  outcomeLabels,
+  periodText,
   tile,
   waitingBox,
 } from './head.js';
@@ -55,9 +55,9 @@ function chapterSection(row: StageRow, states: readonly RunState[], stageCount: 
     <details${open && html` open`}>
       <summary>
         <span class="kicker">Part ${chapter.number} · stage ${number} of ${stageCount} · ${kindNamed(kind)?.title}</span>
-        <h2>${name} <span class="versions">${isRollback ? to : formatAim(summary)}</span></h2>
+        <h2>${name} <span class="versions">${isRollback ? to : formatGoal(summary)}</span></h2>
       </summary>
-      ${howItEnded(summary)} ${runSections(summary, state)}
+      ${statusLines(summary)} ${runSections(summary, state)}
       <p class="meta"><a href="#${stagesAnchor}">All stages</a></p>
     </details>
   </article>`;
@@ -78,12 +78,12 @@ function pipelineHeading(pipeline: PipelineSummary): Markup {
       >
     </h1>
     <p class="outcome o-${run.outcome}">
-      <b>${outcomeWords[run.outcome]}</b>
+      <b>${outcomeLabels[run.outcome]}</b>
       <span
         >${formatStages(pipeline)}${direction === 'back' && run.outcome === 'running' && ', rolling back'}</span
       >
     </p>
-    <p class="meta">${span(run, asOf)} · pipeline <b>${run.name}</b> · run <code>${run.id}</code></p>
+    <p class="meta">${periodText(run, asOf)} · pipeline <b>${run.name}</b> · run <code>${run.id}</code></p>
   </header>`;
 }
 

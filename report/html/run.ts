@@ -2,7 +2,7 @@ import type { RunState } from '../../core/index.js';
 import type { Summary } from '../summary-schema.js';
 import {
   backupsSection,
-  borrowedSection,
+  overridesSection,
   gatesSection,
   nodesSection,
   planSection,
@@ -37,7 +37,7 @@ export const runSections = (summary: Summary, state: RunState): Markup =>
   ${figures(summary)}${shardsSection(summary)} ${timelineSection(summary, state)} ${nodesSection(summary)}
   ${formationSection(summary)} ${migrationSection(summary)} ${switchoversSection(summary)}
   ${switchesSection(summary)} ${backupsSection(summary)} ${writesSection(summary)} ${gatesSection(summary)}
-  ${borrowedSection(summary)} ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)}
+  ${overridesSection(summary)} ${planSection(summary)} ${eventsSection(summary)} ${logSection(summary)}
   ${guaranteesSection(summary)}`;
 
 /**

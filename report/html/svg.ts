@@ -7,7 +7,7 @@ import { type Content, element, html, type Markup } from './markup.js';
  */
 
 /** Maps an ISO 8601 time to an x coordinate. */
-export type Time = (iso: string) => number;
+export type TimeToX = (iso: string) => number;
 
 const px = (n: number): string => n.toFixed(1);
 
@@ -15,7 +15,7 @@ const px = (n: number): string => n.toFixed(1);
  * Truncates a label to fit `width`, assuming 6.4 units per character and 6 units of padding. Returns an empty
  * string if too little would remain.
  */
-export function fit(text: string, width: number): string {
+export function fitLabel(text: string, width: number): string {
   const maxChars = Math.floor((width - 6) / 6.4);
   if (text.length <= maxChars) return text;
   return maxChars >= 5 ? `${text.slice(0, maxChars - 1)}…` : '';
@@ -32,7 +32,7 @@ interface Box {
 
 /** Returns the horizontal extent of an interval. `minWidth` keeps short intervals visible. */
 export const extent = (
-  x: Time,
+  x: TimeToX,
   { from, to }: { from: string; to: string },
   minWidth: number,
 ): Pick<Box, 'x' | 'width'> => ({ x: x(from), width: Math.max(minWidth, x(to) - x(from)) });
@@ -57,14 +57,14 @@ export const marker = (shape: string, x: number, y: number): Markup =>
 
 /** Draws a bar with as much of its label as fits. */
 export function labeledBar(classes: string, box: Box, label: string, title: string): Markup {
-  const text = fit(label, box.width);
+  const text = fitLabel(label, box.width);
   const center = box.x + box.width / 2;
   return svgGroup(classes, rect(box, title), text && svgText(text, center, box.y + 14, 'middle'));
 }
 
 const stripWidth = 1000;
 
-export function stripScale(from: string, to: string): Time {
+export function stripScale(from: string, to: string): TimeToX {
   const start = Date.parse(from);
   const scale = scaleLinear([start, Math.max(Date.parse(to), start + 1)], [0, stripWidth]).clamp(true);
   return (iso) => scale(Date.parse(iso));

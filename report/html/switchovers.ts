@@ -1,18 +1,18 @@
 import { formatCount, plural } from '../../core/format.js';
 import { takeoverText } from '../../core/run/view.js';
 import {
-  byManager,
+  managedSwitchoverLabel,
   formatClock,
   formatDuring,
   formatElapsed,
   formatLevels,
   formatLinearizability,
   switchoverLabels,
-  switchWords,
+  switchMethodLabels,
   wasFenced,
   whyNotMeasured,
 } from '../format.js';
-import { formatGapOf, formatSwitchover, gapsOf } from '../shards.js';
+import { formatSwitchoverGap, formatSwitchover, gapsOf } from '../shards.js';
 import type { Summary } from '../summary-schema.js';
 import { chip, code, type StyledText } from '../table.js';
 import { card, type Content, facts, html, list, type Markup, ms, section, table } from './markup.js';
@@ -31,8 +31,8 @@ export function switchoversSection(summary: Summary): Content {
       Epoch: `${s.epochBefore ?? 'unknown'} → ${s.epochAfter ?? 'unknown'}`,
       'Old primary fenced at': isFenced && (s.fencePosition ?? 'not fenced'),
       'Candidate replayed up to': isFenced && (s.candidatePosition ?? 'no candidate selected'),
-      Method: !isFenced && (s.how === 'transfer' ? 'leadership transfer (no node was stopped)' : byManager),
-      'Write gap': formatGapOf(s) ?? 'not measured',
+      Method: !isFenced && (s.how === 'transfer' ? 'leadership transfer (no node was stopped)' : managedSwitchoverLabel),
+      'Write gap': formatSwitchoverGap(s) ?? 'not measured',
       'Client pause': s.clientsWaitedMs !== undefined && `at most ${s.clientsWaitedMs} ms`,
       Takeover: s.takeover && takeoverText(s.takeover),
     };
@@ -98,7 +98,7 @@ function switchStatus({ at, clearedAt }: Summary['switches'][number]): StyledTex
 export function switchesSection(summary: Summary): Content {
   const cards = summary.switches.map((s) => {
     const overview = facts({
-      Method: switchWords[s.how],
+      Method: switchMethodLabels[s.how],
       'Preconditions met': s.clearedAt === undefined ? 'not yet' : `${formatClock(s.clearedAt)} UTC`,
       'Reached on all nodes': s.at === undefined ? 'not observed' : `${formatClock(s.at)} UTC`,
       'Log position': s.position,

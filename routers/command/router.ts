@@ -6,10 +6,10 @@ import {
   type Router,
   type RoutingState,
 } from '../../core/index.js';
-import { errandName, notHeld, refused, routerHost, withoutErrands } from '../ask-router.js';
-import { program } from '../../shell/load-script.js';
+import { routerWatchdogName, pauseFailed, refused, routerHost, checkWatchdogSupport } from '../ask-router.js';
+import { loadScript } from '../../shell/load-script.js';
 import type { RunScript, Scripts } from '../../shell/scripts.js';
-import type { Reach } from '../../shell/settings.js';
+import type { HostConnection } from '../../shell/settings.js';
 import type { CommandRoutingSettings } from './settings.js';
 
 const states: readonly string[] = ['routed', 'drained', 'not-managed'] satisfies RoutingState[];
@@ -23,7 +23,7 @@ const retryScript = 'until "$@"; do sleep 0.5; done';
 const findMissing =
   'for p; do { command -v "$p" && { [ "${p#/}" = "$p" ] || [ -x "$p" ]; }; } >/dev/null || echo "$p"; done';
 
-const holdScript = program(import.meta.url, './hold.sh');
+const holdScript = loadScript(import.meta.url, './hold.sh');
 
 const commandHost = (command: readonly string[], run: RunScript) =>
   routerHost(`routing command "${command.join(' ')}"`, run);
@@ -31,7 +31,7 @@ const commandHost = (command: readonly string[], run: RunScript) =>
 /** Creates a router that runs the operator's commands, with a node's ID and address as the last arguments. */
 export function createCommandRouter(
   settings: CommandRoutingSettings,
-  scriptsOn: (connection: Reach) => Scripts,
+  scriptsOn: (connection: HostConnection) => Scripts,
 ): Router {
   const run = scriptsOn(settings.machine).asLogin();
   const call = (command: readonly string[], { id, address }: NodeSpec, ctx: EffectContext) =>
@@ -65,7 +65,7 @@ export function createCommandRouter(
         await state(node, ctx);
         if (check) await call(check, node, ctx);
       }
-      return hold ? withoutErrands(name, run, ctx) : [];
+      return hold ? checkWatchdogSupport(name, run, ctx) : [];
     },
     ...pauseMethods(settings, run, call),
   };
@@ -85,11 +85,11 @@ function pauseMethods(
   const host = commandHost(release, run);
   const resume: Router['release'] = async ({ name: cluster }, primary, ctx) => {
     await call(release, primary, ctx);
-    if (hold) await host.cancelWatchdog(errandName(cluster, settings), ctx);
+    if (hold) await host.cancelWatchdog(routerWatchdogName(cluster, settings), ctx);
   };
   if (!hold) return { release: resume };
   const arm = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
-    const name = errandName(cluster.name, settings);
+    const name = routerWatchdogName(cluster.name, settings);
     return host.armWatchdog({ name, afterMs: limit, script: retryScript, args: release }, ctx);
   };
   return {
@@ -99,19 +99,19 @@ function pauseMethods(
     },
     async hold(cluster, primary, ctx) {
       if (!(await arm(cluster, ctx))) {
-        throw notHeld(
+        throw pauseFailed(
           'the routing.hold command',
           'the watchdog is currently resuming clients after an earlier pause',
           'rollgate retries automatically.',
         );
       }
       try {
-        const args = [errandName(cluster.name, settings), ...hold, primary.id, primary.address];
+        const args = [routerWatchdogName(cluster.name, settings), ...hold, primary.id, primary.address];
         await commandHost(hold, run).query(holdScript, args, ctx, settings.timeout);
       } catch (error) {
         ctx.signal.throwIfAborted();
         await resume(cluster, primary, ctx);
-        throw notHeld(
+        throw pauseFailed(
           'the routing.hold command',
           messageOf(error),
           'Fix the routing.hold command, then retry.',

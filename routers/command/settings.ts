@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Duration } from '../../core/spec.js';
-import { Command, Reach } from '../../shell/settings.js';
+import { Command, HostConnection } from '../../shell/settings.js';
 
 /** The schema of a `routing` entry of kind `command` in the cluster file. */
 export const CommandRoutingSettings = z
@@ -10,7 +10,7 @@ export const CommandRoutingSettings = z
       .describe(
         'Control routing with custom commands, for example for DNS, a virtual IP or a load balancer.',
       ),
-    machine: Reach.default({ kind: 'local' }).describe(
+    machine: HostConnection.default({ kind: 'local' }).describe(
       'Host on which the routing commands run. On a remote host, they run as the SSH user. Default: the worker host.',
     ),
     drain: Command.describe(

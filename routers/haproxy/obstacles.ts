@@ -13,7 +13,7 @@ const convergenceSeconds = 60;
  * Lists the problems in HAProxy that would prevent a run from draining nodes and redirecting writes.
  * @param denied HAProxy's error responses to trial `set server` commands.
  */
-export function obstaclesIn(
+export function haproxyObstacles(
   router: string,
   settings: HaproxySettings,
   { nodes }: ClusterSpec,
@@ -81,7 +81,7 @@ export function obstaclesIn(
  * several processes, each with its own server states.
  * @param info The output of `show info`.
  */
-export function unnamedProcesses(
+export function checkProcessSockets(
   router: string,
   { machine }: HaproxySettings,
   { routing }: ClusterSpec,

@@ -16,7 +16,7 @@ const hostAndPort = ({ address }: NodeSpec): [string, string] => {
  * @param names The server names from `routing.servers`.
  * @param resolve Resolves host names to strings of the form `NAME IP`.
  */
-export async function ofNodes(
+export async function matchServers(
   servers: readonly Server[],
   nodes: readonly NodeSpec[],
   names: Readonly<Record<NodeId, string>>,

@@ -1,13 +1,13 @@
 import type { ClusterSpec, EffectContext, NodeId, Router } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
-import { errandName, refused, routerHost, unreachable, withoutErrands } from '../ask-router.js';
-import { program } from '../../shell/load-script.js';
+import { routerWatchdogName, refused, routerHost, unreachable, checkWatchdogSupport } from '../ask-router.js';
+import { loadScript } from '../../shell/load-script.js';
 import type { Scripts } from '../../shell/scripts.js';
-import type { Reach } from '../../shell/settings.js';
-import { together } from '../together.js';
-import { obstaclesIn, unnamedProcesses } from './obstacles.js';
-import { type NodeServer, ofNodes } from './of-nodes.js';
-import { askForServers, type Server, serversIn } from './servers.js';
+import type { HostConnection } from '../../shell/settings.js';
+import { combineStates } from '../together.js';
+import { haproxyObstacles, checkProcessSockets } from './obstacles.js';
+import { type NodeServer, matchServers } from './of-nodes.js';
+import { showServersCommands, type Server, parseServers } from './servers.js';
 import type { HaproxySettings } from './settings.js';
 
 /**
@@ -19,9 +19,9 @@ const pollMs = 200;
 /** The time after which the watchdog enables the health checks again. */
 const healthOverrideMs = 10_000;
 
-const sendScript = program(import.meta.url, './talk.sh');
-const guardedSendScript = program(import.meta.url, './talk-meanwhile.sh');
-const findAddresses = program(import.meta.url, './addresses.sh');
+const sendScript = loadScript(import.meta.url, './talk.sh');
+const guardedSendScript = loadScript(import.meta.url, './talk-meanwhile.sh');
+const findAddresses = loadScript(import.meta.url, './addresses.sh');
 
 const noop = (): Promise<void> => Promise.resolve();
 
@@ -30,7 +30,7 @@ const noop = (): Promise<void> => Promise.resolve();
  * sessions and health checks running. After a switchover, the router overrides the health states in the write
  * backends, so that clients need not wait for the next checks.
  */
-export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection: Reach) => Scripts): Router {
+export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection: HostConnection) => Scripts): Router {
   const scripts = scriptsOn(settings.machine);
   const run = settings.user === undefined ? scripts.asLogin() : scripts.as(settings.user);
   const { machine } = settings;
@@ -43,9 +43,9 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection:
     return host.query(script, args, ctx);
   };
   const readServers = async ({ nodes }: ClusterSpec, ctx: EffectContext): Promise<readonly NodeServer[]> => {
-    const response = await send(askForServers, ctx);
+    const response = await send(showServersCommands, ctx);
     try {
-      return await ofNodes(serversIn(response), nodes, settings.servers, async (hosts) => {
+      return await matchServers(parseServers(response), nodes, settings.servers, async (hosts) => {
         const lines = await host.query(findAddresses, hosts, ctx);
         return new Set(lines.split('\n'));
       });
@@ -85,7 +85,7 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection:
     // A stale check result could revert the override, so checks stay disabled until the watchdog fires.
     const enableChecks = new Set(writeServers.map((s) => `enable health ${s.health}`));
     const watchdog = {
-      name: errandName(cluster.name, settings),
+      name: routerWatchdogName(cluster.name, settings),
       afterMs: healthOverrideMs,
       script: sendScript,
       args: [settings.socket, [...enableChecks].join(';')],
@@ -139,7 +139,7 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection:
     async state(cluster, node, ctx) {
       const { forNode, left: orphaned } = drainableServers(settings, await readServers(cluster, ctx));
       const nodeServers = forNode(node.id);
-      return together(
+      return combineStates(
         (nodeServers.length > 0 ? nodeServers : orphaned).map((s) =>
           s.admin === 'ready' ? 'routed' : 'drained',
         ),
@@ -161,10 +161,10 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection:
         .split('\n')
         .filter((line) => line !== '' && !/^'set server .*' expects /.test(line));
       const obstacles = [
-        ...obstaclesIn(name, settings, cluster, servers, [...new Set(denied)]),
-        ...unnamedProcesses(name, settings, cluster, await send(['show info'], ctx)),
+        ...haproxyObstacles(name, settings, cluster, servers, [...new Set(denied)]),
+        ...checkProcessSockets(name, settings, cluster, await send(['show info'], ctx)),
       ];
-      return writing.length === 0 ? obstacles : [...obstacles, ...(await withoutErrands(name, run, ctx))];
+      return writing.length === 0 ? obstacles : [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
     },
 
     prepareRelease,

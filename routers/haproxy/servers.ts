@@ -39,14 +39,14 @@ const configured = 2;
  * The runtime API commands that list all servers. `show stat` adds tracking and check counters. See
  * https://docs.haproxy.org/2.6/management.html#9.1.
  */
-export const askForServers: readonly string[] = ['show servers state', 'show stat -1 4 -1'];
+export const showServersCommands: readonly string[] = ['show servers state', 'show stat -1 4 -1'];
 
 /**
  * Parses the response to {@link showServersCommands}. See
  * https://docs.haproxy.org/2.6/management.html#9.3-show%20servers%20state.
  * @throws Error if the response contains no server table.
  */
-export function serversIn(response: string): readonly Server[] {
+export function parseServers(response: string): readonly Server[] {
   const lines = response.split('\n').map((line) => line.trim());
   const states = parseTable(lines, '# be_id ', ' ');
   if (!states) throw new Error(response.trim() || 'empty response');

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { AbsolutePath, Reach, UserName } from '../../shell/settings.js';
+import { AbsolutePath, HostConnection, UserName } from '../../shell/settings.js';
 
 /** See https://docs.haproxy.org/2.6/configuration.html#4 for the permitted characters. */
 const Identifier = z.string().regex(/^[A-Za-z0-9_.:-]+$/, 'a valid HAProxy backend or server name');
@@ -7,7 +7,7 @@ const Identifier = z.string().regex(/^[A-Za-z0-9_.:-]+$/, 'a valid HAProxy backe
 /** The schema of a `routing` entry of kind `haproxy` in the cluster file. */
 export const HaproxySettings = z.strictObject({
   kind: z.literal('haproxy').describe('Control HAProxy through its runtime API.'),
-  machine: Reach.default({ kind: 'local' }).describe('Host on which HAProxy runs. Default: the worker host.'),
+  machine: HostConnection.default({ kind: 'local' }).describe('Host on which HAProxy runs. Default: the worker host.'),
   user: UserName.optional().describe(
     'Operating system user with access to the stats socket. Default: the SSH user.',
   ),

@@ -28,7 +28,7 @@ interface Inspection extends InspectionOptions {
 }
 
 /** Lists what would prevent a run from pausing and redirecting clients, given the output of `inspect.sh`. */
-export function obstaclesIn(
+export function pgbouncerObstacles(
   router: string,
   settings: PgbouncerSettings,
   nodes: readonly string[],

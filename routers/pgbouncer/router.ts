@@ -5,10 +5,10 @@ import {
   RollgateError,
   type Router,
 } from '../../core/index.js';
-import { errandName, notHeld, refused, routerHost, withoutErrands } from '../ask-router.js';
+import { routerWatchdogName, pauseFailed, refused, routerHost, checkWatchdogSupport } from '../ask-router.js';
 import type { Scripts } from '../../shell/scripts.js';
-import type { Reach } from '../../shell/settings.js';
-import { obstaclesIn } from './obstacles.js';
+import type { HostConnection } from '../../shell/settings.js';
+import { pgbouncerObstacles } from './obstacles.js';
 import { scriptArguments, scripts } from './scripts.js';
 import type { PgbouncerSettings } from './settings.js';
 
@@ -28,7 +28,7 @@ const releaseAttempts = 100;
  */
 export function createPgbouncer(
   settings: PgbouncerSettings,
-  scriptsOn: (connection: Reach) => Scripts,
+  scriptsOn: (connection: HostConnection) => Scripts,
 ): Router {
   const run = scriptsOn(settings.machine).as(settings.user);
   const location = settings.machine.kind === 'ssh' ? ` on ${settings.machine.destination}` : '';
@@ -40,7 +40,7 @@ export function createPgbouncer(
     cluster.nodes.filter((node) => node.id === settings.beside).map(addressOf)[0];
   const commonArgs = (cluster: ClusterSpec): string[] =>
     scriptArguments(settings, cluster.nodes.map(addressOf), localAddress(cluster));
-  const timerName = (cluster: ClusterSpec): string => errandName(cluster.name, settings);
+  const timerName = (cluster: ClusterSpec): string => routerWatchdogName(cluster.name, settings);
   const { within, limit } = settings.hold;
 
   const query = (script: string, cluster: ClusterSpec, args: readonly string[], ctx: EffectContext) =>
@@ -67,7 +67,7 @@ export function createPgbouncer(
     if (!(await arm(cluster, ctx))) {
       const reason =
         "rollgate's watchdog on the PgBouncer host is resuming clients because an earlier pause exceeded routing.hold.limit";
-      throw notHeld(name, reason, 'rollgate retries the pause automatically.');
+      throw pauseFailed(name, reason, 'rollgate retries the pause automatically.');
     }
     const args = [String(within / 1000), timerName(cluster)];
     const { code, stderr } = await host.run(scripts.hold, [...commonArgs(cluster), ...args], ctx);
@@ -83,7 +83,7 @@ export function createPgbouncer(
       code === timedOutCode
         ? `a client transaction did not finish within ${within} ms`
         : `PAUSE failed: ${stderr || `exit code ${code}`}`;
-    throw notHeld(
+    throw pauseFailed(
       name,
       reason,
       'Terminate any long-running transaction or raise routing.hold.within, then retry.',
@@ -115,8 +115,8 @@ export function createPgbouncer(
         ctx,
       );
       const nodes = cluster.nodes.map(addressOf);
-      const obstacles = obstaclesIn(name, settings, nodes, output, { migrates, here: localAddress(cluster) });
-      return [...obstacles, ...(await withoutErrands(name, run, ctx))];
+      const obstacles = pgbouncerObstacles(name, settings, nodes, output, { migrates, here: localAddress(cluster) });
+      return [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
     },
 
     async hold(cluster, primary, ctx) {

@@ -1,4 +1,4 @@
-import { program } from '../../shell/load-script.js';
+import { loadScript } from '../../shell/load-script.js';
 import { fencedSetting, probeRole, streamName } from '../../systems/postgres/server/objects.js';
 import type { PgbouncerSettings } from './settings.js';
 
@@ -7,13 +7,13 @@ import type { PgbouncerSettings } from './settings.js';
  */
 
 export const scripts = {
-  hold: program(import.meta.url, './hold.sh'),
-  release: program(import.meta.url, './release.sh'),
-  watchdog: program(import.meta.url, './watchdog.sh'),
-  held: program(import.meta.url, './held.sh'),
-  reconnect: program(import.meta.url, './reconnect.sh'),
-  inspect: program(import.meta.url, './inspect.sh'),
-  leave: program(import.meta.url, './leave.sh'),
+  hold: loadScript(import.meta.url, './hold.sh'),
+  release: loadScript(import.meta.url, './release.sh'),
+  watchdog: loadScript(import.meta.url, './watchdog.sh'),
+  held: loadScript(import.meta.url, './held.sh'),
+  reconnect: loadScript(import.meta.url, './reconnect.sh'),
+  inspect: loadScript(import.meta.url, './inspect.sh'),
+  leave: loadScript(import.meta.url, './leave.sh'),
 };
 
 /**

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Address, Duration } from '../../core/spec.js';
-import { AbsolutePath, Reach, UserName } from '../../shell/settings.js';
+import { AbsolutePath, HostConnection, UserName } from '../../shell/settings.js';
 
 /** A path that is safe in a space-separated shell list. */
 const Path = AbsolutePath.refine(
@@ -17,7 +17,7 @@ const WritingEntry = z
 /** The schema of a `routing` entry of kind `pgbouncer` in the cluster file. */
 export const PgbouncerSettings = z.strictObject({
   kind: z.literal('pgbouncer').describe('PgBouncer, which can pause clients during a switchover.'),
-  machine: Reach.default({ kind: 'local' }).describe(
+  machine: HostConnection.default({ kind: 'local' }).describe(
     "The host that PgBouncer runs on. Default: the worker's host.",
   ),
   user: UserName.default('postgres').describe(

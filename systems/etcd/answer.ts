@@ -3,10 +3,10 @@ import { known, messageOf, unknown } from '../../core/index.js';
 import { orUnknown } from '../failures.js';
 import { type RequestOptions, settingsOf } from './client.js';
 import type { EtcdConnection, EtcdContext } from './context.js';
-import { isAuthRefusal, isTransient } from './refusal.js';
+import { isAuthError, isTransient } from './refusal.js';
 import { certificateFault } from './certificates.js';
 import { gatewayFault } from './gateway.js';
-import { ownerKey, range } from './keys.js';
+import { ownerKey, readRange } from './keys.js';
 import { type ListedMember, readMembers } from './member-list.js';
 import { type MemberStatus, readClusterLevel, readStatus } from './status.js';
 
@@ -16,7 +16,7 @@ import { type MemberStatus, readClusterLevel, readStatus } from './status.js';
  */
 
 /** One node's responses during an observation, or the reasons why it gave none. */
-export interface Answer {
+export interface MemberReport {
   readonly spec: NodeSpec;
   /**
    * The status from the first round of queries. The leader's commit index in this round predates every node's
@@ -41,10 +41,10 @@ export interface Answer {
  * Queries all nodes concurrently, then reads their status a second time. Replication lag compares the
  * leader's first status with a follower's second, so that concurrent writes do not appear as lag.
  */
-export async function ask(etcd: EtcdContext): Promise<readonly Answer[]> {
+export async function queryMembers(etcd: EtcdContext): Promise<readonly MemberReport[]> {
   const firstRound: Promise<unknown>[] = [];
   return Promise.all(
-    etcd.cluster.nodes.map(async (spec): Promise<Answer> => {
+    etcd.cluster.nodes.map(async (spec): Promise<MemberReport> => {
       const query = queryMember(etcd, spec);
       firstRound.push(query);
       const { failure, ...report } = await query;
@@ -58,18 +58,18 @@ export async function ask(etcd: EtcdContext): Promise<readonly Answer[]> {
   );
 }
 
-async function queryMember(etcd: EtcdContext, spec: NodeSpec): Promise<Answer> {
+async function queryMember(etcd: EtcdContext, spec: NodeSpec): Promise<MemberReport> {
   const [initial, clusterLevel, quorumRead, members] = await Promise.allSettled([
     readStatus(etcd, spec.id),
     readClusterLevel(etcd, spec.id),
-    readByQuorum(etcd, spec.id),
+    readLinearizable(etcd, spec.id),
     readMembers(etcd, spec.id),
   ]);
   etcd.ctx.signal.throwIfAborted();
   const failures = [initial, quorumRead, members].flatMap((r) =>
     r.status === 'rejected' ? [r.reason as unknown] : [],
   );
-  const forbidden = failures.find(isAuthRefusal);
+  const forbidden = failures.find(isAuthError);
   const diagnose = (error: unknown): RollgateError | undefined =>
     certificateFault(spec.id, error, settingsOf(etcd.cluster).tls) ?? gatewayFault(spec.id, error);
   const fault = initial.status === 'rejected' ? diagnose(initial.reason) : undefined;
@@ -91,12 +91,12 @@ async function queryMember(etcd: EtcdContext, spec: NodeSpec): Promise<Answer> {
  * Performs a linearizable read, which succeeds only if the member reaches the leader and the leader confirms
  * a quorum. See https://etcd.io/docs/v3.6/learning/api_guarantees/.
  */
-export async function readByQuorum(
+export async function readLinearizable(
   etcd: EtcdConnection,
   node: string,
   options?: RequestOptions,
 ): Promise<void> {
-  await range(etcd, node, { key: ownerKey(etcd.cluster), keysOnly: true }, options);
+  await readRange(etcd, node, { key: ownerKey(etcd.cluster), keysOnly: true }, options);
 }
 
 /**
@@ -112,14 +112,14 @@ function interpretQuorumRead(result: PromiseSettledResult<void>): Observed<boole
  * Returns the only leader of the latest term, if there is one. A leader of an earlier term can no longer
  * commit.
  */
-export function leaderOf(reports: readonly Answer[]): Answer | undefined {
+export function leaderOf(reports: readonly MemberReport[]): MemberReport | undefined {
   const latest = Math.max(...reports.map((r) => r.status?.term ?? 0));
   const leaders = reports.filter((r) => r.status?.leads === true && r.status.term === latest);
   return leaders.length === 1 ? leaders[0] : undefined;
 }
 
 /** Returns the leader's member list, or else any other member's. Every list was confirmed by a quorum. */
-export function membersOf(reports: readonly Answer[]): Observed<readonly ListedMember[]> {
+export function membersOf(reports: readonly MemberReport[]): Observed<readonly ListedMember[]> {
   const listed = [leaderOf(reports), ...reports].find((r) => r?.members.kind === 'known');
   return listed?.members ?? unknown('no member returned a member list confirmed by a quorum');
 }
@@ -128,7 +128,7 @@ export function membersOf(reports: readonly Answer[]): Observed<readonly ListedM
  * Returns how many of the entries that were committed at the start of the observation the member has yet to
  * apply. Indexes are comparable only within one cluster.
  */
-export function lagOf(report: Answer, leader: Answer | undefined): Observed<number> {
+export function lagOf(report: MemberReport, leader: MemberReport | undefined): Observed<number> {
   if (!report.status) return unknown(report.failure ?? 'no response');
   if (!leader?.initialStatus) return unknown('could not identify a single reachable leader');
   if (leader.initialStatus.clusterId !== report.status.clusterId)
@@ -137,5 +137,5 @@ export function lagOf(report: Answer, leader: Answer | undefined): Observed<numb
 }
 
 /** Whether any voting member completed a linearizable read. */
-export const hasQuorum = (reports: readonly Answer[]): boolean =>
+export const hasQuorum = (reports: readonly MemberReport[]): boolean =>
   reports.some((r) => r.status?.learner === false && valueOf(r.quorumRead) === true);

@@ -1,6 +1,6 @@
 import { type NodeId, RollgateError } from '../../core/index.js';
 import { errorCode } from '../../util/errors.js';
-import { chain } from './gateway.js';
+import { causeChain } from './gateway.js';
 import type { EtcdSettings } from './settings.js';
 
 /**
@@ -23,7 +23,7 @@ export function certificateFault(
   error: unknown,
   tls: EtcdSettings['tls'],
 ): RollgateError | undefined {
-  const codes = chain(error).map((e) => errorCode(e) ?? '');
+  const codes = causeChain(error).map((e) => errorCode(e) ?? '');
   const fault = (problem: string, remedy: string): RollgateError =>
     new RollgateError('SYSTEM_UNREACHABLE', `${node} ${problem}`, remedy, { cause: error });
   if (codes.some((code) => untrusted.test(code))) {

@@ -6,7 +6,7 @@ import { messageOf, nodeSpec, RollgateError } from '../../core/index.js';
 import { isUnreachable } from '../failures.js';
 import { callGrpc } from './grpc.js';
 import { createLogins, type Token } from './logins.js';
-import { isAuthRefusal, EtcdError, isStaleLogin, refusal } from './refusal.js';
+import { isAuthError, EtcdError, isStaleLogin, parseEtcdError } from './refusal.js';
 import { EtcdSettings } from './settings.js';
 
 /**
@@ -71,8 +71,8 @@ export interface RequestOptions {
   readonly address?: string;
 }
 
-export const encode = (text: string): string => Buffer.from(text).toString('base64');
-export const decode = (text: string): string => Buffer.from(text, 'base64').toString();
+export const toBase64 = (text: string): string => Buffer.from(text).toString('base64');
+export const fromBase64 = (text: string): string => Buffer.from(text, 'base64').toString();
 
 export const settingsOf = (cluster: ClusterSpec): EtcdSettings => EtcdSettings.parse(cluster.settings);
 
@@ -163,7 +163,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
     async *stream(cluster, node, path, body, schema, options = {}) {
       const response = await withToken(cluster, node, async (token) => {
         const opened = await send(cluster, node, path, body, options, token);
-        if (opened.statusCode !== 200) throw refusal(await opened.body.text(), opened.statusCode);
+        if (opened.statusCode !== 200) throw parseEtcdError(await opened.body.text(), opened.statusCode);
         return opened;
       });
       let rest = '';
@@ -202,7 +202,7 @@ export function createEtcdClient(secrets: SecretResolver): EtcdClient {
  */
 const tokenIfAvailable = (token: Token): Token =>
   token.catch((error: unknown) => {
-    const isUnavailable = error instanceof EtcdError ? !isAuthRefusal(error) : isUnreachable(error);
+    const isUnavailable = error instanceof EtcdError ? !isAuthError(error) : isUnreachable(error);
     if (isUnavailable) return undefined;
     throw error;
   });
@@ -237,7 +237,7 @@ async function readBody(
   } catch (error) {
     throw unreachable(node, 'while reading the response', error);
   }
-  if (response.statusCode !== 200) throw refusal(text, response.statusCode);
+  if (response.statusCode !== 200) throw parseEtcdError(text, response.statusCode);
   return text;
 }
 
@@ -245,7 +245,7 @@ function parseStreamLine<T>(line: string, schema: ZodType<T>): T {
   const parsed = z
     .looseObject({ result: z.unknown(), error: z.unknown().optional() })
     .parse(JSON.parse(line));
-  if (parsed.error !== undefined) throw refusal(JSON.stringify({ error: parsed.error }), 200);
+  if (parsed.error !== undefined) throw parseEtcdError(JSON.stringify({ error: parsed.error }), 200);
   return schema.parse(parsed.result);
 }
 

@@ -5,14 +5,14 @@ import {
   RollgateError,
   type SecretResolver,
 } from '../../core/index.js';
-import type { FoundCluster, FoundNode, FoundProcess } from '../../core/ports/discovery.js';
+import type { DiscoveredCluster, DiscoveredNode, DiscoveredProcess } from '../../core/ports/discovery.js';
 import { NodeName, NodeSpec } from '../../core/spec.js';
 import { createEtcdClient, settingsOf } from './client.js';
 import { certificateFault } from './certificates.js';
 import type { EtcdConnection } from './context.js';
 import { gatewayFault } from './gateway.js';
 import { type ListedMember, readMembers, withoutScheme } from './member-list.js';
-import { asRollgateError, isAuthRefusal } from './refusal.js';
+import { asRollgateError, isAuthError } from './refusal.js';
 import { readStatus } from './status.js';
 
 /**
@@ -25,7 +25,7 @@ export async function discoverEtcd(
   url: URL,
   tls: { readonly ca?: string; readonly cert?: string; readonly key?: string },
   secrets: SecretResolver,
-): Promise<FoundCluster> {
+): Promise<DiscoveredCluster> {
   const client = createEtcdClient(secrets);
   const connection = {
     ...(url.protocol === 'https:' && { tls }),
@@ -72,7 +72,7 @@ async function listMembers(etcd: EtcdConnection, node: string): Promise<readonly
   } catch (error) {
     const remedy =
       'Include the user name in the URL, as in http://root@host:2379, and set the password in ETCD_PASSWORD.';
-    if (isAuthRefusal(error)) {
+    if (isAuthError(error)) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
         `could not authenticate to ${address}: ${messageOf(error)}`,
@@ -93,7 +93,7 @@ async function listMembers(etcd: EtcdConnection, node: string): Promise<readonly
 }
 
 /** Describes how discovery recognizes an etcd process and its data directory on a host. */
-const etcdProcess: FoundProcess = {
+const etcdProcess: DiscoveredProcess = {
   program: 'etcd',
   file: 'member/snap/db',
   dataDirBy: ['data-dir', 'ETCD_DATA_DIR'],
@@ -106,7 +106,7 @@ const etcdProcess: FoundProcess = {
  * Converts a member to a node of the cluster file. `decide` lists the problems that the operator must
  * resolve.
  */
-async function describeMember(etcd: EtcdConnection, member: ListedMember, index: number): Promise<FoundNode> {
+async function describeMember(etcd: EtcdConnection, member: ListedMember, index: number): Promise<DiscoveredNode> {
   const decide: string[] = [];
   if (member.role === 'learner') decide.push('this member is a learner: promote or remove it');
   const id = NodeName.safeParse(member.name).success ? member.name : `etcd-${index + 1}`;

@@ -28,7 +28,7 @@ export function gatewayFault(node: NodeId, error: unknown): RollgateError | unde
       'With --client-cert-auth, the gateway authenticates with the certificate in --cert-file. Reissue that certificate with the clientAuth extended key usage, or provide a separate one with --client-cert-file and --client-key-file.',
     );
   }
-  if (chain(error).some((e) => http2Only.test(`${errorCode(e) ?? ''} ${e.message}`))) {
+  if (causeChain(error).some((e) => http2Only.test(`${errorCode(e) ?? ''} ${e.message}`))) {
     return fault(
       'serves only gRPC, not HTTP, at the configured address',
       'If etcd runs with --listen-client-http-urls, use that address in the cluster file and with rollgate discover.',
@@ -44,5 +44,5 @@ const internalConnectionError =
 const http2Only = /^HPE_|^ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL|no application protocol/;
 
 /** Returns an error followed by all of its nested causes. */
-export const chain = (error: unknown): readonly Error[] =>
-  error instanceof Error ? [error, ...chain(error.cause)] : [];
+export const causeChain = (error: unknown): readonly Error[] =>
+  error instanceof Error ? [error, ...causeChain(error.cause)] : [];

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { ClusterSpec, NodeId } from '../../core/index.js';
-import { decode, encode, type RequestOptions, settingsOf } from './client.js';
+import { fromBase64, toBase64, type RequestOptions, settingsOf } from './client.js';
 import { type EtcdConnection, post } from './context.js';
 
 /* Reads keys and key ranges from etcd, and builds range boundaries. */
@@ -20,15 +20,15 @@ export interface KeyPage {
  * Reads one page of keys. See
  * https://etcd.io/docs/v3.6/dev-guide/api_reference_v3/#message-rangerequest-apietcdserverpbrpcproto.
  */
-export async function range(
+export async function readRange(
   etcd: EtcdConnection,
   node: NodeId,
   { key, end, limit, keysOnly = false, serializable = false }: KeyRange,
   options?: RequestOptions,
 ): Promise<KeyPage> {
-  const body = { key: encode(key), range_end: end && encode(end), limit, keys_only: keysOnly, serializable };
+  const body = { key: toBase64(key), range_end: end && toBase64(end), limit, keys_only: keysOnly, serializable };
   const page = await post(etcd, node, '/v3/kv/range', body, Range, options);
-  return { kvs: page.kvs.map((kv) => ({ key: decode(kv.key), value: decode(kv.value) })), more: page.more };
+  return { kvs: page.kvs.map((kv) => ({ key: fromBase64(kv.key), value: fromBase64(kv.value) })), more: page.more };
 }
 
 /**
@@ -41,11 +41,11 @@ export const ownerKey = (cluster: ClusterSpec): string => `${settingsOf(cluster)
  * Returns the exclusive end of the range of keys that start with `prefix`, whose last character must be
  * ASCII.
  */
-export const endOf = (prefix: string): string =>
+export const prefixEnd = (prefix: string): string =>
   prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 
 /** Returns the smallest key that sorts after `key`. */
-export const after = (key: string): string => `${key}\0`;
+export const keyAfter = (key: string): string => `${key}\0`;
 
 interface KeyRange {
   readonly key: string;

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../core/index.js';
-import { EtcdError, isAuthRefusal } from './refusal.js';
+import { EtcdError, isAuthError } from './refusal.js';
 import { EtcdSettings } from './settings.js';
 
 const Authenticated = z.looseObject({ token: z.string() });
@@ -50,7 +50,7 @@ export function createLogins(
         return Authenticated.parse(await authenticate(cluster, id, body)).token;
       } catch (error) {
         if (error instanceof EtcdError && error.message === notEnabled) return undefined;
-        if (isAuthRefusal(error)) throw error;
+        if (isAuthError(error)) throw error;
         failure ??= error;
       }
     }

@@ -13,14 +13,14 @@ import {
   type StopSafety,
   unknown,
 } from '../../core/index.js';
-import { type Answer, ask, hasQuorum, lagOf, leaderOf, membersOf } from './answer.js';
+import { type MemberReport, queryMembers, hasQuorum, lagOf, leaderOf, membersOf } from './answer.js';
 import { settingsOf } from './client.js';
 import type { EtcdOperation } from './context.js';
 import type { ListedMember } from './member-list.js';
-import { obstaclesOf, wrongAddress } from './obstacles.js';
+import { clusterObstacles, addressMismatch } from './obstacles.js';
 import { whyNotOnHost } from './same-server.js';
 import type { MemberStatus } from './status.js';
-import { groupLevel, nodeLevel } from './version-switch.js';
+import { readGroupLevel, nodeLevel } from './version-switch.js';
 
 /*
  * Converts the responses of etcd's members to the system-independent `ClusterView` on which plans and gates
@@ -32,8 +32,8 @@ export const positionUnit = 'entries';
 
 /** The cluster-wide facts that the view of each node depends on. */
 interface Context {
-  readonly reports: readonly Answer[];
-  readonly leader: Answer | undefined;
+  readonly reports: readonly MemberReport[];
+  readonly leader: MemberReport | undefined;
   readonly members: Observed<readonly ListedMember[]>;
   readonly maxLagEntries: number;
 }
@@ -41,8 +41,8 @@ interface Context {
 /** Observes all nodes concurrently. An unresponsive node yields unknown values instead of an error. */
 export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
   const { cluster, ctx, host } = etcd;
-  const reports = await ask(etcd);
-  const level = await groupLevel(etcd, reports);
+  const reports = await queryMembers(etcd);
+  const level = await readGroupLevel(etcd, reports);
   const context: Context = {
     reports,
     leader: leaderOf(reports),
@@ -57,19 +57,19 @@ export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
     observedAt: new Date().toISOString(),
     positionUnit,
     groups: groups.map((id) => groupView(id, context, level)),
-    obstacles: [...mismatches.flat(), ...obstaclesOf(reports, context.members)],
+    obstacles: [...mismatches.flat(), ...clusterObstacles(reports, context.members)],
   };
 }
 
 async function hostMismatches(
   host: HostLookup,
-  report: Answer,
+  report: MemberReport,
   cluster: ClusterSpec,
   { members }: Context,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
   // The WRONG_ADDRESS blocker already covers an address that reaches a different member.
-  if (members.kind === 'known' && wrongAddress(report, members.value) !== undefined) return [];
+  if (members.kind === 'known' && addressMismatch(report, members.value) !== undefined) return [];
   const obstacle = await whyNotOnHost(host(report.spec), report, cluster, ctx);
   return obstacle === undefined ? [] : [obstacle];
 }
@@ -93,9 +93,9 @@ function groupView(id: string, context: Context, level: FeatureLevelView): Group
   };
 }
 
-function nodeView(report: Answer, context: Context): NodeView {
+function nodeView(report: MemberReport, context: Context): NodeView {
   const { spec, status, failure } = report;
-  const problem = context.members.kind === 'known' ? wrongAddress(report, context.members.value) : undefined;
+  const problem = context.members.kind === 'known' ? addressMismatch(report, context.members.value) : undefined;
   const notListed = whyNotListed(report, context);
   const unavailable = unknown(problem ?? failure ?? 'no response');
   const fromStatus = <T>(read: (s: MemberStatus) => Observed<T>): Observed<T> =>
@@ -133,7 +133,7 @@ function nodeView(report: Answer, context: Context): NodeView {
 }
 
 function reachable(
-  { status, forbidden, fault, failure }: Answer,
+  { status, forbidden, fault, failure }: MemberReport,
   problem: string | undefined,
   notListed: string | undefined,
 ): Observed<boolean> {
@@ -146,7 +146,7 @@ function reachable(
  * Returns a message if the node has not been added yet or was removed. Returns undefined if it is listed or
  * the list is unknown.
  */
-function whyNotListed({ spec }: Answer, { members }: Context): string | undefined {
+function whyNotListed({ spec }: MemberReport, { members }: Context): string | undefined {
   if (members.kind === 'unknown' || members.value.some((m) => m.node === spec.id)) return undefined;
   return `${spec.id} is not in the member list`;
 }
@@ -154,7 +154,7 @@ function whyNotListed({ spec }: Answer, { members }: Context): string | undefine
 const roleOf = (status: MemberStatus): Role =>
   status.learner ? 'learner' : status.leads ? 'primary' : 'replica';
 
-function inSync(status: MemberStatus, report: Answer, context: Context): Observed<boolean> {
+function inSync(status: MemberStatus, report: MemberReport, context: Context): Observed<boolean> {
   if (status.learner) return known(false);
   const lag = lagOf(report, context.leader);
   return lag.kind === 'unknown' ? lag : known(lag.value <= context.maxLagEntries);
@@ -176,8 +176,8 @@ function upstreamOf(status: MemberStatus, { reports, members }: Context): Observ
  * write needs n/2+1 of n voters. See https://etcd.io/docs/v3.6/faq/#what-is-failure-tolerance.
  */
 export function stopSafety(
-  report: Answer,
-  reports: readonly Answer[],
+  report: MemberReport,
+  reports: readonly MemberReport[],
   members: Observed<readonly ListedMember[]>,
   maxLagEntries: number,
 ): StopSafety {
@@ -204,8 +204,8 @@ export function stopSafety(
 /** Returns why a voter cannot be counted on for the quorum, or undefined if it is healthy. */
 function whyUnhealthy(
   member: ListedMember,
-  reports: readonly Answer[],
-  leader: Answer,
+  reports: readonly MemberReport[],
+  leader: MemberReport,
   maxLagEntries: number,
 ): string | undefined {
   if (member.node === undefined)

@@ -1,5 +1,5 @@
 import type { Observed, Obstacle } from '../../core/index.js';
-import { type Answer, hasQuorum, leaderOf } from './answer.js';
+import { type MemberReport, hasQuorum, leaderOf } from './answer.js';
 import { authRemedy } from './refusal.js';
 import { hex, type ListedMember } from './member-list.js';
 import { compareSeries } from './status.js';
@@ -8,8 +8,8 @@ import { compareSeries } from './status.js';
  * Returns the conditions in an observation of an etcd cluster that block a run. client/codes explains each
  * code.
  */
-export function obstaclesOf(
-  reports: readonly Answer[],
+export function clusterObstacles(
+  reports: readonly MemberReport[],
   members: Observed<readonly ListedMember[]>,
 ): readonly Obstacle[] {
   const faults = gatewayFaults(reports);
@@ -34,7 +34,7 @@ export function obstaclesOf(
   ];
 }
 
-function severalGroups(reports: readonly Answer[]): Obstacle[] {
+function severalGroups(reports: readonly MemberReport[]): Obstacle[] {
   const groups = new Set(reports.map((r) => r.spec.group));
   if (groups.size < 2) return [];
   return [
@@ -46,7 +46,7 @@ function severalGroups(reports: readonly Answer[]): Obstacle[] {
   ];
 }
 
-const gatewayFaults = (reports: readonly Answer[]): Obstacle[] =>
+const gatewayFaults = (reports: readonly MemberReport[]): Obstacle[] =>
   reports.flatMap(({ spec, fault }) => {
     const code = fault?.code === 'SYSTEM_REFUSED' ? 'NO_GATEWAY' : 'AUTH_REFUSED';
     // A stopping member also closes connections. If any member responds, the worker's certificates are valid.
@@ -57,7 +57,7 @@ const gatewayFaults = (reports: readonly Answer[]): Obstacle[] =>
 
 const minSeries = '3.5';
 
-const tooOld = (reports: readonly Answer[]): Obstacle[] =>
+const tooOld = (reports: readonly MemberReport[]): Obstacle[] =>
   reports.flatMap(({ spec, initialStatus }) =>
     initialStatus && compareSeries(initialStatus.version, minSeries) < 0
       ? [
@@ -71,13 +71,13 @@ const tooOld = (reports: readonly Answer[]): Obstacle[] =>
       : [],
   );
 
-function authRefused({ spec, forbidden }: Answer): Obstacle[] {
+function authRefused({ spec, forbidden }: MemberReport): Obstacle[] {
   if (forbidden === undefined) return [];
   const message = `${spec.id} denied access: ${forbidden}`;
   return [{ code: 'AUTH_REFUSED', node: spec.id, message, remedy: authRemedy }];
 }
 
-function quorumObstacles(reports: readonly Answer[], isFaulty: boolean): Obstacle[] {
+function quorumObstacles(reports: readonly MemberReport[], isFaulty: boolean): Obstacle[] {
   if (hasQuorum(reports)) return [];
   // The quorum cannot be checked without access, and the access problem is already reported.
   if (isFaulty || reports.some((r) => r.forbidden !== undefined)) return [];
@@ -126,9 +126,9 @@ function memberObstacles(members: readonly ListedMember[]): Obstacle[] {
  * Reports addresses that reach a different member. rollgate would otherwise check one member and stop
  * another.
  */
-const wrongAddresses = (reports: readonly Answer[], members: readonly ListedMember[]): Obstacle[] =>
+const wrongAddresses = (reports: readonly MemberReport[], members: readonly ListedMember[]): Obstacle[] =>
   reports.flatMap((r) => {
-    const message = wrongAddress(r, members);
+    const message = addressMismatch(r, members);
     const remedy = `Correct the address of ${r.spec.id} or its entry in spec.settings.peers.`;
     return message === undefined ? [] : [{ code: 'WRONG_ADDRESS', node: r.spec.id, message, remedy }];
   });
@@ -137,7 +137,7 @@ const wrongAddresses = (reports: readonly Answer[], members: readonly ListedMemb
  * Describes the mismatch if a node's client and peer addresses belong to different members. Otherwise,
  * returns undefined.
  */
-export function wrongAddress(report: Answer, members: readonly ListedMember[]): string | undefined {
+export function addressMismatch(report: MemberReport, members: readonly ListedMember[]): string | undefined {
   const { spec, status } = report;
   const listed = members.find((m) => m.node === spec.id);
   if (!status || !listed || listed.id === status.memberId) return undefined;
@@ -161,7 +161,7 @@ const alarmRemedies: Readonly<Record<string, string>> = {
  * adds an entry to the Raft log. Every member applies every alarm, so one up-to-date member, such as the
  * leader, is sufficient.
  */
-function alarmObstacles(reports: readonly Answer[]): Obstacle[] {
+function alarmObstacles(reports: readonly MemberReport[]): Obstacle[] {
   const nodeOf = (memberId: string): string | undefined =>
     reports.find((r) => r.status?.memberId === memberId)?.spec.id;
   const errors = new Set(reports.flatMap((r) => r.status?.errors ?? []));

@@ -11,9 +11,9 @@ import {
   type WriteOutcome,
 } from '../../core/index.js';
 import { errorCode } from '../../util/errors.js';
-import { createEtcdClient, encode, type EtcdClient, settingsOf } from './client.js';
+import { createEtcdClient, toBase64, type EtcdClient, settingsOf } from './client.js';
 import { EtcdError } from './refusal.js';
-import { after, endOf, type KeyPage, range } from './keys.js';
+import { keyAfter, prefixEnd, type KeyPage, readRange } from './keys.js';
 
 /*
  * The etcd client of the write probe, a process that writes throughout a run to measure downtime and detect
@@ -47,14 +47,14 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
         for (let from: string | undefined = prefix; from !== undefined;) {
           const { kvs, more }: KeyPage = await readFromAny(
             cluster,
-            pageReader(client, cluster, from, endOf(prefix)),
+            pageReader(client, cluster, from, prefixEnd(prefix)),
           );
           for (const { key } of kvs) {
             const probeKey = parseLedgerKey(runId, key.slice(prefix.length));
             if (probeKey) yield probeKey;
           }
           const last: string | undefined = kvs.at(-1)?.key;
-          from = more && last !== undefined ? after(last) : undefined;
+          from = more && last !== undefined ? keyAfter(last) : undefined;
         }
       } finally {
         await client.close();
@@ -66,7 +66,7 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
 const pageReader =
   (client: EtcdClient, cluster: ClusterSpec, key: string, end: string) =>
   (node: NodeId): Promise<KeyPage> =>
-    range({ client, cluster }, node, { key, end, limit: pageSize, keysOnly: true }, { timeoutMs: 10_000 });
+    readRange({ client, cluster }, node, { key, end, limit: pageSize, keysOnly: true }, { timeoutMs: 10_000 });
 
 /** Returns the first successful result. Any member will do, because the read is linearizable. */
 async function readFromAny<T>(cluster: ClusterSpec, read: (node: NodeId) => Promise<T>): Promise<T> {
@@ -138,7 +138,7 @@ function createProbeClient(
       const node = nodeAt(cursor.reading);
       const key = registerKey(cluster, register);
       try {
-        const { kvs } = await range({ client, cluster }, node, { key }, { timeoutMs });
+        const { kvs } = await readRange({ client, cluster }, node, { key }, { timeoutMs });
         const [kv] = kvs;
         return kv ? Register.parse(JSON.parse(kv.value)) : undefined;
       } catch (error) {
@@ -154,7 +154,7 @@ function createProbeClient(
 /** Builds one transaction that writes the ledger key and the register atomically. */
 function buildTransaction(cluster: ClusterSpec, key: ProbeKey): object {
   const put = (name: string, value: string): object => ({
-    request_put: { key: encode(name), value: encode(value) },
+    request_put: { key: toBase64(name), value: toBase64(value) },
   });
   return {
     success: [

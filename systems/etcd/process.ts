@@ -14,7 +14,7 @@ import { launch } from './launch.js';
  * Returns the status of the member's running process.
  * @throws Error if the process is stopped or its state is unknown.
  */
-export async function processOf(
+export async function requireProcess(
   host: NodeHost,
   cluster: ClusterSpec,
   ctx: EffectContext,
@@ -29,13 +29,13 @@ export async function processOf(
 /**
  * Finds the WAL directory from the files that the process has open. Returns undefined if no WAL file is open.
  */
-export async function logOf(
+export async function findWalDirectory(
   host: NodeHost,
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { pid } = await processOf(host, cluster, ctx);
-  const openFiles = await textOf(host, ['ls', '-l', `/proc/${pid}/fd`], ctx);
+  const { pid } = await requireProcess(host, cluster, ctx);
+  const openFiles = await runOnHost(host, ['ls', '-l', `/proc/${pid}/fd`], ctx);
   return /-> (\/.*)\/[0-9a-f]+-[0-9a-f]+\.wal$/m.exec(openFiles)?.[1];
 }
 
@@ -43,7 +43,7 @@ export async function logOf(
  * Runs a command from /bin on the host and returns its standard output.
  * @throws HOST_UNKNOWN, or Error if the command fails.
  */
-export async function textOf(
+export async function runOnHost(
   host: NodeHost,
   [executable, ...args]: readonly [string, ...string[]],
   ctx: EffectContext,

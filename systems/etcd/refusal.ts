@@ -37,7 +37,7 @@ const ErrorBody = z.looseObject({
  * Parses an error response from etcd's JSON gateway. A body in any other format is reported with its HTTP
  * status.
  */
-export function refusal(text: string, status: number): EtcdError {
+export function parseEtcdError(text: string, status: number): EtcdError {
   try {
     const { code, message, error } = ErrorBody.parse(JSON.parse(text));
     const reason = message ?? (typeof error === 'string' ? error : error?.message);
@@ -72,7 +72,7 @@ export function asRollgateError(error: unknown, node: NodeId, action: string, re
   return new RollgateError(
     'SYSTEM_REFUSED',
     `${node} rejected the request to ${action}: ${error.message}`,
-    isAuthRefusal(error) ? authRemedy : remedy,
+    isAuthError(error) ? authRemedy : remedy,
     { cause: error },
   );
 }
@@ -82,7 +82,7 @@ export function asRollgateError(error: unknown, node: NodeId, action: string, re
  * SYSTEM_UNREACHABLE.
  * @throws Any other error, or the abort reason if the caller was canceled.
  */
-export function requireNoAnswer(
+export function throwUnlessUnreachable(
   error: unknown,
   node: NodeId,
   action: string,
@@ -103,7 +103,7 @@ export const authRemedy =
  * return the code `unknown` with the `auth:` messages from
  * https://github.com/etcd-io/etcd/blob/release-3.5/server/auth/store.go.
  */
-export const isAuthRefusal = (error: unknown): boolean =>
+export const isAuthError = (error: unknown): boolean =>
   error instanceof EtcdError &&
   (authCodes.includes(error.code) ||
     isStaleLogin(error) ||

@@ -3,8 +3,8 @@ import type { Obstacle } from '../../core/index.js';
 import { readHash } from './backup/kv-hash.js';
 import { settingsOf } from './client.js';
 import { type EtcdContext, post } from './context.js';
-import { authRemedy, isAuthRefusal } from './refusal.js';
-import { askStatuses, byUsefulness } from './status.js';
+import { authRemedy, isAuthError } from './refusal.js';
+import { readStatuses, preferredNodes } from './status.js';
 
 /** etcd checks privileges first and then rejects this revision, so no hash is computed. */
 const futureRevision = Number.MAX_SAFE_INTEGER;
@@ -16,8 +16,8 @@ const User = z.looseObject({ roles: z.array(z.string()).default([]) });
  * requests a hash, because that call needs the same role but changes nothing. See
  * https://etcd.io/docs/v3.6/op-guide/authentication/rbac/.
  */
-export async function missingRights(etcd: EtcdContext): Promise<Obstacle[]> {
-  const [node] = byUsefulness(await askStatuses(etcd));
+export async function checkPrivileges(etcd: EtcdContext): Promise<Obstacle[]> {
+  const [node] = preferredNodes(await readStatuses(etcd));
   if (node === undefined) return [];
   try {
     await readHash(etcd, node, futureRevision);
@@ -25,7 +25,7 @@ export async function missingRights(etcd: EtcdContext): Promise<Obstacle[]> {
   } catch (error) {
     etcd.ctx.signal.throwIfAborted();
     // An authorized user gets a revision error, and another check reports unreachable members.
-    if (!isAuthRefusal(error)) return [];
+    if (!isAuthError(error)) return [];
     const user = await describeUser(etcd, node);
     if (user === undefined) return [];
     return [
@@ -50,6 +50,6 @@ async function describeUser(etcd: EtcdContext, node: string): Promise<string | u
     return `user ${user} (${roles.length === 0 ? 'no roles' : `roles: ${roles.join(', ')}`})`;
   } catch (error) {
     etcd.ctx.signal.throwIfAborted();
-    return isAuthRefusal(error) ? `user ${user} (roles unknown)` : undefined;
+    return isAuthError(error) ? `user ${user} (roles unknown)` : undefined;
   }
 }

@@ -9,11 +9,11 @@ import {
   otherServerAt,
 } from '../../core/index.js';
 import { hostUnreadable } from '../../core/plan/refusals.js';
-import type { Answer } from './answer.js';
+import type { MemberReport } from './answer.js';
 import { settingsOf } from './client.js';
 import { DataDirectory } from '../data-directory.js';
 import { hex } from './member-list.js';
-import { logOf } from './process.js';
+import { findWalDirectory } from './process.js';
 import { decodeMessage } from './protobuf.js';
 
 /**
@@ -24,7 +24,7 @@ import { decodeMessage } from './protobuf.js';
  */
 export async function whyNotOnHost(
   host: NodeHost,
-  { spec, status }: Answer,
+  { spec, status }: MemberReport,
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<Obstacle | undefined> {
@@ -44,7 +44,7 @@ export async function whyNotOnHost(
     if (!head) {
       // The WAL directory may be set in the environment or a configuration file, so check which files the
       // process has open.
-      directory = (await logOf(host, cluster, ctx)) ?? directory;
+      directory = (await findWalDirectory(host, cluster, ctx)) ?? directory;
       head = await readWalHead(directory);
     }
     if (!head) throw new Error(reason);
@@ -76,7 +76,7 @@ const metadataRecord = '1';
  * https://etcd.io/docs/v3.6/learning/persistent-storage-files/.
  * @throws Error if there is no readable WAL file.
  */
-export async function memberIn(directory: string): Promise<string> {
+export async function readWalMemberId(directory: string): Promise<string> {
   const walFiles = (await readdir(directory)).filter((name) => name.endsWith(walSuffix)).sort();
   const last = walFiles.at(-1);
   if (last === undefined) throw new Error(`${directory} contains no WAL files`);

@@ -2,11 +2,11 @@ import { z } from 'zod';
 import type { NodeId, ScratchFacet } from '../../core/index.js';
 import { RollgateError } from '../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
-import { encode, type EtcdClient, settingsOf } from './client.js';
+import { toBase64, type EtcdClient, settingsOf } from './client.js';
 import { type EtcdContext, post } from './context.js';
-import { requireNoAnswer } from './refusal.js';
-import { after, endOf, ownerKey, range } from './keys.js';
-import { askStatuses, byUsefulness } from './status.js';
+import { throwUnlessUnreachable } from './refusal.js';
+import { keyAfter, prefixEnd, ownerKey, readRange } from './keys.js';
+import { readStatuses, preferredNodes } from './status.js';
 
 /**
  * The value of the owner key. It marks the keys under the prefix as safe for rollgate to write and delete.
@@ -88,7 +88,7 @@ async function falseIfUnreachable(
   try {
     return await request();
   } catch (error) {
-    requireNoAnswer(error, node, action, ctx.signal);
+    throwUnlessUnreachable(error, node, action, ctx.signal);
     return false;
   }
 }
@@ -96,7 +96,7 @@ async function falseIfUnreachable(
 /** Returns whether the node's local data has the value. A serializable read does not consult the quorum. */
 const hasLocalValue = (etcd: EtcdContext, node: NodeId, key: string, value: string): Promise<boolean> =>
   falseIfUnreachable(etcd, node, 'read a canary key', async () => {
-    const { kvs } = await range(etcd, node, { key, serializable: true });
+    const { kvs } = await readRange(etcd, node, { key, serializable: true });
     return kvs[0]?.value === value;
   });
 
@@ -105,7 +105,7 @@ const hasLocalValue = (etcd: EtcdContext, node: NodeId, key: string, value: stri
  * count as in sync anyway.
  */
 async function votersWithoutMarker(etcd: EtcdContext): Promise<readonly NodeId[]> {
-  const statuses = await askStatuses(etcd);
+  const statuses = await readStatuses(etcd);
   const voters = statuses.filter((s) => s.status?.learner === false).map((s) => s.node);
   const hasMarker = await Promise.all(
     voters.map((node) => hasLocalValue(etcd, node, ownerKey(etcd.cluster), marker)),
@@ -119,10 +119,10 @@ async function votersWithoutMarker(etcd: EtcdContext): Promise<readonly NodeId[]
  */
 async function ownsPrefix(etcd: EtcdContext, node: NodeId): Promise<boolean> {
   const { scratchPrefix } = settingsOf(etcd.cluster);
-  const { kvs } = await range(etcd, node, { key: ownerKey(etcd.cluster) });
+  const { kvs } = await readRange(etcd, node, { key: ownerKey(etcd.cluster) });
   if (kvs[0]?.value === marker) return true;
-  const prefixRange = { key: scratchPrefix, end: endOf(scratchPrefix), limit: 1, keysOnly: true };
-  const [other] = (await range(etcd, node, prefixRange)).kvs;
+  const prefixRange = { key: scratchPrefix, end: prefixEnd(scratchPrefix), limit: 1, keysOnly: true };
+  const [other] = (await readRange(etcd, node, prefixRange)).kvs;
   if (!other) return false;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -139,22 +139,22 @@ async function removeAll(etcd: EtcdContext, node: NodeId): Promise<void> {
   const { scratchPrefix: key } = settingsOf(etcd.cluster);
   const owner = ownerKey(etcd.cluster);
   const remove = (from: string, end: string): Promise<unknown> => {
-    const body = { key: encode(from), range_end: encode(end) };
+    const body = { key: toBase64(from), range_end: toBase64(end) };
     return post(etcd, node, '/v3/kv/deleterange', body, z.looseObject({}), { timeoutMs: 10_000 });
   };
   for (;;) {
     const firstPage = { key, end: owner, limit: pageSize, keysOnly: true };
-    const { kvs } = await range(etcd, node, firstPage);
+    const { kvs } = await readRange(etcd, node, firstPage);
     const last = kvs.at(-1)?.key;
     if (last === undefined) break;
-    await remove(key, after(last));
+    await remove(key, keyAfter(last));
     etcd.ctx.heartbeat();
   }
-  await remove(owner, endOf(key));
+  await remove(owner, prefixEnd(key));
 }
 
 const put = (etcd: EtcdContext, node: NodeId, key: string, value: string): Promise<unknown> => {
-  const body = { key: encode(key), value: encode(value) };
+  const body = { key: toBase64(key), value: toBase64(value) };
   return post(etcd, node, '/v3/kv/put', body, z.looseObject({}));
 };
 
@@ -165,12 +165,12 @@ async function onAnyNode(
   work: (node: NodeId) => Promise<void>,
 ): Promise<void> {
   let failure: RollgateError | undefined;
-  for (const node of byUsefulness(await askStatuses(etcd))) {
+  for (const node of preferredNodes(await readStatuses(etcd))) {
     try {
       await work(node);
       return;
     } catch (error) {
-      failure = requireNoAnswer(error, node, action, etcd.ctx.signal);
+      failure = throwUnlessUnreachable(error, node, action, etcd.ctx.signal);
     }
   }
   throw failure ?? new RangeError('a cluster must have at least one node');

@@ -3,7 +3,7 @@ import { known, type NodeId, type Observed, unknown } from '../../core/index.js'
 import { orUnknown } from '../failures.js';
 import type { RequestOptions } from './client.js';
 import { type EtcdConnection, type EtcdContext, post } from './context.js';
-import { requireNoAnswer } from './refusal.js';
+import { throwUnlessUnreachable } from './refusal.js';
 
 /*
  * Reads the status and cluster version of etcd members, and identifies the leader. A release series is a
@@ -127,7 +127,7 @@ export type Statuses = readonly {
  * Reads the status of all nodes concurrently. This is cheaper than a full observation and suits frequent
  * polling.
  */
-export async function askStatuses(etcd: EtcdContext): Promise<Statuses> {
+export async function readStatuses(etcd: EtcdContext): Promise<Statuses> {
   return Promise.all(
     etcd.cluster.nodes.map(async ({ id: node }) => {
       const status = await orUnknown(readStatus(etcd, node), etcd.ctx);
@@ -154,7 +154,7 @@ export function latestLeader(
  * Returns the nodes in the order in which to try a request: the leader, other voters, learners, and
  * unresponsive nodes.
  */
-export function byUsefulness(statuses: Statuses): readonly NodeId[] {
+export function preferredNodes(statuses: Statuses): readonly NodeId[] {
   const leader = latestLeader(statuses)?.node;
   const rank = (s: Statuses[number]): number =>
     s.node === leader ? 0 : s.status?.learner === false ? 1 : s.status ? 2 : 3;
@@ -166,7 +166,7 @@ export async function statusIfReachable(etcd: EtcdContext, node: NodeId): Promis
   try {
     return await readStatus(etcd, node);
   } catch (error) {
-    requireNoAnswer(error, node, 'report its member ID', etcd.ctx.signal);
+    throwUnlessUnreachable(error, node, 'report its member ID', etcd.ctx.signal);
     return undefined;
   }
 }

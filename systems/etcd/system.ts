@@ -8,11 +8,11 @@ import { createFormation } from './formation/formation.js';
 import { createGrowth } from './growth/growth.js';
 import { launch, startAsReplica } from './launch.js';
 import { createMembership } from './membership/membership.js';
-import { logsOfNext, settingsOfNext } from './next-version/next-version.js';
+import { checkV2Data, checkNextConfig } from './next-version/next-version.js';
 import { observe, positionUnit } from './observe.js';
-import { dependentsOn } from './patroni/dependents.js';
+import { checkDependents } from './patroni/dependents.js';
 import { createProbe } from './probe.js';
-import { missingRights } from './rights.js';
+import { checkPrivileges } from './rights.js';
 import { createScratch } from './scratch.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';
@@ -33,17 +33,17 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     launch,
     async dependents(cluster, targets, ctx) {
       const [patroni, { notes }] = await Promise.all([
-        dependentsOn({ client, cluster, ctx }, targets),
-        settingsOfNext({ ...etcdDeps, cluster, ctx }, targets),
+        checkDependents({ client, cluster, ctx }, targets),
+        checkNextConfig({ ...etcdDeps, cluster, ctx }, targets),
       ]);
       return { ...patroni, notes: [...patroni.notes, ...notes] };
     },
     async rehearse(cluster, { nodes, versions }, ctx) {
       const affected = { ...cluster, nodes: cluster.nodes.filter((n) => nodes.includes(n.id)) };
       const [config, v2Data, privileges] = await Promise.all([
-        settingsOfNext({ ...etcdDeps, cluster: affected, ctx }, versions),
-        logsOfNext({ ...etcdDeps, cluster: affected, ctx }, versions),
-        missingRights({ client, cluster, ctx }),
+        checkNextConfig({ ...etcdDeps, cluster: affected, ctx }, versions),
+        checkV2Data({ ...etcdDeps, cluster: affected, ctx }, versions),
+        checkPrivileges({ client, cluster, ctx }),
       ]);
       return [...config.obstacles, ...v2Data, ...privileges];
     },

@@ -3,10 +3,10 @@ import type { NodeId, Promotion, TransferSwitchover } from '../../core/index.js'
 import { messageOf, RollgateError } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import { orUnknown } from '../failures.js';
-import { readByQuorum } from './answer.js';
+import { readLinearizable } from './answer.js';
 import { type EtcdClient, settingsOf } from './client.js';
 import { type EtcdContext, post } from './context.js';
-import { askStatuses, latestLeader, type MemberStatus, type Statuses } from './status.js';
+import { readStatuses, latestLeader, type MemberStatus, type Statuses } from './status.js';
 
 type TransferOptions = Parameters<TransferSwitchover['transfer']>[2];
 
@@ -48,7 +48,7 @@ const isConfirmed = (result: Promotion | Pending): result is Promotion => !('rea
 
 /** Requests the transfer while the previous leader still leads. Otherwise, verifies the new leader. */
 async function advance(etcd: EtcdContext, transfer: Transfer): Promise<Promotion | Pending> {
-  const statuses = await askStatuses(etcd);
+  const statuses = await readStatuses(etcd);
   const leader = latestLeader(statuses);
   if (!leader)
     return { reason: `no leader was found (responding nodes: ${respondingNodes(statuses) || 'none'})` };
@@ -65,7 +65,7 @@ async function advance(etcd: EtcdContext, transfer: Transfer): Promise<Promotion
       reason: `${node} is not recognized as the leader for term ${status.term} by ${respondingNodes(dissenters)}`,
     };
   }
-  const read = await orUnknown(readByQuorum(etcd, node, { timeoutMs }), etcd.ctx);
+  const read = await orUnknown(readLinearizable(etcd, node, { timeoutMs }), etcd.ctx);
   if (read.kind === 'unknown') {
     return {
       reason: `${node} is the leader in term ${status.term} but could not complete a linearizable read: ${read.reason}`,
@@ -87,7 +87,7 @@ async function requestTransfer(
     };
   // Read the candidates after the leader's commit index, so that concurrent writes do not make them appear
   // behind. Raft itself waits for any later entries.
-  const statuses = await askStatuses(etcd);
+  const statuses = await readStatuses(etcd);
   const leader = latestLeader(statuses);
   if (leader?.node !== from || leader.status.term !== term) {
     return { reason: `the leadership status of ${from} changed during the check` };
@@ -137,7 +137,7 @@ async function timeoutError(
   { from, candidates, timeoutMs }: Transfer,
   { reason, candidatesBehind }: Pending,
 ): Promise<RollgateError> {
-  const statuses = await askStatuses(etcd);
+  const statuses = await readStatuses(etcd);
   const within = `within ${timeoutMs} ms`;
   if (statuses.every((s) => s.status === undefined)) {
     return new RollgateError(

@@ -12,12 +12,12 @@ import {
 } from '../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
 import { isUnreachable, orUnknown } from '../failures.js';
-import { type Answer, leaderOf } from './answer.js';
+import { type MemberReport, leaderOf } from './answer.js';
 import type { EtcdClient } from './client.js';
 import { type EtcdContext, post } from './context.js';
 import { asRollgateError, EtcdError, grpcCode, isTransient } from './refusal.js';
 import {
-  askStatuses,
+  readStatuses,
   compareSeries,
   latestLeader,
   type MemberStatus,
@@ -127,7 +127,7 @@ interface VersionState {
 
 /** Reads the cluster version and the downgrade target. Returns undefined if there is no leader. */
 async function readVersionState(etcd: EtcdContext): Promise<VersionState | undefined> {
-  const statuses = await askStatuses(etcd);
+  const statuses = await readStatuses(etcd);
   const leader = latestLeader(statuses);
   if (!leader) return undefined;
   const level = await orUnknown(readClusterLevel(etcd, leader.node), etcd.ctx);
@@ -179,7 +179,7 @@ const downgradeInProgress = 'etcdserver: cluster has a downgrade job in progress
  * too, and it follows within seconds. While the two differ, the level is unknown: an older server cannot read
  * the data yet, or the newer format is not in effect yet.
  */
-export function nodeLevel(report: Answer): Observed<string> {
+export function nodeLevel(report: MemberReport): Observed<string> {
   const { status, clusterLevel } = report;
   if (!status) return unknown(report.failure ?? 'no response');
   if (clusterLevel.kind === 'unknown') return clusterLevel;
@@ -194,7 +194,7 @@ export function nodeLevel(report: Answer): Observed<string> {
 }
 
 /** Returns the cluster version on which the members agree, and the target of any enabled downgrade. */
-export async function groupLevel(etcd: EtcdContext, reports: readonly Answer[]): Promise<FeatureLevelView> {
+export async function readGroupLevel(etcd: EtcdContext, reports: readonly MemberReport[]): Promise<FeatureLevelView> {
   const active = activeLevel(reports);
   const leader = leaderOf(reports);
   if (!leader?.status) return { active, downgrade: unknown('no leader is responding') };
@@ -206,7 +206,7 @@ export async function groupLevel(etcd: EtcdContext, reports: readonly Answer[]):
   return { active, downgrade: await readDowngrade(etcd, { node, status: leader.status, statuses, active }) };
 }
 
-function activeLevel(reports: readonly Answer[]): Observed<string> {
+function activeLevel(reports: readonly MemberReport[]): Observed<string> {
   const responding = reports.filter((r) => r.status && r.clusterLevel.kind === 'known');
   const levels = new Set(responding.map((r) => valueOf(r.clusterLevel)));
   const [level] = levels;

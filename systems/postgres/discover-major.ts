@@ -1,9 +1,9 @@
 import { listed, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
-import type { FoundCluster } from '../../core/ports/discovery.js';
-import { ask, clusterAt, hostOf, singleNode, unusedName } from './discover.js';
+import type { DiscoveredCluster } from '../../core/ports/discovery.js';
+import { queryServerInfo, discoverFromSeed, hostOf, singleNode, unusedName } from './discover.js';
 import { discoverPatroni, isPatroni } from './patroni/discover.js';
 import { senders } from './server/objects.js';
-import { columnOf } from './server/query.js';
+import { queryValues } from './server/query.js';
 import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
 import { PostgresSettings } from './settings.js';
 
@@ -13,7 +13,7 @@ import { PostgresSettings } from './settings.js';
  */
 
 /** A host that the operator listed in `--target-hosts`. */
-export interface NewMachine {
+export interface TargetHostAddress {
   readonly id?: string | undefined;
   /** The host name or IP address. An IPv6 address is in brackets. */
   readonly host: string;
@@ -21,10 +21,10 @@ export interface NewMachine {
   readonly port?: number | undefined;
 }
 
-export interface FoundMajor {
+export interface DiscoveredMajorUpgrade {
   /** The source cluster, whose `settings.database` is the database to migrate. */
-  readonly source: FoundCluster;
-  readonly destination: Omit<FoundCluster, 'name'>;
+  readonly source: DiscoveredCluster;
+  readonly destination: Omit<DiscoveredCluster, 'name'>;
   /**
    * `rows` if the target cluster is already running, or `standby` if rollgate must create it from a physical
    * standby.
@@ -41,10 +41,10 @@ export interface FoundMajor {
  * @throws SYSTEM_REFUSED if a server on a target host responds but its version cannot be read.
  */
 export async function discoverMajor(
-  cluster: FoundCluster,
-  { major, machines: hosts }: { readonly major: number; readonly machines: readonly NewMachine[] },
+  cluster: DiscoveredCluster,
+  { major, machines: hosts }: { readonly major: number; readonly machines: readonly TargetHostAddress[] },
   secrets: SecretResolver,
-): Promise<FoundMajor> {
+): Promise<DiscoveredMajorUpgrade> {
   const sessions = createSessions(secrets);
   const reachable = requireOlderVersion(cluster, major);
   const nodes = nameTargetNodes(cluster, hosts, portOf(reachable.address));
@@ -128,7 +128,7 @@ const omit = (settings: object, ...keys: readonly string[]): Record<string, unkn
  * Discovery reports replicas by IP address. A host name cannot be compared with those, so it is assumed to
  * match.
  */
-const mayBeMember = ({ nodes }: FoundCluster, address: string, isSeed: boolean): boolean =>
+const mayBeMember = ({ nodes }: DiscoveredCluster, address: string, isSeed: boolean): boolean =>
   isSeed || nodes.some((n) => n.address === address) || (nodes.length > 1 && /^[a-z]/i.test(address));
 
 /** Replaces the REST API addresses of the source's members with a port that applies to all target nodes. */
@@ -139,7 +139,7 @@ const withApiPort = (patroni: unknown, port: number): object => ({
 
 /** Requires PostgreSQL older than `major`, and returns a node that reported its version. */
 function requireOlderVersion(
-  { name, system, nodes }: FoundCluster,
+  { name, system, nodes }: DiscoveredCluster,
   major: number,
 ): { readonly address: string } {
   if (system !== 'postgres') {
@@ -166,8 +166,8 @@ function requireOlderVersion(
 }
 
 function nameTargetNodes(
-  source: FoundCluster,
-  hosts: readonly NewMachine[],
+  source: DiscoveredCluster,
+  hosts: readonly TargetHostAddress[],
   defaultPort: number,
 ): { id: string; address: string }[] {
   const nodes: { id: string; address: string }[] = [];
@@ -192,17 +192,17 @@ function nameTargetNodes(
  * Returns the databases, largest first, and the roles with which standbys stream. The size of `postgres` is
  * halved, because even when empty it can be slightly larger than a new application database.
  */
-function queryUsage(sessions: Sessions, settings: FoundCluster['settings'], address: string) {
+function queryUsage(sessions: Sessions, settings: DiscoveredCluster['settings'], address: string) {
   return sessions.on(
     singleNode(settings, address),
     'node',
     async (client) => ({
-      databases: await columnOf<string>(
+      databases: await queryValues<string>(
         client,
         `SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate
           ORDER BY pg_database_size(oid) / CASE datname WHEN 'postgres' THEN 2 ELSE 1 END DESC, datname`,
       ),
-      replicators: await columnOf<string>(
+      replicators: await queryValues<string>(
         client,
         `SELECT usename FROM ${senders} LEFT JOIN pg_replication_slots ON active_pid = pid
           WHERE slot_type IS DISTINCT FROM 'logical' GROUP BY 1 ORDER BY count(*) DESC, 1`,
@@ -218,11 +218,11 @@ const noServerPattern = /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|timeout
 /** Returns the server version, or `undefined` if no server responds at the address. */
 async function queryVersion(
   sessions: Sessions,
-  login: FoundCluster['settings'],
+  login: DiscoveredCluster['settings'],
   address: string,
 ): Promise<string | undefined> {
   try {
-    return (await ask(sessions, login, address)).version;
+    return (await queryServerInfo(sessions, login, address)).version;
   } catch (error) {
     if (noServerPattern.test(causeMessageOf(error))) return undefined;
     throw new RollgateError(
@@ -240,10 +240,10 @@ async function queryVersion(
  */
 async function discoverTarget(
   sessions: Sessions,
-  login: FoundCluster['settings'],
+  login: DiscoveredCluster['settings'],
   address: string,
   secrets: SecretResolver,
-): Promise<FoundCluster> {
+): Promise<DiscoveredCluster> {
   const { manager, patroni } = PostgresSettings.parse(login);
   if (manager !== undefined) {
     const [api] = Object.values(patroni.addresses);
@@ -258,5 +258,5 @@ async function discoverTarget(
     if (await isPatroni(url, tls, secrets)) return discoverPatroni(url, tls, secrets);
   }
   const settings = omit(login, 'manager', 'patroni');
-  return clusterAt(sessions, { address, settings, info: await ask(sessions, settings, address) });
+  return discoverFromSeed(sessions, { address, settings, info: await queryServerInfo(sessions, settings, address) });
 }

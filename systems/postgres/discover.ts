@@ -1,14 +1,14 @@
 import { userInfo } from 'node:os';
 import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../core/index.js';
-import type { FindOwnAddress, FoundCluster, FoundNode } from '../../core/ports/discovery.js';
+import type { FindFixedAddress, DiscoveredCluster, DiscoveredNode } from '../../core/ports/discovery.js';
 import { Name, NodeName, NodeSpec } from '../../core/spec.js';
 import { findRepmgr } from './upgrade/repmgr/metadata.js';
 import { senders } from './server/objects.js';
 import { type Conninfo, parseConninfo, targetsOf } from './server/conninfo.js';
 import { invalidAuthorization, queryRow, sqlState } from './server/query.js';
-import { readPidFile } from './server/same-server.js';
+import { pidFileSql } from './server/same-server.js';
 import { causeMessageOf, createSessions, type Sessions } from './server/sessions.js';
-import { toName } from './upgrade/obstacles.js';
+import { applicationNameHint } from './upgrade/obstacles.js';
 import { parseStandbyNames } from './server/standby-names.js';
 
 /*
@@ -37,7 +37,7 @@ const statement = `
   SELECT pg_is_in_recovery() AS "inRecovery", split_part(current_setting('server_version'), ' ', 1) AS version,
          (SELECT system_identifier::text FROM pg_control_system()) AS identity,
          current_setting('data_directory') AS "dataDir", current_setting('cluster_name') AS "clusterName",
-         split_part(${readPidFile}, E'\\n', 1)::int AS pid,
+         split_part(${pidFileSql}, E'\\n', 1)::int AS pid,
          current_setting('primary_conninfo') AS conninfo, current_setting('synchronous_standby_names') AS "standbyNames",
          w.sender_host AS "senderHost", w.sender_port AS "senderPort",
          (SELECT coalesce(json_agg(DISTINCT host(client_addr)), '[]') FROM pg_stat_activity
@@ -60,11 +60,11 @@ const defaultPort = 5432;
 export async function discoverPostgres(
   text: string,
   secrets: SecretResolver,
-  findOwnAddress?: FindOwnAddress,
-): Promise<FoundCluster> {
-  const conninfo = connectionIn(text);
+  findOwnAddress?: FindFixedAddress,
+): Promise<DiscoveredCluster> {
+  const conninfo = requireConninfo(text);
   const sessions = createSessions(secrets);
-  return clusterAt(sessions, await findSeed(sessions, conninfo), findOwnAddress);
+  return discoverFromSeed(sessions, await findSeed(sessions, conninfo), findOwnAddress);
 }
 
 /** The server from which discovery starts, with the settings that connected successfully. */
@@ -78,11 +78,11 @@ interface SeedServer {
  * Discovers a cluster from a server that has already been queried.
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
  */
-export async function clusterAt(
+export async function discoverFromSeed(
   sessions: Sessions,
   seed: SeedServer,
-  findOwnAddress?: FindOwnAddress,
-): Promise<FoundCluster> {
+  findOwnAddress?: FindFixedAddress,
+): Promise<DiscoveredCluster> {
   const { settings } = seed;
   let { address, info } = seed;
   if (info.inRecovery) {
@@ -95,7 +95,7 @@ export async function clusterAt(
     }
     const { identity } = info;
     address = upstreamOf(info, address);
-    info = await ask(sessions, settings, address);
+    info = await queryServerInfo(sessions, settings, address);
     if (info.inRecovery || info.identity !== identity) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
@@ -119,7 +119,7 @@ export async function clusterAt(
   address = (await findOwnAddress?.(address, address)) ?? address;
   let primaryAddress: string | undefined;
   for (const upstream of upstreams.filter((other) => other !== address && !isLoopback(other))) {
-    const server = await ask(sessions, settings, upstream).catch(() => undefined);
+    const server = await queryServerInfo(sessions, settings, upstream).catch(() => undefined);
     if (server?.identity !== info.identity || server.inRecovery) continue;
     // SSH may reject the virtual IP, whose host key changes, so try the known address first.
     if ((await findOwnAddress?.(upstream, address)) !== undefined) {
@@ -131,8 +131,8 @@ export async function clusterAt(
   }
   const repmgr = await findRepmgr(sessions, singleNode(settings, address), 'node');
   const nodes = replicas.map((r) => r.node);
-  const primary: FoundNode = {
-    ...nodeAt(address, info),
+  const primary: DiscoveredNode = {
+    ...toDiscoveredNode(address, info),
     ...choosePrimaryId(
       info,
       address,
@@ -150,7 +150,7 @@ export async function clusterAt(
 }
 
 /** @throws USAGE if the connection string is invalid. */
-export function connectionIn(text: string): Conninfo {
+export function requireConninfo(text: string): Conninfo {
   const conninfo = tryParse(() => parseConninfo(text));
   if (conninfo) return conninfo;
   throw new RollgateError(
@@ -162,7 +162,7 @@ export function connectionIn(text: string): Conninfo {
 
 /** A discovered replica. `upstream` is the address at which it reaches the primary. */
 interface Replica {
-  readonly node: FoundNode;
+  readonly node: DiscoveredNode;
   readonly upstream?: string;
 }
 
@@ -174,8 +174,8 @@ async function findSeed(sessions: Sessions, conninfo: Conninfo): Promise<SeedSer
     const name = (hostaddr || host || process.env['PGHOST'] || 'localhost').replace(/^\/.*/, 'localhost');
     const address = `${name.includes(':') ? `[${name}]` : name}:${port || process.env['PGPORT'] || defaultPort}`;
     try {
-      const settings = await settingsFor(sessions, toSettings(conninfo), address, sslModeIn(conninfo));
-      return { address, settings, info: await ask(sessions, settings, address) };
+      const settings = await negotiateTls(sessions, toSettings(conninfo), address, sslModeIn(conninfo));
+      return { address, settings, info: await queryServerInfo(sessions, settings, address) };
     } catch (error) {
       lastError = error;
     }
@@ -186,7 +186,7 @@ async function findSeed(sessions: Sessions, conninfo: Conninfo): Promise<SeedSer
 /**
  * Returns connection settings that work. Like libpq without `sslmode`, it uses TLS if the server requires it.
  */
-export async function settingsFor(
+export async function negotiateTls(
   sessions: Sessions,
   settings: Record<string, unknown>,
   address: string,
@@ -194,13 +194,13 @@ export async function settingsFor(
 ): Promise<Record<string, unknown>> {
   if (settings['tls'] !== undefined || mode === 'disable') return settings;
   try {
-    await ask(sessions, settings, address);
+    await queryServerInfo(sessions, settings, address);
     return settings;
   } catch (error) {
     // The text of the message depends on `lc_messages`. This SQLSTATE includes a rejection by pg_hba.conf.
     if (!(error instanceof Error && sqlState(error.cause) === invalidAuthorization)) throw error;
     const encrypted = { ...settings, tls: { rejectUnauthorized: false } };
-    await ask(sessions, encrypted, address).catch((other: unknown): never => {
+    await queryServerInfo(sessions, encrypted, address).catch((other: unknown): never => {
       // If the server has no TLS, the original rejection by pg_hba.conf is the relevant error.
       throw /does not support SSL/.test(causeMessageOf(other)) ? error : other;
     });
@@ -256,7 +256,7 @@ export const singleNode = (settings: Record<string, unknown>, address: string): 
  * Queries a server's identity and replication state.
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
  */
-export function ask(
+export function queryServerInfo(
   sessions: Sessions,
   settings: Record<string, unknown>,
   address: string,
@@ -273,7 +273,7 @@ export function ask(
     });
 }
 
-export const nodeAt = (address: string, info: ServerInfo): Omit<FoundNode, 'id' | 'decide'> => ({
+export const toDiscoveredNode = (address: string, info: ServerInfo): Omit<DiscoveredNode, 'id' | 'decide'> => ({
   address,
   version: info.version,
   clients: info.clients,
@@ -287,7 +287,7 @@ export const nodeAt = (address: string, info: ServerInfo): Omit<FoundNode, 'id' 
 async function discoverReplica(
   sessions: Sessions,
   settings: Record<string, unknown>,
-  primary: { readonly address: string; readonly info: ServerInfo; readonly nodes: readonly FoundNode[] },
+  primary: { readonly address: string; readonly info: ServerInfo; readonly nodes: readonly DiscoveredNode[] },
   follower: ServerInfo['followers'][number],
 ): Promise<Replica> {
   const { identity } = primary.info;
@@ -304,13 +304,13 @@ async function discoverReplica(
     const taken = [nameFrom(primary.address), ...primary.nodes.map((n) => n.id)];
     id = unusedName(address, taken);
     decide.push(
-      `this replica connects to the primary with the application_name "${follower.name}"${isShared ? ', which another replica also uses' : ''}. Set application_name=${id} in its primary_conninfo. ${toName(id)}`,
+      `this replica connects to the primary with the application_name "${follower.name}"${isShared ? ', which another replica also uses' : ''}. Set application_name=${id} in its primary_conninfo. ${applicationNameHint(id)}`,
     );
   }
   try {
-    const info = await ask(sessions, settings, address);
+    const info = await queryServerInfo(sessions, settings, address);
     if (info.inRecovery && info.identity === identity)
-      return { node: { id, decide, ...nodeAt(address, info) }, upstream: upstreamOf(info, address) };
+      return { node: { id, decide, ...toDiscoveredNode(address, info) }, upstream: upstreamOf(info, address) };
     decide.push('the server at this address is not a replica of the primary. Correct the address');
   } catch (error) {
     decide.push(`check the address of this node: ${messageOf(error)}`);
@@ -324,7 +324,7 @@ function choosePrimaryId(
   address: string,
   taken: readonly string[],
   nameInRepmgr: string | undefined,
-): Pick<FoundNode, 'id' | 'decide'> {
+): Pick<DiscoveredNode, 'id' | 'decide'> {
   const isFree = (name: string | undefined): name is string =>
     name !== undefined && !taken.includes(name) && NodeName.safeParse(name).success && name !== 'walreceiver';
   const configured = tryParse(() => parseConninfo(info.conninfo).get('application_name'));

@@ -3,7 +3,7 @@ import type {
   DataSystem,
   EffectContext,
   LaunchSpec,
-  Rehearsed,
+  PreflightScope,
   SettingsFacet,
 } from '../../core/index.js';
 import { nodeSpec, RollgateError } from '../../core/index.js';
@@ -21,21 +21,21 @@ import { isUnreachable } from './server/primary.js';
 import { createProbe } from './server/probe.js';
 import { createScratch, scratchNotes, tryScratch } from './server/scratch.js';
 import { createSessions, isManaged, type Sessions } from './server/sessions.js';
-import { writeSettings, writtenSetting } from './server/system-setting.js';
-import { archivesOf } from './upgrade/archiving.js';
+import { writeSettings, queryAutoSetting } from './server/system-setting.js';
+import { checkArchiving } from './upgrade/archiving.js';
 import { createIcuUse } from './upgrade/collations.js';
-import { requireCommits } from './upgrade/commits.js';
+import { requireSyncStandbys } from './upgrade/commits.js';
 import { observe } from './upgrade/observe.js';
 import { createConsumers } from './upgrade/promotion/consumers.js';
 import { tuningNotes } from './upgrade/promotion/settings.js';
 import { foreignTimelines } from './upgrade/preflight/archived-timelines.js';
 import { connectionObstacles } from './upgrade/preflight/connections.js';
 import { pendingRestarts } from './upgrade/preflight/pending-restart.js';
-import { tryStarts } from './upgrade/preflight/starts.js';
+import { checkRestarts } from './upgrade/preflight/starts.js';
 import { startAsReplica } from './upgrade/replica.js';
-import { liftGuard } from './upgrade/switchover/guard.js';
+import { clearGuard } from './upgrade/switchover/guard.js';
 import { createSwitchover } from './upgrade/switchover/switchover.js';
-import { waiting } from './upgrade/waiting.js';
+import { findBlockedWriters } from './upgrade/waiting.js';
 
 /**
  * Assembles the adapter for PostgreSQL 13 to 18 with streaming replication. It uses only SQL and documented
@@ -61,12 +61,12 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
         throw error;
       }
     },
-    async rehearse(cluster: ClusterSpec, scope: Rehearsed, ctx: EffectContext) {
+    async rehearse(cluster: ClusterSpec, scope: PreflightScope, ctx: EffectContext) {
       // This check comes first, because the others use several connections concurrently.
       const shortages = await connectionObstacles(sessions, cluster, scope.nodes);
       const obstacles = await Promise.all([
         tryScratch(sessions, cluster),
-        tryStarts({ sessions, host: deps.host, launch }, cluster, scope, ctx),
+        checkRestarts({ sessions, host: deps.host, launch }, cluster, scope, ctx),
         foreignTimelines({ sessions, host: deps.host }, cluster, scope.nodes, ctx),
         // Patroni reports pending restarts itself.
         isManaged(cluster) ? [] : pendingRestarts(sessions, cluster, scope.nodes),
@@ -75,7 +75,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     },
     async dependents(cluster: ClusterSpec) {
       const [archives, ...notes] = await Promise.all([
-        archivesOf(sessions, cluster),
+        checkArchiving(sessions, cluster),
         tuningNotes(sessions, cluster),
         scratchNotes(sessions, cluster),
         repmgrNotes(sessions, cluster),
@@ -83,7 +83,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
       return { ...archives, notes: [...archives.notes, ...notes.flat()] };
     },
     consumers: createConsumers({ sessions, host: deps.host }),
-    waiting: (cluster: ClusterSpec) => waiting(sessions, cluster),
+    waiting: (cluster: ClusterSpec) => findBlockedWriters(sessions, cluster),
     launch,
     async startAsReplica(
       cluster: ClusterSpec,
@@ -93,7 +93,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     ) {
       const spec = nodeSpec(cluster, node);
       await startAsReplica({ sessions, host: deps.host, launch }, cluster, node, upstream, ctx);
-      await liftGuard(deps.host(spec), ctx);
+      await clearGuard(deps.host(spec), ctx);
     },
     scratch: createScratch(sessions),
     settings: withRepmgrPause(createSettings(sessions), sessions),
@@ -184,13 +184,13 @@ function createSettings(sessions: Sessions): SettingsFacet {
     read: (cluster, node, setting) =>
       sessions.on(cluster, node, async (client) => {
         requireOverridable(setting);
-        return writtenSetting(client, setting);
+        return queryAutoSetting(client, setting);
       }),
 
     write: (cluster, node, setting, value, ctx) =>
       sessions.on(cluster, node, async (client) => {
         requireOverridable(setting);
-        await requireCommits(client, node, value, ctx);
+        await requireSyncStandbys(client, node, value, ctx);
         await writeSettings(client, node, { [setting]: value }, ctx);
       }),
   };

@@ -9,10 +9,10 @@ import type {
   SecretResolver,
 } from '../../core/index.js';
 import { nodeSpec, RollgateError } from '../../core/index.js';
-import { jsonIn } from '../../util/json.js';
-import { type ProgramCall, runProgram, type Said } from './run-program.js';
-import type { Answer, Arguments, Question, Verb } from './protocol.js';
-import { answers, Doubt, protocolVersion, Refusal } from './protocol.js';
+import { tryParseJson } from '../../util/json.js';
+import { type ProgramCall, runProgram, type CallResult } from './run-program.js';
+import type { AdapterResponse, Arguments, BaseRequest, Verb } from './protocol.js';
+import { responses, UnknownOutcome, protocolVersion, Refusal } from './protocol.js';
 import { ProgramSettings } from './settings.js';
 
 /*
@@ -28,13 +28,13 @@ export interface AdapterDependencies {
   readonly onSlow?: (warning: string) => void;
 }
 
-export interface Limits {
+export interface CallOptions {
   readonly signal: AbortSignal;
   readonly timeoutMs?: number;
   /** Enforces the timeout even if the worker stalls or crashes. Set it for calls that change the cluster. */
   readonly killOnDeadline?: boolean;
   /** Sends the request through a persistent session instead of a new process. */
-  readonly by?: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
+  readonly by?: (call: ProgramCall, signal: AbortSignal) => Promise<CallResult>;
 }
 
 /**
@@ -43,14 +43,14 @@ export interface Limits {
  * @throws SYSTEM_REFUSED if the adapter rejects the request, which guarantees that nothing changed.
  * @throws SYSTEM_UNREACHABLE if the outcome is unknown, as after a crash, a timeout or an invalid response.
  */
-export async function askAdapter<V extends Verb>(
+export async function invokeAdapter<V extends Verb>(
   { host, secrets, onSlow }: AdapterDependencies,
   cluster: ClusterSpec,
   node: NodeId,
   verb: V,
   args: Arguments[V],
-  { signal, timeoutMs, killOnDeadline, by: transport = runProgram }: Limits,
-): Promise<Answer<V>> {
+  { signal, timeoutMs, killOnDeadline, by: transport = runProgram }: CallOptions,
+): Promise<AdapterResponse<V>> {
   const settings = settingsOf(cluster);
   const spec = nodeSpec(cluster, node);
   const [program = '', ...baseArgs] = settings.adapter;
@@ -63,12 +63,12 @@ export async function askAdapter<V extends Verb>(
     node: nodeInfo(spec),
     parameters: settings.parameters,
     ...args,
-  } satisfies z.infer<typeof Question>;
+  } satisfies z.infer<typeof BaseRequest>;
   const call = {
     program,
     args: [...baseArgs, verb],
     input: `${JSON.stringify(request)}\n`,
-    env: { ...asEnvironment(spec, { withinMs, ...args }), ...(await resolved(secrets, settings)) },
+    env: { ...asEnvironment(spec, { withinMs, ...args }), ...(await resolveSecrets(secrets, settings)) },
     timeoutMs: withinMs,
     maxOutputBytes: verb === 'read' ? 64 * 2 ** 20 : 2 ** 20,
     ...(killOnDeadline === true && { killOnDeadline }),
@@ -90,7 +90,7 @@ export async function askAdapter<V extends Verb>(
     const limit = timeoutMs === undefined ? 'settings.answerWithin' : 'the timeout';
     onSlow?.(`adapter call "${verb}" for ${node} took ${tookMs} ms (${limit} is ${withinMs} ms)`);
   }
-  const response = jsonIn(result.output);
+  const response = tryParseJson(result.output);
   if (response === undefined) {
     throw unknownOutcome(
       `expected one JSON object, but the adapter printed ${truncate(secrets.redact(result.output))}`,
@@ -104,10 +104,10 @@ export async function askAdapter<V extends Verb>(
       'Fix the problem that the adapter reported, then retry.',
     );
   }
-  const uncertain = Doubt.safeParse(response);
+  const uncertain = UnknownOutcome.safeParse(response);
   if (uncertain.success) throw unknownOutcome(truncate(secrets.redact(uncertain.data.unknown), false));
-  const parsed = answers[verb].safeParse(response);
-  if (parsed.success) return parsed.data as Answer<V>;
+  const parsed = responses[verb].safeParse(response);
+  if (parsed.success) return parsed.data as AdapterResponse<V>;
   const issues = parsed.error.issues.map((i) => `${i.path.join('.') || 'response'}: ${i.message}`);
   throw unknownOutcome(
     `the response is not valid for adapter protocol ${protocolVersion} (${issues.slice(0, 3).join('; ')})`,
@@ -126,9 +126,9 @@ export const callAdapter = <V extends Verb>(
   node: NodeId,
   verb: V,
   args: Arguments[V],
-  options?: Omit<Limits, 'signal'>,
-): Promise<Answer<V>> =>
-  askAdapter(adapter, adapter.cluster, node, verb, args, { ...options, signal: adapter.ctx.signal });
+  options?: Omit<CallOptions, 'signal'>,
+): Promise<AdapterResponse<V>> =>
+  invokeAdapter(adapter, adapter.cluster, node, verb, args, { ...options, signal: adapter.ctx.signal });
 
 const nodeInfo = ({ id, address, group }: NodeSpec) => ({ id, address, group });
 
@@ -150,7 +150,7 @@ function asEnvironment({ id, address, group }: NodeSpec, args: object): Record<s
 }
 
 /** Resolves `settings.secrets` to environment variables for the adapter. */
-export async function resolved(
+export async function resolveSecrets(
   secrets: SecretResolver,
   settings: ProgramSettings,
 ): Promise<Record<string, string>> {
@@ -160,7 +160,7 @@ export async function resolved(
   return Object.fromEntries(await Promise.all(pairs));
 }
 
-async function runOnNode(host: NodeHost, call: ProgramCall, signal: AbortSignal): Promise<Said> {
+async function runOnNode(host: NodeHost, call: ProgramCall, signal: AbortSignal): Promise<CallResult> {
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId: 'adapter' };
   const tool = { ...call, artifact: '', executable: call.program };
   try {

@@ -11,7 +11,7 @@ type ChangeVerb =
  * the hosts first, so that a superseded attempt changes nothing.
  * @throws Any error from {@link claimHosts} or {@link callAdapter}.
  */
-export async function askForChange<V extends ChangeVerb>(
+export async function requestChange<V extends ChangeVerb>(
   adapter: AdapterContext,
   node: NodeId,
   verb: V,

@@ -1,9 +1,9 @@
 import type { DataSystem, GroupView, NodeId, NodeView } from '../../core/index.js';
 import { nodeSpec, valueOf } from '../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
-import { askForChange } from './ask-for-change.js';
+import { requestChange } from './ask-for-change.js';
 import type { Describe } from './describe.js';
-import type { Look } from './observe.js';
+import type { Observe } from './observe.js';
 
 /*
  * Points replicas of a custom service at their primary with the adapter's optional `attach` operation.
@@ -15,15 +15,15 @@ const attachMs = 30_000;
 
 /** Attaches the nodes of a group that do not replicate from its primary, and returns a note for each. */
 export const createAttach =
-  (deps: AdapterDependencies, describe: Describe, observe: Look): NonNullable<DataSystem['attach']> =>
+  (deps: AdapterDependencies, describe: Describe, observe: Observe): NonNullable<DataSystem['attach']> =>
   async (cluster, group, started, ctx) => {
     if (!(await describe(cluster, ctx)).verbs.includes('attach')) return [];
     const [view] = (await observe(cluster, ctx, group)).groups;
-    const detached = view && strays(view, started);
+    const detached = view && findDetached(view, started);
     if (!detached) return [];
     const to = { to: detached.primary, at: nodeSpec(cluster, detached.primary).address };
     const results = await Promise.allSettled(
-      detached.nodes.map((node) => askForChange({ ...deps, cluster, ctx }, node, 'attach', to, attachMs)),
+      detached.nodes.map((node) => requestChange({ ...deps, cluster, ctx }, node, 'attach', to, attachMs)),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
     return detached.nodes.map((node) => ({
@@ -40,7 +40,7 @@ const acceptsWrites = ({ primaries, nodes }: GroupView, id: NodeId): boolean =>
  * for its next start.
  */
 export const createKeepUpstream =
-  (deps: AdapterDependencies, describe: Describe, observe: Look): NonNullable<DataSystem['keepUpstream']> =>
+  (deps: AdapterDependencies, describe: Describe, observe: Observe): NonNullable<DataSystem['keepUpstream']> =>
   async (cluster, node, ctx) => {
     if (!(await describe(cluster, ctx)).verbs.includes('attach')) return;
     const [view] = (await observe(cluster, ctx, nodeSpec(cluster, node).group)).groups;
@@ -48,7 +48,7 @@ export const createKeepUpstream =
     const to = follows && valueOf(follows);
     if (to === undefined || view?.primaries.join() !== to) return;
     const upstream = { to, at: nodeSpec(cluster, to).address };
-    await askForChange({ ...deps, cluster, ctx }, node, 'attach', upstream, attachMs);
+    await requestChange({ ...deps, cluster, ctx }, node, 'attach', upstream, attachMs);
   };
 
 /**
@@ -56,7 +56,7 @@ export const createKeepUpstream =
  * in doubt, for example because another node has a later epoch. Attaching discards data that only that node
  * has. A node that claims to be a primary is therefore included only if rollgate has just `started` it.
  */
-export function strays(
+export function findDetached(
   { primaries, nodes }: GroupView,
   started: readonly NodeId[],
 ): { primary: NodeId; nodes: NodeId[] } | undefined {

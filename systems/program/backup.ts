@@ -12,9 +12,9 @@ import type {
 } from '../../core/index.js';
 import { groupsIn, RollgateError, valueOf } from '../../core/index.js';
 import { ifExists } from '../../util/errors.js';
-import { digestFile, flush, keptBackup, publishBackup } from '../backup-file.js';
+import { digestFile, flush, findExistingBackup, publishBackup } from '../backup-file.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
-import type { Look } from './observe.js';
+import type { Observe } from './observe.js';
 
 /** This timeout stays just below the activity's limit of 15 minutes. */
 const saveMs = 14 * 60_000;
@@ -25,7 +25,7 @@ const saveMs = 14 * 60_000;
  * `<path>.<group>.part`, and `path` is a manifest for `sha256sum --check`.
  */
 export const createSave =
-  (deps: AdapterDependencies, observe: Look): BackupFacet['save'] =>
+  (deps: AdapterDependencies, observe: Observe): BackupFacet['save'] =>
   async (cluster, path, ctx) => {
     const adapter = { ...deps, cluster, ctx };
     const save = (group: GroupId, to: string): Promise<Backup> =>
@@ -65,7 +65,7 @@ async function saveOnce(
   ctx: EffectContext,
   write: (partial: string) => Promise<string>,
 ): Promise<Backup> {
-  const existing = await keptBackup(cluster, path, ctx);
+  const existing = await findExistingBackup(cluster, path, ctx);
   if (existing) return existing;
   await prepareDirectory(path);
   // Use a unique name, because the adapter of a crashed worker may still be writing to its own file.

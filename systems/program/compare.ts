@@ -11,8 +11,8 @@ import {
 import { poll } from '../../util/poll.js';
 import { orUnknown } from '../failures.js';
 import { type AdapterContext, type AdapterDependencies, callAdapter } from './adapter.js';
-import type { Look } from './observe.js';
-import type { Answer } from './protocol.js';
+import type { Observe } from './observe.js';
+import type { AdapterResponse } from './protocol.js';
 
 /**
  * A node that has since been restored from a snapshot has no digest for the chosen entry, so a retry chooses
@@ -32,7 +32,7 @@ const required = 'the same data digest on every node at the same log entry';
  * mismatch and `unknown` if a digest is missing.
  */
 export const createCompare =
-  (deps: AdapterDependencies, observe: Look): BackupFacet['compare'] =>
+  (deps: AdapterDependencies, observe: Observe): BackupFacet['compare'] =>
   async (cluster, ctx) => {
     const adapter = { ...deps, cluster, ctx };
     let last: Comparison | undefined;
@@ -53,7 +53,7 @@ async function compareGroup(
   const [primary, ...others] = primaries;
   if (primary === undefined || others.length > 0)
     return inconclusive(`group ${id} does not have exactly one primary`);
-  const query = (node: NodeId, args: { at?: number }): Promise<Answer<'compare'>> =>
+  const query = (node: NodeId, args: { at?: number }): Promise<AdapterResponse<'compare'>> =>
     callAdapter(adapter, node, 'compare', args, { timeoutMs: digestMs });
   try {
     const chosen = await query(primary, {});
@@ -84,12 +84,12 @@ async function compareGroup(
  * @throws Error with the last failure if the node does not do so in time.
  */
 async function waitForDigest(
-  query: (node: NodeId, args: { at: number }) => Promise<Answer<'compare'>>,
+  query: (node: NodeId, args: { at: number }) => Promise<AdapterResponse<'compare'>>,
   node: NodeId,
   at: number,
   ctx: EffectContext,
 ): Promise<string> {
-  const isAtEntry = (response: Observed<Answer<'compare'>>): boolean => valueOf(response)?.at === at;
+  const isAtEntry = (response: Observed<AdapterResponse<'compare'>>): boolean => valueOf(response)?.at === at;
   const limits = { timeoutMs: catchUpMs, pollMs: 100 };
   const response = await poll(() => orUnknown(query(node, { at }), ctx), isAtEntry, limits, ctx);
   if (response.kind === 'unknown') throw new Error(response.reason);

@@ -1,11 +1,11 @@
 import type { ClusterSpec, EffectContext, OfferedCapabilities } from '../../core/index.js';
 import { messageOf, RollgateError } from '../../core/index.js';
-import { type AdapterDependencies, askAdapter, settingsOf } from './adapter.js';
-import { type Answer, requiredVerbs, type Verb } from './protocol.js';
+import { type AdapterDependencies, invokeAdapter, settingsOf } from './adapter.js';
+import { type AdapterResponse, requiredVerbs, type Verb } from './protocol.js';
 import type { ProgramSettings } from './settings.js';
 
 /** The capabilities of the adapter, the executable through which rollgate controls a custom service. */
-export type Description = Answer<'describe'>;
+export type Description = AdapterResponse<'describe'>;
 export type Describe = (cluster: ClusterSpec, ctx: Pick<EffectContext, 'signal'>) => Promise<Description>;
 
 /**
@@ -39,7 +39,7 @@ async function fetchDescription(
   const failures: string[] = [];
   for (const { id } of cluster.nodes) {
     try {
-      const description = await askAdapter(deps, cluster, id, 'describe', {}, { signal });
+      const description = await invokeAdapter(deps, cluster, id, 'describe', {}, { signal });
       const missing = requiredVerbs.filter(
         (verb) => verb !== 'describe' && !description.verbs.includes(verb),
       );
@@ -66,7 +66,7 @@ async function fetchDescription(
 }
 
 /** Converts an adapter's description to the capabilities that a plan can use. */
-export function offersOf(
+export function offeredCapabilities(
   description: Description,
   { runs }: Pick<ProgramSettings, 'runs'>,
 ): OfferedCapabilities {

@@ -13,7 +13,7 @@ export const nodesIn = (cluster: ClusterSpec, group: GroupId): NodeId[] =>
  * `settings.keyPrefix` may contain application keys. Each group has its own prefix, so that a key in one
  * group is never counted as a write to another.
  */
-export function ownKeys(cluster: ClusterSpec, group: GroupId): string {
+export function testKeyPrefix(cluster: ClusterSpec, group: GroupId): string {
   const { keyPrefix } = settingsOf(cluster);
   const prefix = keyPrefix.endsWith('rollgate/') ? keyPrefix : `${keyPrefix}rollgate/`;
   return groupsIn(cluster).length > 1 ? `${prefix}${group}/` : prefix;
@@ -24,7 +24,7 @@ export function ownKeys(cluster: ClusterSpec, group: GroupId): string {
  * @throws The first error with an unknown outcome, because that request may have taken effect, or else the
  * last error.
  */
-export async function onAny<T>(
+export async function onAnyNode<T>(
   nodes: readonly NodeId[],
   { signal }: Pick<EffectContext, 'signal'>,
   act: (node: NodeId) => Promise<T>,

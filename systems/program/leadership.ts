@@ -4,7 +4,7 @@ import { messageOf, RollgateError } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { orUnknown } from '../failures.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
-import { askForChange } from './ask-for-change.js';
+import { requestChange } from './ask-for-change.js';
 import type { Describe } from './describe.js';
 
 const rejoinMs = 30_000;
@@ -41,7 +41,7 @@ export function createLeadership(deps: AdapterDependencies, describe: Describe):
       const tryDrain = async (): Promise<boolean> => {
         const remainingMs = Math.max(1000, deadline - performance.now());
         try {
-          await askForChange({ ...deps, cluster, ctx }, node, 'drain', {}, remainingMs);
+          await requestChange({ ...deps, cluster, ctx }, node, 'drain', {}, remainingMs);
         } catch (error) {
           ctx.signal.throwIfAborted();
           if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
@@ -65,7 +65,7 @@ export function createLeadership(deps: AdapterDependencies, describe: Describe):
 
     async allow(cluster, node, ctx) {
       if (await supports(cluster, 'rejoin', ctx))
-        await askForChange({ ...deps, cluster, ctx }, node, 'rejoin', {}, rejoinMs);
+        await requestChange({ ...deps, cluster, ctx }, node, 'rejoin', {}, rejoinMs);
     },
   };
 }

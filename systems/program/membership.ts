@@ -11,9 +11,9 @@ import {
 } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
-import { askForChange } from './ask-for-change.js';
+import { requestChange } from './ask-for-change.js';
 import { launch, serviceUnknown } from './launch.js';
-import type { Look } from './observe.js';
+import type { Observe } from './observe.js';
 
 /** How long a change may take to appear in the primary's member list. */
 const changeMs = 30_000;
@@ -31,7 +31,7 @@ interface MemberList {
  * confirmed in the primary's member list. A joining node must already have its service configured and an
  * empty data directory.
  */
-export function createMembership(deps: AdapterDependencies, observe: Look): MembershipFacet {
+export function createMembership(deps: AdapterDependencies, observe: Observe): MembershipFacet {
   /**
    * Reads the member list from the primary.
    * @throws SYSTEM_UNREACHABLE
@@ -74,7 +74,7 @@ export function createMembership(deps: AdapterDependencies, observe: Look): Memb
         if (isDone(find(listed), listed)) return true;
         const { id, address } = nodeSpec(cluster, node);
         const args = { member: id, at: address };
-        await askForChange({ ...deps, cluster, ctx }, listed.primary, verb, args, changeMs);
+        await requestChange({ ...deps, cluster, ctx }, listed.primary, verb, args, changeMs);
         const after = await readList(cluster, ctx);
         return isDone(find(after), after);
       } catch (error) {

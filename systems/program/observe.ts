@@ -22,23 +22,23 @@ import type { Description } from './describe.js';
 import {
   durabilityObstacles,
   groupObstacles,
-  leadObstacles,
+  drainObstacles,
   type ObserveContext,
-  obstaclesOf,
-  type Seen,
+  nodeObstacles,
+  type NodeReport,
   voterObstacles,
 } from './obstacles.js';
-import type { Answer } from './protocol.js';
+import type { AdapterResponse } from './protocol.js';
 
 /*
  * Builds the system-independent `ClusterView`, on which plans and gates are based, from the `observe`
  * responses of a custom service's adapter. protocol.ts describes the response fields.
  */
 
-type NodeState = Answer<'observe'>;
+type NodeState = AdapterResponse<'observe'>;
 
 /** Observes all replication groups, or `only` one. */
-export type Look = (cluster: ClusterSpec, ctx: EffectContext, only?: GroupId) => Promise<ClusterView>;
+export type Observe = (cluster: ClusterSpec, ctx: EffectContext, only?: GroupId) => Promise<ClusterView>;
 
 /** Queries the nodes of all groups, or of `only` one, concurrently. */
 export async function observe(
@@ -70,7 +70,7 @@ async function observeGroup(
   id: GroupId,
 ): Promise<{ view: GroupView; obstacles: Obstacle[] }> {
   const { cluster, ctx } = adapter;
-  const observeNode = async (spec: NodeSpec): Promise<Seen> => {
+  const observeNode = async (spec: NodeSpec): Promise<NodeReport> => {
     let slow: string | undefined;
     const onSlow = (warning: string): void => {
       slow = warning;
@@ -90,7 +90,7 @@ async function observeGroup(
   const primary = primariesOf(first, description)[0]?.state;
   const committed = primary?.committed ?? primary?.applied;
   // A replica may appear behind only because it responded before the primary, so query such replicas again.
-  const seemsBehind = ({ state }: Seen): boolean =>
+  const seemsBehind = ({ state }: NodeReport): boolean =>
     state?.inSync === undefined &&
     state?.applied !== undefined &&
     committed !== undefined &&
@@ -99,14 +99,14 @@ async function observeGroup(
     await Promise.all(first.map(async (s) => (seemsBehind(s) ? observeNode(s.spec) : s))),
   );
   const context = { cluster, description, committed };
-  const obstacles = await Promise.all(reports.map((s) => obstaclesOf(adapter, s)));
+  const obstacles = await Promise.all(reports.map((s) => nodeObstacles(adapter, s)));
   return {
     view: groupView(id, reports, context),
     obstacles: [
       ...groupObstacles(cluster, responses),
       ...obstacles.flat(),
       ...voterObstacles(cluster, description, primariesOf(reports, description)),
-      ...leadObstacles(reports, description),
+      ...drainObstacles(reports, description),
     ],
   };
 }
@@ -115,7 +115,7 @@ async function observeGroup(
  * Discards responses that do not have the most common cluster ID, because the node's address or the adapter
  * is wrong. In a tie, all responses are discarded.
  */
-function discardForeign(reports: readonly Seen[]): Seen[] {
+function discardForeign(reports: readonly NodeReport[]): NodeReport[] {
   const clusters = reports.flatMap((s) => s.state?.cluster ?? []);
   const count = (id: string): number => clusters.filter((c) => c === id).length;
   const [first, second] = [...new Set(clusters)].sort((a, b) => count(b) - count(a));
@@ -132,7 +132,7 @@ function discardForeign(reports: readonly Seen[]): Seen[] {
  * Returns the nodes that report the primary role, with the latest epoch first. A primary of an earlier epoch
  * counts only if it acknowledges writes alone, because it then accepts writes that will be lost.
  */
-function primariesOf(reports: readonly Seen[], { acknowledges }: Description): Seen[] {
+function primariesOf(reports: readonly NodeReport[], { acknowledges }: Description): NodeReport[] {
   const latest = Math.max(0, ...reports.map((s) => s.state?.epoch ?? 0));
   const all = reports.filter((s) => s.state?.role === 'primary');
   const current = all.filter((s) => (s.state?.epoch ?? latest) === latest);
@@ -146,7 +146,7 @@ interface Context {
   readonly committed: number | undefined;
 }
 
-function groupView(id: string, reports: readonly Seen[], context: Context): GroupView {
+function groupView(id: string, reports: readonly NodeReport[], context: Context): GroupView {
   const primaries = primariesOf(reports, context.description);
   const [primary] = primaries;
   const { acknowledges } = context.description;
@@ -172,7 +172,7 @@ function groupView(id: string, reports: readonly Seen[], context: Context): Grou
  * Returns the feature level (the cluster-wide protocol or data format version), or undefined if the service
  * has none.
  */
-function levelOf(reports: readonly Seen[]): FeatureLevelView | undefined {
+function levelOf(reports: readonly NodeReport[]): FeatureLevelView | undefined {
   if (reports.every((s) => s.state && s.state.level === undefined)) return undefined;
   const levels = new Set(reports.map((s) => s.state?.level));
   const [active] = levels;
@@ -184,7 +184,7 @@ function levelOf(reports: readonly Seen[]): FeatureLevelView | undefined {
   };
 }
 
-function nodeView(node: Seen, reports: readonly Seen[], context: Context): NodeView {
+function nodeView(node: NodeReport, reports: readonly NodeReport[], context: Context): NodeView {
   const { spec, state, failure, slow } = node;
   const unavailable = unknown(failure);
   const fromState = <T>(read: (s: NodeState) => Observed<T>): Observed<T> =>
@@ -232,7 +232,7 @@ function nodeView(node: Seen, reports: readonly Seen[], context: Context): NodeV
  * compares log indexes with the primary.
  */
 function syncState(
-  { state, failure }: Seen,
+  { state, failure }: NodeReport,
   { cluster, committed }: Context,
 ): Pick<NodeView, 'lag' | 'inSync'> {
   if (!state) return { lag: unknown(failure), inSync: unknown(failure) };
@@ -256,7 +256,7 @@ function syncState(
  * without voters, the adapter's `stop` field decides, and `window` names a risk that the operator can
  * acknowledge with `--accept`.
  */
-function stopSafety(id: string, reports: readonly Seen[], context: Context): StopSafety {
+function stopSafety(id: string, reports: readonly NodeReport[], context: Context): StopSafety {
   const [primary] = primariesOf(reports, context.description);
   const voters = primary?.state?.voters;
   const declared = reports.find((s) => s.spec.id === id)?.state?.stop;

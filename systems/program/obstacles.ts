@@ -3,7 +3,7 @@ import { messageOf, otherServerAt, wrongGroup } from '../../core/index.js';
 import type { AdapterContext } from './adapter.js';
 import type { Description } from './describe.js';
 import { launch } from './launch.js';
-import type { Answer } from './protocol.js';
+import type { AdapterResponse } from './protocol.js';
 
 /*
  * Derives the conditions that block a run from the `observe` responses of a custom service's adapter. An
@@ -11,9 +11,9 @@ import type { Answer } from './protocol.js';
  */
 
 /** The result of the adapter's `observe` operation for one node. */
-export interface Seen {
+export interface NodeReport {
   readonly spec: NodeSpec;
-  readonly state: Answer<'observe'> | undefined;
+  readonly state: AdapterResponse<'observe'> | undefined;
   /** The reason why `state` is undefined. */
   readonly failure: string;
   /** A warning that the call used more than half of its timeout. */
@@ -24,17 +24,17 @@ export interface Seen {
  * The process IDs that have been verified on their hosts, keyed by cluster name and node spec. A host is
  * queried again only if the ID or the spec changes.
  */
-export type KnownProcesses = Map<string, number>;
+export type VerifiedPids = Map<string, number>;
 
-export type ObserveContext = AdapterContext & { readonly verifiedPids: KnownProcesses };
+export type ObserveContext = AdapterContext & { readonly verifiedPids: VerifiedPids };
 
 /**
  * Returns the blockers that the adapter reports for a node. Also verifies that the responding process is the
  * one that the host would stop.
  */
-export async function obstaclesOf(
+export async function nodeObstacles(
   { host, verifiedPids, cluster, ctx }: ObserveContext,
-  { spec, state }: Seen,
+  { spec, state }: NodeReport,
 ): Promise<Obstacle[]> {
   if (!state) return [];
   const reported = state.obstacles.map((o) => ({ ...o, node: spec.id }));
@@ -85,7 +85,7 @@ export async function obstaclesOf(
 export function voterObstacles(
   cluster: ClusterSpec,
   { verbs }: Description,
-  primaries: readonly Seen[],
+  primaries: readonly NodeReport[],
 ): Obstacle[] {
   return primaries.flatMap(({ spec, state }): Obstacle[] => {
     if (state?.voters) {
@@ -114,7 +114,7 @@ export function voterObstacles(
  * Reports a cluster file that separates a replica from its primary's group, or that puts the primaries of
  * several shards in one group.
  */
-export function groupObstacles({ nodes }: ClusterSpec, reports: readonly Seen[]): Obstacle[] {
+export function groupObstacles({ nodes }: ClusterSpec, reports: readonly NodeReport[]): Obstacle[] {
   const remedy = `In the cluster file, set each node's "group" to the name of its shard.`;
   const primaries = reports.filter((s) => s.state?.role === 'primary');
   // Ignore a primary without replicas, which may instead be a node that lost its data, or a mistyped address.
@@ -134,7 +134,7 @@ export function groupObstacles({ nodes }: ClusterSpec, reports: readonly Seen[])
  * Reports an adapter that supports only one of `drain` and `leads`. The current counts are irrelevant,
  * because any node may lead a group by the time it stops.
  */
-export function leadObstacles(reports: readonly Seen[], { verbs }: Description): Obstacle[] {
+export function drainObstacles(reports: readonly NodeReport[], { verbs }: Description): Obstacle[] {
   const canDrain = verbs.includes('drain');
   const isInconsistent = reports.some(({ state }) => state && (state.leads === undefined) === canDrain);
   if (!isInconsistent) return [];

@@ -1,8 +1,8 @@
 import type { ClusterSpec, GroupId, NodeId, ProbeClient, ProbeFacet, ProbeKey } from '../../core/index.js';
 import { groupsIn, messageOf, RollgateError } from '../../core/index.js';
-import { type AdapterDependencies, askAdapter, type Limits } from './adapter.js';
+import { type AdapterDependencies, invokeAdapter, type CallOptions } from './adapter.js';
 import type { Describe, Description } from './describe.js';
-import { nodesIn, onAny, ownKeys } from './groups.js';
+import { nodesIn, onAnyNode, testKeyPrefix } from './groups.js';
 import { sessionVerb } from './protocol.js';
 import { createSession } from './session.js';
 
@@ -15,7 +15,7 @@ import { createSession } from './session.js';
 const registersPerGroup = 3;
 
 const ledgerPrefix = (cluster: ClusterSpec, group: GroupId, runId: string): string =>
-  `${ownKeys(cluster, group)}ledger/${runId}/`;
+  `${testKeyPrefix(cluster, group)}ledger/${runId}/`;
 
 /**
  * The count is a multiple of the number of groups, so that only writers of the same group share the register
@@ -44,8 +44,8 @@ export function createProbe(deps: AdapterDependencies, describe: Describe): Prob
       for (const group of groupsIn(cluster)) {
         const prefix = ledgerPrefix(cluster, group, runId);
         const limits = { signal, timeoutMs: 60_000 };
-        const { entries } = await onAny(nodesIn(cluster, group), { signal }, (node) =>
-          askAdapter(deps, cluster, node, 'read', { prefix, stale: false }, limits),
+        const { entries } = await onAnyNode(nodesIn(cluster, group), { signal }, (node) =>
+          invokeAdapter(deps, cluster, node, 'read', { prefix, stale: false }, limits),
         );
         for (const [key] of entries) {
           const [, writer, seq] = /^(\d+)\/(\d+)$/.exec(key.slice(prefix.length)) ?? [];
@@ -76,8 +76,8 @@ function connect(
     if (id === undefined) throw new RangeError(`group ${group} in cluster ${cluster.name} has no nodes`);
     return id;
   };
-  const registerKey = (register: number): string => `${ownKeys(cluster, group)}register/${register}`;
-  const callOptions = (timeoutMs: number, { verbs }: Description): Limits => ({
+  const registerKey = (register: number): string => `${testKeyPrefix(cluster, group)}register/${register}`;
+  const callOptions = (timeoutMs: number, { verbs }: Description): CallOptions => ({
     signal: closed.signal,
     timeoutMs,
     ...(verbs.includes(sessionVerb) && { by: session.send }),
@@ -97,7 +97,7 @@ function connect(
       for (let tried = 0; tried < nodes.length && performance.now() < deadline; tried++) {
         const limits = callOptions(Math.max(1, deadline - performance.now()), description);
         try {
-          await askAdapter(deps, cluster, node(), 'write', { entries }, limits);
+          await invokeAdapter(deps, cluster, node(), 'write', { entries }, limits);
           return { kind: 'acknowledged' };
         } catch (error) {
           cursor++;
@@ -113,7 +113,7 @@ function connect(
       const limits = callOptions(timeoutMs, await describe());
       for (let tried = 1; ; tried++) {
         try {
-          const { entries } = await askAdapter(
+          const { entries } = await invokeAdapter(
             deps,
             cluster,
             node(),

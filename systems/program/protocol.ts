@@ -36,7 +36,7 @@ const Blocker = z.strictObject({
  * The successful response of each operation. An adapter can instead return a {@link Refusal} or an
  * {@link UnknownOutcome}.
  */
-export const answers = {
+export const responses = {
   describe: z
     .strictObject({
       protocol: z.literal(protocolVersion),
@@ -258,15 +258,15 @@ export const answers = {
     .describe('Delete the data of the inactive storage engine, and any files that `export` created for it.'),
 } as const;
 
-export type Verb = keyof typeof answers;
-export type Answer<V extends Verb> = z.infer<(typeof answers)[V]>;
+export type Verb = keyof typeof responses;
+export type AdapterResponse<V extends Verb> = z.infer<(typeof responses)[V]>;
 
 export const Refusal = z
   .strictObject({ refused: Text.describe('Reason for rejecting the request.') })
   .describe('The request was rejected and is guaranteed to have no effect.');
 
 /** This response is needed in session mode, where no exit code can signal a failure. */
-export const Doubt = z
+export const UnknownOutcome = z
   .strictObject({ unknown: Text.describe('Reason why the outcome is unknown.') })
   .describe('The outcome of the request is unknown.');
 
@@ -277,7 +277,7 @@ export const Doubt = z
 export const sessionVerb = 'session';
 
 /** The fields that every request contains. */
-export const Question = z.object({
+export const BaseRequest = z.object({
   protocol: z.literal(protocolVersion),
   verb: z.string().describe('Operation to perform. Also passed as the last command-line argument.'),
   withinMs: z

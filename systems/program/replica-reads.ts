@@ -1,6 +1,6 @@
 import { type NodeId, type NodeSpec, type Obstacle, RollgateError } from '../../core/index.js';
 import { type AdapterContext, callAdapter } from './adapter.js';
-import { ownKeys } from './groups.js';
+import { testKeyPrefix } from './groups.js';
 
 /**
  * Checks before a run that the healthy replicas of a custom service serve local reads. rollgate tests
@@ -17,7 +17,7 @@ export async function replicaReadObstacles(
     throw error;
   };
   const check = async ({ id, group }: NodeSpec): Promise<Obstacle[]> => {
-    const args = { prefix: `${ownKeys(cluster, group)}canary`, stale: true };
+    const args = { prefix: `${testKeyPrefix(cluster, group)}canary`, stale: true };
     const read = (): Promise<unknown> => callAdapter(adapter, id, 'read', args).catch(asResult);
     if (!((await read()) instanceof RollgateError)) return [];
     const state = await callAdapter(adapter, id, 'observe', {}).catch(asResult);

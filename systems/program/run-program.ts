@@ -21,7 +21,7 @@ export interface ProgramCall {
   readonly killOnDeadline?: boolean;
 }
 
-export type Said =
+export type CallResult =
   | { readonly kind: 'answered'; readonly output: string }
   | { readonly kind: 'failed'; readonly reason: string };
 
@@ -29,7 +29,7 @@ export type Said =
  * The number of trailing characters of standard error to keep. The caller shortens them further after
  * redacting secrets.
  */
-export const keptWords = 16_384;
+export const maxStderrChars = 16_384;
 
 /**
  * The adapter inherits only these variables, because the worker's environment may contain other clusters'
@@ -67,7 +67,7 @@ export const startProgram = (program: string, args: readonly string[], env: Prog
 /**
  * Runs the adapter until it exits. Its process group is killed on timeout, excessive output or cancellation.
  */
-export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said> {
+export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<CallResult> {
   return new Promise((resolve) => {
     const child = startProgram(...buildCommand(call), call.env);
     const output: Buffer[] = [];
@@ -91,11 +91,11 @@ export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said
       if (bytes <= call.maxOutputBytes) output.push(chunk);
       else kill(`the response exceeded ${call.maxOutputBytes} bytes`);
     });
-    child.stderr.on('data', (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-keptWords)));
+    child.stderr.on('data', (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-maxStderrChars)));
     // Ignore a broken pipe, because the adapter may exit without reading its input.
     child.stdin.on('error', () => undefined);
     child.stdin.end(call.input);
-    const finish = (result: Said): void => {
+    const finish = (result: CallResult): void => {
       clearTimeout(timer);
       signal.removeEventListener('abort', abort);
       resolve(result);
@@ -105,7 +105,7 @@ export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said
     );
     child.once('exit', () => {
       // The watchdog is still in the process group, so the group ID cannot have been reused.
-      if (call.killOnDeadline === true) endGroup(child.pid);
+      if (call.killOnDeadline === true) killProcessGroup(child.pid);
     });
     closeAfterExit(child);
     child.once('close', (code, exitSignal) => {
@@ -122,7 +122,7 @@ export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Said
   });
 }
 
-export function endGroup(pid: number | undefined): void {
+export function killProcessGroup(pid: number | undefined): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL');
   } catch {

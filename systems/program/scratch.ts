@@ -3,7 +3,7 @@ import { groupsIn, messageOf, nodeSpec } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
 import type { Describe } from './describe.js';
-import { nodesIn, onAny, ownKeys } from './groups.js';
+import { nodesIn, onAnyNode, testKeyPrefix } from './groups.js';
 
 /**
  * Manages the temporary keys that a run writes to a custom service under `settings.keyPrefix`. `prove` tests
@@ -18,8 +18,8 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
     if (!(await describe(cluster, ctx)).verbs.includes('erase')) return;
     const adapter = { ...deps, cluster, ctx };
     const erase = (group: string) =>
-      onAny(nodesIn(cluster, group), ctx, (node) =>
-        callAdapter(adapter, node, 'erase', { prefix: ownKeys(cluster, group) }, { timeoutMs: 30_000 }),
+      onAnyNode(nodesIn(cluster, group), ctx, (node) =>
+        callAdapter(adapter, node, 'erase', { prefix: testKeyPrefix(cluster, group) }, { timeoutMs: 30_000 }),
       );
     // An unreachable group must not prevent the cleanup of the others.
     const erased = await Promise.allSettled(groupsIn(cluster).map(erase));
@@ -28,14 +28,14 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
 
   async kept(cluster, ctx) {
     if ((await describe(cluster, ctx)).verbs.includes('erase')) return undefined;
-    const prefixes = groupsIn(cluster).map((group) => ownKeys(cluster, group));
+    const prefixes = groupsIn(cluster).map((group) => testKeyPrefix(cluster, group));
     return `the test keys under ${prefixes.join(', ')} were not deleted because the adapter does not implement "erase"`;
   },
 
   async prove(cluster, { token, from, on, timeoutMs, pollMs }, ctx) {
     const adapter = { ...deps, cluster, ctx };
     const startedAt = performance.now();
-    const key = `${ownKeys(cluster, nodeSpec(cluster, from).group)}canary`;
+    const key = `${testKeyPrefix(cluster, nodeSpec(cluster, from).group)}canary`;
     const value = token.replaceAll(/[^A-Za-z0-9._/:-]/g, '-');
     await callAdapter(adapter, from, 'write', { entries: [[key, value]] });
     const errors = new Map<NodeId, string>();

@@ -6,13 +6,13 @@ import {
   type AdapterContext,
   type AdapterDependencies,
   callAdapter,
-  resolved,
+  resolveSecrets,
   settingsOf,
 } from './adapter.js';
 import type { Describe } from './describe.js';
-import { ownKeys } from './groups.js';
+import { testKeyPrefix } from './groups.js';
 import { sessionVerb } from './protocol.js';
-import { endGroup, keptWords, type ProgramCall, type Said, startProgram } from './run-program.js';
+import { killProcessGroup, maxStderrChars, type ProgramCall, type CallResult, startProgram } from './run-program.js';
 
 /*
  * Session mode keeps a custom service's adapter running and exchanges one JSON line per request and response.
@@ -25,7 +25,7 @@ interface Session {
    * Sends one request. Calls must not overlap. After a timeout the process is killed, because its late
    * response would be matched to the next request.
    */
-  readonly send: (call: ProgramCall, signal: AbortSignal) => Promise<Said>;
+  readonly send: (call: ProgramCall, signal: AbortSignal) => Promise<CallResult>;
   end(): void;
 }
 
@@ -37,7 +37,7 @@ export function createSession({ secrets }: AdapterDependencies, cluster: Cluster
       if (!current?.isOpen()) {
         const settings = settingsOf(cluster);
         const [program = '', ...baseArgs] = settings.adapter;
-        const env = await resolved(secrets, settings);
+        const env = await resolveSecrets(secrets, settings);
         signal.throwIfAborted();
         current = startSessionProcess(program, [...baseArgs, sessionVerb], env);
       }
@@ -51,14 +51,14 @@ export function createSession({ secrets }: AdapterDependencies, cluster: Cluster
  * Checks before a run that session mode works, because the probe could not write otherwise. A read that also
  * fails outside a session indicates a node problem and is not reported here.
  */
-export async function rehearseSession(
+export async function checkSessionMode(
   adapter: AdapterContext,
   describe: Describe,
   node: NodeId | undefined,
 ): Promise<Obstacle[]> {
   const { cluster, ctx } = adapter;
   if (node === undefined || !(await describe(cluster, ctx)).verbs.includes(sessionVerb)) return [];
-  const args = { prefix: `${ownKeys(cluster, nodeSpec(cluster, node).group)}canary`, stale: true };
+  const args = { prefix: `${testKeyPrefix(cluster, nodeSpec(cluster, node).group)}canary`, stale: true };
   const readError = async (session?: Session): Promise<string | undefined> => {
     const read = callAdapter(adapter, node, 'read', args, { by: session?.send }).finally(() =>
       session?.end(),
@@ -90,11 +90,11 @@ function startSessionProcess(
 ): SessionProcess {
   const child = startProgram(program, args, env);
   let isOpen = true;
-  let pending: { readonly maxOutputBytes: number; readonly respond: (result: Said) => void } | undefined;
+  let pending: { readonly maxOutputBytes: number; readonly respond: (result: CallResult) => void } | undefined;
   let [output, stderr] = ['', ''];
   const end = (reason: string): void => {
     // After the child has been reaped, its ID may belong to another process.
-    if (isOpen && child.exitCode === null && child.signalCode === null) endGroup(child.pid);
+    if (isOpen && child.exitCode === null && child.signalCode === null) killProcessGroup(child.pid);
     isOpen = false;
     child.stdout.destroy();
     child.stderr.destroy();
@@ -120,7 +120,7 @@ function startSessionProcess(
   });
   child.stderr
     .setEncoding('utf8')
-    .on('data', (text: string) => (stderr = `${stderr}${text}`.slice(-keptWords)));
+    .on('data', (text: string) => (stderr = `${stderr}${text}`.slice(-maxStderrChars)));
   // Ignore a broken pipe, because the exit status is more informative.
   child.stdin.on('error', () => undefined);
   child.once('error', (error) => end(`could not run the adapter: ${messageOf(error)}`));
@@ -136,7 +136,7 @@ function startSessionProcess(
         const timer = setTimeout(end, timeoutMs, `the adapter did not respond within ${timeoutMs} ms`);
         const abort = (): void => end('the call was canceled');
         signal.addEventListener('abort', abort, { once: true });
-        const respond = (result: Said): void => {
+        const respond = (result: CallResult): void => {
           clearTimeout(timer);
           signal.removeEventListener('abort', abort);
           [pending, output, stderr] = [undefined, '', ''];

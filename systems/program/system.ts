@@ -4,17 +4,17 @@ import { settingsOf } from './adapter.js';
 import { createAttach, createKeepUpstream } from './attach.js';
 import { createSave } from './backup.js';
 import { createCompare } from './compare.js';
-import { createDescriptions, offersOf } from './describe.js';
+import { createDescriptions, offeredCapabilities } from './describe.js';
 import { createGrowth } from './growth.js';
 import { launch } from './launch.js';
 import { createLeadership } from './leadership.js';
 import { createMembership } from './membership.js';
-import { type Look, observe } from './observe.js';
-import type { KnownProcesses } from './obstacles.js';
+import { type Observe, observe } from './observe.js';
+import type { VerifiedPids } from './obstacles.js';
 import { createProbe } from './probe.js';
 import { replicaReadObstacles } from './replica-reads.js';
 import { createScratch } from './scratch.js';
-import { rehearseSession } from './session.js';
+import { checkSessionMode } from './session.js';
 import { createStorage } from './storage/facet.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';
@@ -25,8 +25,8 @@ import { createVersionSwitch } from './version-switch.js';
  */
 export function createProgramSystem(deps: SystemDependencies): DataSystem {
   const describe = createDescriptions(deps);
-  const verifiedPids: KnownProcesses = new Map();
-  const observeCluster: Look = async (cluster, ctx, only) =>
+  const verifiedPids: VerifiedPids = new Map();
+  const observeCluster: Observe = async (cluster, ctx, only) =>
     observe({ ...deps, verifiedPids, cluster, ctx }, await describe(cluster, ctx), only);
   const membership = createMembership(deps, observeCluster);
   return {
@@ -36,7 +36,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     requiredPorts: (cluster) => (settingsOf(cluster).runs === 'node' ? ['exec'] : []),
     // This object has every facet (optional group of operations). `offers` tells the plan which ones the
     // adapter supports.
-    offers: async (cluster, ctx) => offersOf(await describe(cluster, ctx), settingsOf(cluster)),
+    offers: async (cluster, ctx) => offeredCapabilities(await describe(cluster, ctx), settingsOf(cluster)),
     observe: (cluster, ctx) => observeCluster(cluster, ctx),
     launch,
     // A replica either finds its primary automatically or is attached after it starts.
@@ -44,7 +44,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     attach: createAttach(deps, describe, observeCluster),
     keepUpstream: createKeepUpstream(deps, describe, observeCluster),
     rehearse: async (cluster, { nodes }, ctx) => [
-      ...(await rehearseSession({ ...deps, cluster, ctx }, describe, nodes[0])),
+      ...(await checkSessionMode({ ...deps, cluster, ctx }, describe, nodes[0])),
       // Skip this preflight check before a single-node step, which may be the rollback of a version that
       // serves no reads.
       ...(nodes.length > 1 ? await replicaReadObstacles({ ...deps, cluster, ctx }, nodes) : []),

@@ -2,8 +2,8 @@ import type { GroupView, NodeId, NodeView, Promotion, TransferSwitchover } from 
 import { messageOf, RollgateError, valueOf } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import type { AdapterDependencies } from './adapter.js';
-import { askForChange } from './ask-for-change.js';
-import type { Look } from './observe.js';
+import { requestChange } from './ask-for-change.js';
+import type { Observe } from './observe.js';
 
 /**
  * A call with a shorter timeout may fail only for lack of time, so its error does not replace an earlier one.
@@ -16,7 +16,7 @@ const minUsefulTimeoutMs = 2000;
  * adapter's response, the switchover succeeds only when a candidate is observed as the only primary in a
  * later epoch.
  */
-export const createTransfer = (deps: AdapterDependencies, observe: Look): TransferSwitchover => ({
+export const createTransfer = (deps: AdapterDependencies, observe: Observe): TransferSwitchover => ({
   kind: 'transfer',
   async transfer(cluster, from, { group, candidates, epoch, timeoutMs, pollMs }, ctx) {
     const deadline = performance.now() + timeoutMs;
@@ -26,7 +26,7 @@ export const createTransfer = (deps: AdapterDependencies, observe: Look): Transf
     const requestTransfer = async (to: NodeId): Promise<void> => {
       const timeoutMs = Math.max(100, deadline - performance.now());
       try {
-        await askForChange({ ...deps, cluster, ctx }, from, 'transfer', { to }, timeoutMs);
+        await requestChange({ ...deps, cluster, ctx }, from, 'transfer', { to }, timeoutMs);
         hasFailed = false;
         progress = `the adapter reported a successful transfer to ${to}, but ${from} is still the primary`;
       } catch (error) {

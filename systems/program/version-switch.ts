@@ -1,9 +1,9 @@
 import type { ClusterSpec, CommandedSwitch, EffectContext } from '../../core/index.js';
 import { valueOf } from '../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
-import { askForChange } from './ask-for-change.js';
-import { onAny } from './groups.js';
-import type { Look } from './observe.js';
+import { requestChange } from './ask-for-change.js';
+import { onAnyNode } from './groups.js';
+import type { Observe } from './observe.js';
 
 /** How long the adapter may take to commit the change. */
 const commitMs = 30_000;
@@ -13,15 +13,15 @@ const commitMs = 30_000;
  * Each group that is not at the target level gets the request through its primary, or through any node if
  * there is none.
  */
-export function createVersionSwitch(deps: AdapterDependencies, observe: Look): Required<CommandedSwitch> {
+export function createVersionSwitch(deps: AdapterDependencies, observe: Observe): Required<CommandedSwitch> {
   const change =
     (verb: 'raise' | 'lower') => async (cluster: ClusterSpec, to: string, ctx: EffectContext) => {
       const view = await observe(cluster, ctx);
       const request = (node: string) =>
-        askForChange({ ...deps, cluster, ctx }, node, verb, { level: to }, commitMs);
+        requestChange({ ...deps, cluster, ctx }, node, verb, { level: to }, commitMs);
       for (const { primaries, nodes } of view.groups) {
         if (nodes.every((n) => n.featureLevel && valueOf(n.featureLevel) === to)) continue;
-        await onAny(primaries.length > 0 ? primaries.slice(0, 1) : nodes.map((n) => n.id), ctx, request);
+        await onAnyNode(primaries.length > 0 ? primaries.slice(0, 1) : nodes.map((n) => n.id), ctx, request);
       }
     };
   return { kind: 'by-command', raise: change('raise'), lower: change('lower') };

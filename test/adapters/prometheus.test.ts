@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { MetricCheck } from '../../core/train/spec.js';
-import { keepCondaProgram } from '../../lab/conda-forge.js';
+import { installCondaBinary } from '../../lab/conda-forge.js';
 import { cacheDirectory } from '../../lab/found-program.js';
 import { freePort } from '../../lab/free-port.js';
 import { createSecretResolver } from '../../registry/secrets.js';
@@ -27,7 +27,7 @@ const exporter = createServer((_request, response) =>
 
 beforeAll(async () => {
   const program = join(cacheDirectory(), 'prometheus-2.34.0');
-  if (!existsSync(program)) await keepCondaProgram('prometheus=2.34.0', 'prometheus', program, console.error);
+  if (!existsSync(program)) await installCondaBinary('prometheus=2.34.0', 'prometheus', program, console.error);
   directory = await mkdtemp(join(tmpdir(), 'rollgate-prometheus-'));
   const [own, scraped] = [await freePort(), await freePort()];
   await once(exporter.listen(scraped, '127.0.0.1'), 'listening');

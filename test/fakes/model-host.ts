@@ -1,5 +1,5 @@
 import { RollgateError, bindHost, type HostLookup } from '../../core/index.js';
-import { isAnothers } from '../../core/ports/node/lock.js';
+import { isLockConflict } from '../../core/ports/node/lock.js';
 import { canStart } from './model-disks.js';
 import { diesOnItsData } from './model-levels.js';
 import { refuseIfPreparing, statusOf } from './model-members.js';
@@ -82,7 +82,7 @@ export function modelHost(model: Model): HostLookup {
         acquire: (holder, _ctx, options) =>
           ifAccessible(model, id, () => {
             const found = model.locks.get(id);
-            if (found && isAnothers(found, holder))
+            if (found && isLockConflict(found, holder))
               throw new RollgateError('DATA_HELD', `${id} is locked`, 'Wait.');
             model.locks.set(id, holder);
             if (!options?.lockOnly) model.timersStopped.add(id);

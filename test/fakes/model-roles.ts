@@ -1,5 +1,5 @@
 import { type DataSystem, type ErrorCode, RollgateError } from '../../core/index.js';
-import { strays } from '../../systems/program/attach.js';
+import { findDetached } from '../../systems/program/attach.js';
 import type { Model, ModelNode } from './model.js';
 
 /* Simulates leadership transfer, replica attachment and leadership handover for a `Model`. */
@@ -89,7 +89,7 @@ export function roleFacets(model: Model): Pick<DataSystem, 'attach' | 'leadershi
     ...(attaching && {
       async attach(cluster, group, started) {
         const seen = model.view(cluster).groups.find((g) => g.id === group);
-        const { primary = '', nodes = [] } = (seen && strays(seen, started)) ?? {};
+        const { primary = '', nodes = [] } = (seen && findDetached(seen, started)) ?? {};
         for (const id of nodes) {
           await model.effect(`attach ${id} ${primary}`, () => {
             if (attaching.refuses(model.node(id)))

@@ -1,4 +1,4 @@
-import { offersOf } from '../../activities/plan-facts.js';
+import { readCapabilities } from '../../activities/plan-facts.js';
 import {
   type DataSystem,
   type ErrorCode,
@@ -108,7 +108,7 @@ export function modelSystem(model: Model): DataSystem {
   return {
     ...system,
     offers: async (cluster, ctx) => ({
-      ...(await offersOf(system, cluster, ctx)),
+      ...(await readCapabilities(system, cluster, ctx)),
       ...(model.attaching && { attaches: true }),
       ...(model.leading && { handsOver: true }),
     }),

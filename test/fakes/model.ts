@@ -1,6 +1,6 @@
 import { type ActivityDependencies, effectInProgress } from '../../activities/index.js';
 import {
-  type Aside,
+  type SpecialReplica,
   type ClusterSpec,
   type ClusterView,
   type FeatureLevelView,
@@ -14,7 +14,7 @@ import {
   type Obstacle,
   otherServer,
   type ProbeRunner,
-  type RehearsalObstacle,
+  type PreflightObstacle,
   RollgateError,
   type Router,
   type RunState,
@@ -53,7 +53,7 @@ export interface ModelNode {
   lag: number;
   inSync: boolean;
   routed: boolean;
-  aside?: Aside;
+  aside?: SpecialReplica;
   /** Whether rollgate stopped the node and has not started it since. */
   ours: boolean;
   /** Whether the node stopped without a clean shutdown. */
@@ -102,7 +102,7 @@ export class Model {
   lost = 0;
   obstacles: Obstacle[] = [];
   /** Returns the preflight blockers for a switchover to one of the candidates. */
-  rehearsal: (candidates: readonly string[]) => RehearsalObstacle[] = () => [];
+  rehearsal: (candidates: readonly string[]) => PreflightObstacle[] = () => [];
   /** Returns the preflight blockers for taking the nodes out of service. */
   nodeRehearsal: (nodes: readonly string[]) => Obstacle[] = () => [];
   stopSafety: Record<string, StopSafety> = {};

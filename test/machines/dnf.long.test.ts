@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { EffectContext, LaunchSpec, NodeSpec, PackageArtifact } from '../../core/index.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { lookAtMachine } from '../../hosts/installed/discover.js';
+import { discoverHost } from '../../hosts/installed/discover.js';
 import { createInstalledHost } from '../../hosts/installed/host.js';
 import { createDesk, type Desk } from '../support/machines/desk.js';
 import { installedNode } from '../support/machines/installed-node.js';
@@ -160,7 +160,7 @@ it('R-HOST-2: a server of Red Hat is found with its package, what belongs to it,
     file: 'postmaster.pid',
     dataDir: '/var/lib/pgsql/17/data',
   };
-  const found = await lookAtMachine(desk.machine, { id: 'n-1', version: '17.5', process: server }, ctx);
+  const found = await discoverHost(desk.machine, { id: 'n-1', version: '17.5', process: server }, ctx);
   expect(found.host).toMatchObject({ package: node.host['package'], dataDir: server.dataDir });
   expect(found.artifacts).toEqual(artifacts);
 });

@@ -2,17 +2,17 @@ import { expect } from 'vitest';
 import type { RollgateClient } from '../../client/index.js';
 import {
   type ClusterSpec,
-  failedWith,
+  currentFailure,
   migrationIn,
   outcomeOf,
   type RunState,
-  waitsFor,
+  awaitedApproval,
 } from '../../core/index.js';
 import { StorageMigrationSpec } from '../../core/spec.js';
 import { type MajorPair, passwords } from '../../lab/machines/major-pair.js';
 import { runSql } from '../../lab/machines/majors.js';
 import { machineOf } from '../../lab/machines/postgres-cluster.js';
-import { type Clients, few, sendClients } from '../../lab/patroni/clients.js';
+import { type Clients, lightLoad, startClients } from '../../lab/patroni/clients.js';
 import { createPatroniPair, type PatroniPair } from '../../lab/patroni/major-pair.js';
 import { shop } from '../../lab/postgres/shop.js';
 import {
@@ -20,7 +20,7 @@ import {
   type ScenarioContext,
   type ScenarioResult,
   type ScenarioSteps,
-  type Stage,
+  type ScenarioSetup,
 } from '../../lab/scenario/run.js';
 import { toldOf } from './upgrade.js';
 
@@ -44,7 +44,7 @@ type Steps<S extends MajorPair> = ScenarioSteps<S> & {
 
 /** 14 → 18, from a standby. */
 export function upgradeMajor<S extends MajorPair>(
-  make: Stage<S>['make'],
+  make: ScenarioSetup<S>['make'],
   steps: Steps<S>,
 ): Promise<ScenarioResult> {
   let sample: S;
@@ -69,7 +69,7 @@ export async function upgradeUnderPatroni(
   try {
     return await upgradeMajor((where) => createPatroniPair({ ...where, newNodes: 2, content: shop(1000) }), {
       before: async ({ cluster }) => {
-        clients = await sendClients({ ...few, pauseMs: 100 });
+        clients = await startClients({ ...lightLoad, pauseMs: 100 });
         return cluster;
       },
       ...steps(() => clients ?? expect.fail('there are no clients yet')),
@@ -86,12 +86,12 @@ export async function reach(
   holds: (state: RunState) => boolean,
 ): Promise<RunState> {
   const state = await context.until(what, (s) => holds(s) || s.status.kind === 'blocked');
-  expect(holds(state), `${what}; ${JSON.stringify(failedWith(state))}\n${toldOf(state)}`).toBe(true);
+  expect(holds(state), `${what}; ${JSON.stringify(currentFailure(state))}\n${toldOf(state)}`).toBe(true);
   return state;
 }
 
 export const asked = (context: ScenarioContext<MajorPair>, step: string): Promise<RunState> =>
-  reach(context, `it asks for ${step}`, (s) => waitsFor(s)?.step === step);
+  reach(context, `it asks for ${step}`, (s) => awaitedApproval(s)?.step === step);
 
 export async function approve(
   context: ScenarioContext<MajorPair>,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { onMachine } from '../../lab/machines/machine.js';
-import { askPatroni } from '../../lab/patroni/cluster.js';
+import { callPatroniApi } from '../../lab/patroni/cluster.js';
 import { approve, expectAccepted, upgradeUnderPatroni } from './major.js';
 import { expectUntroubled } from './routers.js';
 import { toldOf } from './upgrade.js';
@@ -11,7 +11,7 @@ it('R-MIG-1, R-ROUTE-2: 14 under Patroni becomes 18 on machines without data, an
     after: async ({ sample }, { state }) => {
       await expectAccepted(sample.destination, state);
       await expectUntroubled(clients(), toldOf(state));
-      expect(await askPatroni('n5', 'cluster')).toMatchObject({
+      expect(await callPatroniApi('n5', 'cluster')).toMatchObject({
         members: [
           { name: 'n5', role: 'leader' },
           { name: 'n6', role: 'replica' },
@@ -19,7 +19,7 @@ it('R-MIG-1, R-ROUTE-2: 14 under Patroni becomes 18 on machines without data, an
       });
       expect(toldOf(state)).toContain('not enabled at boot on n5, n6');
       for (const node of ['n1', 'n5'])
-        expect(await askPatroni(node, 'config')).not.toHaveProperty('ignore_slots');
+        expect(await callPatroniApi(node, 'config')).not.toHaveProperty('ignore_slots');
       for (const machine of [5, 6])
         expect(await onMachine(machine, 'ls /var/lib/postgresql/18')).not.toContain('rollgate-major');
     },

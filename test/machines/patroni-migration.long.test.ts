@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { bothSides } from '../../activities/take-clients.js';
+import { combinedCluster } from '../../activities/take-clients.js';
 import {
   type ClusterSpec,
   migrationIn,
   nodeSpec,
   outcomeOf,
   type Router,
-  waitsFor,
+  awaitedApproval,
 } from '../../core/index.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../registry/routers.js';
@@ -22,7 +22,7 @@ it('R-MIG-1, R-MIG-2, R-ROUTE-2: between clusters under Patroni the writes move,
     during: async (context) => {
       const { handle } = context;
       const asksFor = async (step: string): Promise<{ by: string; planHash: string | undefined }> => {
-        const { plan } = await context.until(`it asks for ${step}`, (s) => waitsFor(s)?.step === step);
+        const { plan } = await context.until(`it asks for ${step}`, (s) => awaitedApproval(s)?.step === step);
         return { by: 'the test', planHash: plan?.hash };
       };
       await asksFor('accept');
@@ -48,7 +48,7 @@ const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, 
 
 function routerOf({ cluster: source, destination }: PairContext): Router & { readonly both: ClusterSpec } {
   const router = createRouters();
-  const both = bothSides({ router }, { source, destination });
+  const both = combinedCluster({ router }, { source, destination });
   if (!both) throw new Error('nobody can be held');
   return { ...router(both), both };
 }

@@ -2,8 +2,8 @@ import { expect } from 'vitest';
 import type { ClusterSpec } from '../../core/index.js';
 import { StorageMigrationSpec } from '../../core/spec.js';
 import { machineAddress } from '../../lab/machines/machine.js';
-import { type Clients, few, sendClients } from '../../lab/patroni/clients.js';
-import { askPatroni, createPatroniCluster, type PatroniCluster } from '../../lab/patroni/cluster.js';
+import { type Clients, lightLoad, startClients } from '../../lab/patroni/clients.js';
+import { callPatroniApi, createPatroniCluster, type PatroniCluster } from '../../lab/patroni/cluster.js';
 import { createPatroniDestination } from '../../lab/patroni/destination.js';
 import { samplePgDump } from '../../lab/postgres/binaries.js';
 import { runOn, type ScenarioContext, type ScenarioResult } from '../../lab/scenario/run.js';
@@ -73,9 +73,9 @@ export async function migrateUnderPatroni({
         faults: faults ?? [],
         workers: 2,
         before: async ({ cluster }) => {
-          await askPatroni('n1', 'config', { ignore_slots: others });
+          await callPatroniApi('n1', 'config', { ignore_slots: others });
           await leadStraight();
-          if (pair) pair = { ...pair, clients: await sendClients({ ...few, readers: 0 }) };
+          if (pair) pair = { ...pair, clients: await startClients({ ...lightLoad, readers: 0 }) };
           const settings = { ...cluster.settings, database: 'app', pgDump: await samplePgDump() };
           return { ...cluster, settings, routing: pgbouncer };
         },
@@ -83,7 +83,7 @@ export async function migrateUnderPatroni({
         after: async (context, result) => {
           await after(Object.assign(context, both()), result);
           expect(result.state).toMatchObject({ leftUndone: [], writes: { lost: 0 } });
-          expect(await askPatroni('n1', 'config')).toMatchObject({ ignore_slots: others });
+          expect(await callPatroniApi('n1', 'config')).toMatchObject({ ignore_slots: others });
           const left = await fetch(`http://${machineAddress(2)}:8009/config`);
           expect(await left.json()).not.toHaveProperty('ignore_slots');
         },

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
 import { machineAddress, onMachine, sshConfig } from '../../lab/machines/machine.js';
-import { describeAccount } from '../../lab/patroni/clients.js';
-import { untilAlone, versionsOf } from '../../lab/patroni/cluster.js';
-import { failOverByHand } from '../../lab/patroni/faults.js';
+import { describeClientReport } from '../../lab/patroni/clients.js';
+import { untilCleanedUp, versionsOf } from '../../lab/patroni/cluster.js';
+import { failOverManually } from '../../lab/patroni/faults.js';
 import { until as waitUntil } from '../../lab/postgres/sample-cluster.js';
 import { runPatroniScenario } from '../../lab/scenario/patroni.js';
 import { discoverCluster } from '../../worker/index.js';
@@ -32,13 +32,13 @@ describe('PostgreSQL under Patroni', () => {
       },
       during: async ({ until, sample }) => {
         await until('the first replica is replaced', (s) => s.step === 'replace/n2');
-        await failOverByHand(sample, 'n3');
+        await failOverManually(sample, 'n3');
         await until('the primary moves', (s) => s.switchovers.length > 0);
         await onMachine(1, `timeout 60 sh -c 'until ip route | grep -q quickack; do sleep 0.2; done'`);
       },
       after: async ({ sample, client }, { state: ended }) => {
         expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
-        await untilAlone(sample);
+        await untilCleanedUp(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
         // The worker that had borrowed the routes is dead.
         for (const machine of [1, 2, 3])
@@ -47,7 +47,7 @@ describe('PostgreSQL under Patroni', () => {
             async () => !(await onMachine(machine, 'ip route show table all')).includes('quickack'),
           );
         const account = await sample.clients.finish();
-        console.log(describeAccount(account));
+        console.log(describeClientReport(account));
         expect(account.lost).toBe(0);
         const { store } = sample;
         const below = RollingUpgradeSpec.parse({ name: 'below', cluster: store.name, to: '3.6.16' });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Client } from 'pg';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ClusterSpec, type EffectContext, nodeSpec } from '../../core/index.js';
-import { commandInto, machineAddress, onMachine } from '../../lab/machines/machine.js';
+import { execPrefix, machineAddress, onMachine } from '../../lab/machines/machine.js';
 import { createMachineCluster, type MachineCluster, unit } from '../../lab/machines/postgres-cluster.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../registry/routers.js';
@@ -43,7 +43,7 @@ afterAll(async () => {
 });
 
 it('R-ROUTE-2: clients of a PgBouncer beside the primary leave it between two transactions, when there is a new one', async () => {
-  const machine = { kind: 'command', command: await commandInto(1) };
+  const machine = { kind: 'command', command: await execPrefix(1) };
   const alone = { kind: 'pgbouncer', machine, writes: ['*'] };
   const cluster: ClusterSpec = { ...sample.cluster, routing: { ...alone, beside: 'n1' } };
   const router = createRouters()(cluster);

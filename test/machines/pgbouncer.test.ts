@@ -12,8 +12,8 @@ import {
   machineOf,
   unit,
 } from '../../lab/machines/postgres-cluster.js';
-import { few, sendClients } from '../../lab/patroni/clients.js';
-import { heldClients, pooler, routerMachine } from '../../lab/patroni/routers.js';
+import { lightLoad, startClients } from '../../lab/patroni/clients.js';
+import { pausedDatabases, pooler, routerMachine } from '../../lab/patroni/routers.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../registry/routers.js';
 import { behindRouters, expectUntroubled, leadStraight, pgbouncer } from './routers.js';
@@ -83,13 +83,13 @@ describe('the entries of PgBouncer, wherever they stand', () => {
 
   it('R-ROUTE-2: no client is paused when the file was changed after the plan, and the reason is reported', async () => {
     const router = routerOf(['app']);
-    const clients = await sendClients({ ...few, readers: 0 });
+    const clients = await startClients({ ...lightLoad, readers: 0 });
     await inFile('s/^app = host=[^ ]*/app = dbname=app/');
     await expect(router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx)).rejects.toMatchObject({
       code: 'ROUTER_REFUSED',
       message: expect.stringContaining(`app has no host= in ${databases}`) as string,
     });
-    expect(await heldClients()).toEqual([]);
+    expect(await pausedDatabases()).toEqual([]);
     await leadStraight();
     const before = clients.confirmed();
     while (clients.confirmed() < before + 100) await delay(10);
@@ -110,13 +110,13 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     expect(await found(['app'])).toEqual([
       expect.stringMatching(/^ROUTER_SESSION_POOL: .* app .*pool_mode=session for postgres, /),
     ]);
-    const clients = await sendClients({ ...few, readers: 0 });
+    const clients = await startClients({ ...lightLoad, readers: 0 });
     const router = routerOf(['app']);
     await until('clients wait', async () => {
       await router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx);
       return true;
     });
-    expect(await heldClients()).toEqual(['app of process 1', 'app of process 2']);
+    expect(await pausedDatabases()).toEqual(['app of process 1', 'app of process 2']);
     expect((await lasting.query('SELECT 2 AS two')).rows).toEqual([{ two: 2 }]);
     const next = enter().then(async (client) => {
       await client.query('SELECT 1');
@@ -153,7 +153,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
 
   it('R-ROUTE-2: where it is changed while clients wait, the reason comes at once, and they go on when it is right', async () => {
     const router = routerOf(['app']);
-    const clients = await sendClients({ ...few, readers: 0 });
+    const clients = await startClients({ ...lightLoad, readers: 0 });
     await until('clients wait', async () => {
       await router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx);
       return true;
@@ -177,7 +177,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
       const [from, to]: [NodeId, NodeId] = entry === 'app' ? ['n2', 'n3'] : ['n3', 'n3'];
       await leadStraight('*', machineOf(from));
       const router = routerOf([entry]);
-      const clients = await sendClients({ ...few, readers: 0 });
+      const clients = await startClients({ ...lightLoad, readers: 0 });
       const other = new Client({ ...pooler, user: 'postgres', database: 'postgres' });
       await other.connect();
       await other.query('SELECT 1');
@@ -187,7 +187,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
         return true;
       });
       // A process that no client of `app` has chosen does not show it.
-      expect(await heldClients()).toContainEqual(expect.stringMatching(/^app of process/));
+      expect(await pausedDatabases()).toContainEqual(expect.stringMatching(/^app of process/));
       const answer = other.query('SELECT pg_is_in_recovery() AS replica');
       if (from !== to) {
         await onMachine(machineOf(from), `systemctl stop ${unit}`);
@@ -199,7 +199,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
       const before = clients.confirmed();
       while (clients.confirmed() < before + 100) await delay(10);
       await expectUntroubled(clients);
-      expect(await heldClients()).toEqual([]);
+      expect(await pausedDatabases()).toEqual([]);
     },
   );
 });

@@ -2,8 +2,8 @@ import { expect } from 'vitest';
 import type { ClusterSpec } from '../../core/index.js';
 import { machineAddress, onMachine } from '../../lab/machines/machine.js';
 import type { MachineCluster } from '../../lab/machines/postgres-cluster.js';
-import { answerRoles } from '../../lab/machines/role-check.js';
-import { type Clients, describeAccount } from '../../lab/patroni/clients.js';
+import { installRoleCheck } from '../../lab/machines/role-check.js';
+import { type Clients, describeClientReport } from '../../lab/patroni/clients.js';
 import { routerMachine, routing, setUpRouters } from '../../lab/patroni/routers.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 
@@ -12,7 +12,7 @@ export const { pgbouncer, haproxy } = routing();
 /** Two processes of PgBouncer before HAProxy, and an application behind them. */
 export async function behindRouters(sample: MachineCluster): Promise<ClusterSpec> {
   const { cluster } = sample;
-  await answerRoles([1, 2, 3]);
+  await installRoleCheck([1, 2, 3]);
   const primary = await sample.connect('n1');
   await primary.query('CREATE ROLE app LOGIN');
   await primary.query('CREATE DATABASE app OWNER app');
@@ -46,7 +46,7 @@ export const expectUntroubled = async (clients: Clients, told = ''): Promise<voi
   // However quick the machine was.
   await until('they have written on', () => Promise.resolve(clients.confirmed() > 100), 60_000);
   const account = await clients.finish();
-  console.log(describeAccount(account));
+  console.log(describeClientReport(account));
   expect(account.errors, told).toEqual({});
   expect(account.lost).toBe(0);
 };

@@ -14,8 +14,8 @@ import {
 import { machineAddress, onMachine } from '../../lab/machines/machine.js';
 import { createMachineCluster, type MachineCluster, unit } from '../../lab/machines/postgres-cluster.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
-import { few, sendClients } from '../../lab/patroni/clients.js';
-import { heldClients, pooler, routerMachine } from '../../lab/patroni/routers.js';
+import { lightLoad, startClients } from '../../lab/patroni/clients.js';
+import { pausedDatabases, pooler, routerMachine } from '../../lab/patroni/routers.js';
 import { createRouters } from '../../registry/routers.js';
 import { routerContract } from '../support/hosts/router-contract.js';
 import { behindRouters, expectUntroubled, haproxy, leadStraight, pgbouncer } from './routers.js';
@@ -82,7 +82,7 @@ describe('routers on a machine', () => {
       );
     };
     await loginTakes(0.5);
-    const clients = await sendClients(few);
+    const clients = await startClients(lightLoad);
     // The second time comes while clients wait for the connections that the first one has ended.
     for (let times = 0; times < 3; times++) await router.drain(cluster, third, ctx);
     await expectUntroubled(clients);
@@ -104,7 +104,7 @@ describe('routers on a machine', () => {
         "echo 'show stat' | socat - /run/haproxy/admin.sock | grep ^replicas,n3, | cut -d , -f 18",
       );
     const checks = (verb: string): Promise<string> => onMachine(3, `systemctl ${verb} pg-role.socket`);
-    const clients = await sendClients(few);
+    const clients = await startClients(lightLoad);
     await router.drain(cluster, third, ctx);
     await checks('stop');
     await until('one more check will call it down', async () => (await status()).includes('1/3'));
@@ -121,7 +121,7 @@ describe('routers on a machine', () => {
 
   it('R-ROUTE-2: a transaction that goes on keeps the others waiting for a moment only', async () => {
     const [first] = nodes();
-    const clients = await sendClients(few);
+    const clients = await startClients(lightLoad);
     const long = new Client({ ...pooler, database: 'app' });
     await long.connect();
     await long.query('BEGIN');
@@ -139,10 +139,10 @@ describe('routers on a machine', () => {
       await createRouters()(cluster).hold?.(cluster, first, ctx);
       return true;
     });
-    expect(await heldClients()).toEqual(['app of process 1', 'app of process 2']);
+    expect(await pausedDatabases()).toEqual(['app of process 1', 'app of process 2']);
     await onMachine(routerMachine, 'systemctl kill -s KILL pgbouncer@1');
     try {
-      await until('the others are let go', async () => (await heldClients()).length === 0);
+      await until('the others are let go', async () => (await pausedDatabases()).length === 0);
     } finally {
       await onMachine(routerMachine, 'systemctl reset-failed pgbouncer@1; systemctl start pgbouncer@1');
     }
@@ -151,7 +151,7 @@ describe('routers on a machine', () => {
   it('R-ROUTE-2: a worker that comes late sends nobody to a node that takes no writes', async () => {
     await leadStraight();
     const [, second] = nodes();
-    const clients = await sendClients(few);
+    const clients = await startClients(lightLoad);
     await expect(router.release?.(cluster, second, ctx)).rejects.toThrow();
     const before = clients.confirmed();
     while (clients.confirmed() < before + 100) await delay(10);
@@ -172,7 +172,7 @@ describe('routers on a machine', () => {
     const asking = createRouters()({ ...cluster, routing: { ...pgbouncer, login: { database: 'app' } } });
     await asking.hold?.(cluster, first, ctx);
     await asking.release?.(cluster, first, ctx);
-    expect(await heldClients()).toEqual([]);
+    expect(await pausedDatabases()).toEqual([]);
     const { rows } = await owner.query("SELECT rolsuper FROM pg_roles WHERE rolname = 'app'");
     expect(rows).toEqual([{ rolsuper: false }]);
     await owner.query('ALTER DATABASE app RESET search_path; DROP SCHEMA evil CASCADE');
@@ -185,7 +185,7 @@ describe('routers on a machine', () => {
   ])('R-ROUTE-2: clients whom nobody lets go are sent to $who by the machine itself', async ({ moves }) => {
     await leadStraight();
     const [first] = nodes();
-    const clients = await sendClients(few);
+    const clients = await startClients(lightLoad);
     // A worker of which nothing is left. The machine may still see to the clients of a hold before.
     await until('clients wait', async () => {
       await createRouters()(cluster).hold?.(cluster, first, ctx);
@@ -260,7 +260,7 @@ describe('routers on a machine', () => {
     const [first] = nodes();
     // As a migration leaves it: a primary still, and nothing of ours says that clients are elsewhere.
     await onMachine(1, `systemctl start ${unit}`);
-    const clients = await sendClients(few);
+    const clients = await startClients(lightLoad);
     const late = createRouters()({ ...cluster, routing: pgbouncer });
     await expect(late.release?.(cluster, first, ctx)).rejects.toMatchObject({ code: 'ROUTER_REFUSED' });
     const before = clients.confirmed();

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, type RunState } from '../../core/index.js';
+import { currentFailure, outcomeOf, type RunState } from '../../core/index.js';
 import { mayBeRefused, type Mishap, type RandomRun } from './generate.js';
 
 /* Checks the result of a random run on real servers against the faults that were injected. */
@@ -35,7 +35,7 @@ export function judgeEnd(plan: RandomRun, state: RunState, evidence: Evidence): 
   const { injected, acknowledged, lost, fences } = evidence;
   const { writes, borrowed, leftUndone } = state;
   const outcome = outcomeOf(state);
-  const failure = state.cause ?? failedWith(state);
+  const failure = state.cause ?? currentFailure(state);
   const violations: string[] = [];
 
   const refusals = state.plan?.refusals.map((r) => `${r.code} (${r.message})`) ?? [];
@@ -71,7 +71,7 @@ export function judgeEnd(plan: RandomRun, state: RunState, evidence: Evidence): 
 function explains(fault: Interventions['injected'][number], state: RunState): boolean {
   if (fault.kind === 'operator')
     return fault.asks !== 'pause' && state.decisions.some((d) => d.action === fault.asks && d.accepted);
-  const failure = state.cause ?? failedWith(state) ?? state.timeline.findLast((e) => e.kind === 'failure');
+  const failure = state.cause ?? currentFailure(state) ?? state.timeline.findLast((e) => e.kind === 'failure');
   if (!failure || failure.at < fault.at) return false;
   if ('node' in fault || fault.kind === 'terminated') return true;
   // A run survives the loss of a worker or of Temporal, unless that uses up the time limit for blocking writes.

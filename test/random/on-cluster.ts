@@ -211,7 +211,7 @@ const serversOf = (context: Context, infra: Infrastructure): Servers => ({
       case 'cut-off': {
         const link = infra.links.get(node);
         link?.cut({ kind: fault.reset ? 'reset' : 'silent' });
-        later(() => link?.mend());
+        later(() => link?.heal());
         return;
       }
       case 'full-disk': {

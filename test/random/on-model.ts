@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ControlInput, type RunState } from '../../core/index.js';
-import { failedWith, outcomeOf, waitsFor } from '../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../core/run/status.js';
 import { canStart, storageAt, withoutData } from '../fakes/model-disks.js';
 import { forgetPrimary } from '../fakes/model-roles.js';
 import { Model, type ModelNode } from '../fakes/model.js';
@@ -162,7 +162,7 @@ async function operate(
     if (run !== world.run) continue;
     if (outcomeOf(state) !== 'running') {
       // Retry as a CI pipeline would, because most causes of a refusal are transient.
-      const isRefused = world.terminated && failedWith(state)?.code === 'PLAN_REFUSED';
+      const isRefused = world.terminated && currentFailure(state)?.code === 'PLAN_REFUSED';
       if (!isRefused || ++refusals > mostRefusals) return run.result();
       await delay(50);
       world.bringUp();
@@ -170,9 +170,9 @@ async function operate(
       continue;
     }
     const { plan, status } = state;
-    if (waitsFor(state)) await sendControl(run, 'approve', { planHash: plan?.hash });
+    if (awaitedApproval(state)) await sendControl(run, 'approve', { planHash: plan?.hash });
     else if (status.kind === 'paused') await sendControl(run, 'resume');
-    else if (status.kind === 'blocked' && failedWith(state)?.code !== 'NO_PRIMARY') {
+    else if (status.kind === 'blocked' && currentFailure(state)?.code !== 'NO_PRIMARY') {
       tries++;
       world.putBack();
       await delay(30);

@@ -200,7 +200,7 @@ function serversOf(
         case 'cut-off':
           if (!links.has(node)) return this.suffer({ ...fault, kind: 'frozen-node' }, node, later);
           links.get(node)?.cut({ kind: fault.reset ? 'reset' : 'silent' });
-          later(() => links.get(node)?.mend());
+          later(() => links.get(node)?.heal());
           return;
         case 'restart-by-hand':
           if (await hasData(node)) await start(node);

@@ -7,7 +7,7 @@ import { type SampleCluster, until } from '../../lab/postgres/sample-cluster.js'
 import { withSpareNodes } from '../../lab/postgres/spare-nodes.js';
 import { makeMigrationSample } from '../../lab/scenario/migration.js';
 import { sampleGrowth } from '../../lab/scenario/postgres-growth.js';
-import { type Sample, sampleUpgrade, type Stage } from '../../lab/scenario/run.js';
+import { type Sample, sampleUpgrade, type ScenarioSetup } from '../../lab/scenario/run.js';
 import { createRole, createTable } from './client.js';
 import type { RandomRun } from './generate.js';
 
@@ -33,7 +33,7 @@ export function stageOf(
   plan: RandomRun,
   links: Map<string, Link>,
   dataOf: (node: string) => string | undefined,
-): Stage<RandomSample> {
+): ScenarioSetup<RandomSample> {
   if (plan.major) return majorStage(plan, plan.major, links);
   const { kind, nodes, commits, approvals, onFailure } = plan;
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `pg-${i + 1}`));
@@ -74,7 +74,7 @@ function majorStage(
   plan: RandomRun,
   { sourceNodes, version, from }: NonNullable<RandomRun['major']>,
   links: Map<string, Link>,
-): Stage<RandomSample> {
+): ScenarioSetup<RandomSample> {
   let destination: ClusterSpec;
   const inputFor = (cluster: ClusterSpec) => {
     const migration = StorageMigrationSpec.parse({

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type ControlInput, failedWith, isOver, type RunState, waitsFor } from '../../core/index.js';
+import { type ControlInput, currentFailure, isOver, type RunState, awaitedApproval } from '../../core/index.js';
 import type { Sample, ScenarioContext } from '../../lab/scenario/run.js';
 import type { MortalTemporal } from '../support/mortal-temporal.js';
 import { type Mishap, mostRefusals, type RandomRun } from './generate.js';
@@ -73,7 +73,7 @@ export class World {
       state?.plan?.steps.filter(({ action }) => ['switchover', 'return'].includes(action.kind)) ?? [];
     this.plannedSwitchovers = Math.max(this.plannedSwitchovers, switchovers.length);
     if (!state || !isOver(state)) return false;
-    const isRefused = this.terminated && failedWith(state)?.code === 'PLAN_REFUSED';
+    const isRefused = this.terminated && currentFailure(state)?.code === 'PLAN_REFUSED';
     if (isRefused && ++this.#refusals <= mostRefusals) {
       await this.servers.bringUp?.();
       await delay(1000);
@@ -115,9 +115,9 @@ export class World {
   async #operate(state: RunState | undefined): Promise<void> {
     if (!state) return;
     const { plan, status } = state;
-    if (waitsFor(state)) await this.#ask('approve', { planHash: plan?.hash });
+    if (awaitedApproval(state)) await this.#ask('approve', { planHash: plan?.hash });
     else if (status.kind === 'paused') await this.#ask('resume');
-    else if (status.kind === 'blocked' && failedWith(state)?.code !== 'NO_PRIMARY') {
+    else if (status.kind === 'blocked' && currentFailure(state)?.code !== 'NO_PRIMARY') {
       this.#tries++;
       await delay(1000);
       if (this.#tries < 5) this.#retries++;

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { outcomeOf, waitsFor } from '../../core/index.js';
+import { outcomeOf, awaitedApproval } from '../../core/index.js';
 import { prepareRelease } from '../../lab/released.js';
 import { inspectNodes } from '../../lab/scenario/leftovers.js';
 import { runScenario, type Scenario } from '../../lab/scenario/run.js';
@@ -28,7 +28,7 @@ const moments: Readonly<Record<string, Scenario & { readonly program: Release }>
     program: '7f9897c1',
     upgrade: { approvals: { before: ['switchover'] } },
     during: async ({ until, worker, handle }) => {
-      const { plan } = await until('the run waits for approval', (s) => waitsFor(s) !== undefined);
+      const { plan } = await until('the run waits for approval', (s) => awaitedApproval(s) !== undefined);
       worker.kill();
       await until('the new worker responds', () => worker.pids.length === 2);
       const reply = await handle.approve({ step: 'switchover/default', planHash: plan?.hash });

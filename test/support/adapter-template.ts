@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { expect } from 'vitest';
 import { ClusterSpec } from '../../core/index.js';
 import { inCheckout } from '../../lab/checkout.js';
-import { askAdapter } from '../../systems/program/adapter.js';
-import type { Answer, Arguments, Verb } from '../../systems/program/protocol.js';
+import { invokeAdapter } from '../../systems/program/adapter.js';
+import type { AdapterResponse, Arguments, Verb } from '../../systems/program/protocol.js';
 import { rollgate } from './client/rollgate.js';
 
 const run = promisify(execFile);
@@ -48,10 +48,10 @@ async function tryIn(directory: string, language: string): Promise<void> {
     settings: { ...written.settings, answerWithin: '20s' },
     nodes: [{ id: 'n1', address: '127.0.0.1:1', host: { kind: 'installed' } }],
   });
-  const ask = <V extends Verb>(verb: V, args: Arguments[V]): Promise<Answer<V>> => {
+  const ask = <V extends Verb>(verb: V, args: Arguments[V]): Promise<AdapterResponse<V>> => {
     const { signal } = new AbortController();
     const secrets = { resolve: never, redact: (text: string) => text };
-    return askAdapter({ host: never as never, secrets }, cluster, 'n1', verb, args, { signal });
+    return invokeAdapter({ host: never as never, secrets }, cluster, 'n1', verb, args, { signal });
   };
   expect((await ask('describe', {})).verbs).toEqual(expect.arrayContaining(['observe', 'write', 'read']));
   expect(await ask('observe', {})).toMatchObject({ role: 'primary', applied: 0, voters: ['n1'] });

@@ -9,18 +9,18 @@ import type { ClusterSpec } from '../../core/spec.js';
 import { valueOf } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
+import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
-import { focus, loop, patienceMs } from '../engine/loop.js';
-import { outcome } from '../engine/outcome.js';
-import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { targetNodes, loop, memberTimeoutMs } from '../engine/loop.js';
+import { workflowResult } from '../engine/outcome.js';
+import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
 import { startRollback } from '../engine/record.js';
-import { interruptible, newState, type Procedure, runOf } from '../engine/run.js';
+import { interruptible, newState, type Procedure, createRun } from '../engine/run.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 import type { FormationRun } from './steps.js';
-import { expandBy, initSeed, removeFrom, serveSeed, transferTo, verifyMembers } from './steps.js';
+import { expandCluster, initSeed, shrinkCluster, serveSeed, transferLeadership, verifyMembers } from './steps.js';
 
 /**
  * Converts a standalone node (the seed) into a cluster. The stages convert its data, start it as the only
@@ -30,13 +30,13 @@ import { expandBy, initSeed, removeFrom, serveSeed, transferTo, verifyMembers } 
  */
 export async function clusterFormation(input: FormationInput): Promise<RunState> {
   const spec = { cluster: input.cluster, formation: input.formation, stages: input.stages };
-  const run = runOf(input.state ?? initialState(spec), formationProcedure, (state) => ({ ...spec, state }));
+  const run = createRun(input.state ?? initialState(spec), formationProcedure, (state) => ({ ...spec, state }));
   installControls(run);
   if (input.rollback === true && run.state.direction === 'forward') rollBack(run);
   const ending =
-    run.state.direction === 'forward' ? await planned(run, () => planRun(run, input.expectPlan)) : undefined;
+    run.state.direction === 'forward' ? await ensurePlan(run, () => planRun(run, input.expectPlan)) : undefined;
   await finish(run, ending ?? (await loop(run, 'forming', iterate)));
-  return outcome(run.state);
+  return workflowResult(run.state);
 }
 
 /** The probe starts before the new members join, and must keep writing if the seed is removed. */
@@ -63,17 +63,17 @@ async function planRun(run: FormationRun, expectedHash: string | undefined): Pro
   acceptPlan(run, result, expectedHash, 'form plan');
 }
 
-async function iterate(run: FormationRun): Promise<Answer | 'complete'> {
+async function iterate(run: FormationRun): Promise<StepResult | 'complete'> {
   const { formation: spec } = run.state.spec;
   const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
     const inspect = (): Promise<FormationView> => {
-      focus(run, undefined);
+      targetNodes(run, undefined);
       const summary = 'Check the formation state and the member list';
-      const input = { ...run.target, formation: spec, patienceMs };
+      const input = { ...run.target, formation: spec, patienceMs: memberTimeoutMs };
       return interruptible(run, () => act('inspectFormation', summary, input));
     };
     let view = await inspect();
-    focus(run, membersOf(view));
+    targetNodes(run, membersOf(view));
     if (await confirmSwitchover(run)) view = await inspect();
     recordProgress(run, view);
     if (run.state.direction === 'back') return { view };
@@ -85,7 +85,7 @@ async function iterate(run: FormationRun): Promise<Answer | 'complete'> {
   const { next, view } = decision;
   if (!next) return restoreStandalone(run, view);
   if (next.stage === 'complete') return verify(run, view);
-  if (needsProbe(run, view)) return prepareOnce(run);
+  if (needsProbe(run, view)) return attemptPrepare(run);
   return runStage(run, next, view);
 }
 
@@ -97,21 +97,21 @@ function runStage(
   run: FormationRun,
   next: Exclude<NextStage, { stage: 'complete' | 'stuck' }>,
   view: FormationView,
-): Promise<Answer> {
+): Promise<StepResult> {
   const id = `${next.stage}/${next.node}`;
   const title = titles[next.stage](next.node);
-  return attemptDisturbing(run, id, title, next.node, async () => {
+  return attemptInWindow(run, id, title, next.node, async () => {
     switch (next.stage) {
       case 'init':
         return initSeed(run);
       case 'serve':
         return serveSeed(run);
       case 'expand':
-        return expandBy(run, next.node, view);
+        return expandCluster(run, next.node, view);
       case 'transfer-leader':
-        return transferTo(run, [next.node], next.from, view);
+        return transferLeadership(run, [next.node], next.from, view);
       case 'remove-member':
-        return removeFrom(run, next.node, next.leads, view);
+        return shrinkCluster(run, next.node, next.leads, view);
     }
   });
 }
@@ -125,9 +125,9 @@ const titles = {
 } as const;
 
 /** Runs the final approval and health checks after the last requested stage. */
-const verify = (run: FormationRun, view: FormationView): Promise<Answer | 'complete'> =>
+const verify = (run: FormationRun, view: FormationView): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
-    await approvalFor(run, 'finish', 'Finish');
+    await awaitStepApproval(run, 'finish', 'Finish');
     if (valueOf(view.mode)?.mode === 'cluster') await verifyMembers(run, view);
     return 'complete';
   });
@@ -152,7 +152,7 @@ function recordProgress(run: FormationRun, view: FormationView): void {
   }
 }
 
-async function restoreStandalone(run: FormationRun, view: FormationView): Promise<Answer | 'complete'> {
+async function restoreStandalone(run: FormationRun, view: FormationView): Promise<StepResult | 'complete'> {
   const state = run.state.formation;
   const spec = run.state.spec.formation;
   const { seed } = spec;
@@ -165,7 +165,7 @@ async function restoreStandalone(run: FormationRun, view: FormationView): Promis
         'Abort the run, which leaves the current members in place. To remove a member, use `rollgate form remove-member`.',
       );
     }
-    focus(run, [seed]);
+    targetNodes(run, [seed]);
     // Do not start a node that is already running.
     const isRunning = view.standalone && valueOf(view.standalone.running) === true;
     await act('restoreStandalone', `Restore ${seed} as a standalone node`, {

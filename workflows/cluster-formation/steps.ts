@@ -8,12 +8,12 @@ import type { NodeId } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { now } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { focus } from '../engine/loop.js';
+import { targetNodes } from '../engine/loop.js';
 import { publish } from '../engine/publish.js';
-import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { begin } from '../engine/windows.js';
-import { addMember, moveLeader, takeOutMember } from '../nodes/membership.js';
+import { startChange } from '../engine/windows.js';
+import { addMember, moveLeader, removeMember } from '../nodes/membership.js';
 
 /*
  * The stages of a cluster formation, which converts a standalone node (the seed) into a cluster. Each stage
@@ -73,9 +73,9 @@ export async function initSeed(run: FormationRun): Promise<void> {
   const spec = run.state.spec.formation;
   const { seed, version } = spec;
   const { timeouts, poll } = run.settings;
-  focus(run, [seed]);
-  await begin(run, seed, (limit) => {
-    setStatus(run, seed, 'draining');
+  targetNodes(run, [seed]);
+  await startChange(run, seed, (limit) => {
+    setNodeStatus(run, seed, 'draining');
     return saveCheckpoint(run, { ...preparing, name: 'mode-preparing-written' }, limit);
   });
   await act('stopStandalone', `Stop standalone node ${seed}`, {
@@ -84,7 +84,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
     timeoutMs: timeouts.stop,
     pollMs: poll,
   });
-  setStatus(run, seed, 'drained');
+  setNodeStatus(run, seed, 'drained');
 
   addEvent(run, 'step', `Saving a snapshot of ${seed}`, seed);
   const input = { ...run.target, seed, version };
@@ -92,7 +92,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
   state.snapshot = snapshot;
   await saveCheckpoint(run, { ...preparing, name: 'snapshot-saved' });
 
-  setStatus(run, seed, 'upgrading');
+  setNodeStatus(run, seed, 'upgrading');
   await act('restoreSeed', 'Restore the snapshot as the first member of a new cluster', {
     ...input,
     snapshot,
@@ -125,7 +125,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
     next: 'serve',
     name: 'seeded-finalized',
   });
-  setStatus(run, seed, 'complete');
+  setNodeStatus(run, seed, 'complete');
 }
 
 const cluster = { mode: 'cluster', from: ['cluster'] } as const;
@@ -134,8 +134,8 @@ const cluster = { mode: 'cluster', from: ['cluster'] } as const;
 export async function serveSeed(run: FormationRun): Promise<void> {
   const { formation: spec } = run.state.spec;
   const { seed, version } = spec;
-  focus(run, [seed]);
-  setStatus(run, seed, 'upgrading');
+  targetNodes(run, [seed]);
+  setNodeStatus(run, seed, 'upgrading');
   await act('installArtifact', `Install ${version} on ${seed}`, { ...run.target, node: seed, version });
   await act('startNode', `Start ${seed}`, { ...run.target, node: seed });
   const group = progressOf(run, seed).group;
@@ -146,17 +146,17 @@ export async function serveSeed(run: FormationRun): Promise<void> {
     gates: serveGates(seed, group, version),
   });
   await saveCheckpoint(run, { ...cluster, from: ['seeded', 'cluster'], name: 'serving', next: 'expand' });
-  setStatus(run, seed, 'complete');
+  setNodeStatus(run, seed, 'complete');
 }
 
-export async function expandBy(run: FormationRun, node: NodeId, view: FormationView): Promise<void> {
+export async function expandCluster(run: FormationRun, node: NodeId, view: FormationView): Promise<void> {
   await addMember(run, node, view, run.state.spec.formation);
   const milestone = { ...cluster, name: `member-added/${node}`, next: 'expand' };
   await saveCheckpoint(run, { ...milestone, from: ['standalone', 'cluster'], node });
   await saveCheckpoint(run, milestone);
 }
 
-export async function transferTo(
+export async function transferLeadership(
   run: FormationRun,
   candidates: readonly NodeId[],
   from: NodeId,
@@ -168,15 +168,15 @@ export async function transferTo(
   await saveCheckpoint(run, { ...cluster, name: `leader-moved/${to}`, next: 'transfer-leader' });
 }
 
-export async function removeFrom(
+export async function shrinkCluster(
   run: FormationRun,
   node: NodeId,
   isLeader: boolean,
   view: FormationView,
 ): Promise<void> {
   const otherVoters = votersOf(view).filter((id) => id !== node);
-  if (isLeader) await transferTo(run, otherVoters, node, view);
-  await takeOutMember(run, node, view);
+  if (isLeader) await transferLeadership(run, otherVoters, node, view);
+  await removeMember(run, node, view);
   await saveCheckpoint(run, { ...cluster, name: `member-removed/${node}`, next: 'remove-member' });
 }
 
@@ -184,7 +184,7 @@ export async function removeFrom(
 export async function verifyMembers(run: FormationRun, view: FormationView): Promise<void> {
   const { formation: spec } = run.state.spec;
   const members = membersOf(view);
-  focus(run, members);
+  targetNodes(run, members);
   const group = progressOf(run, spec.seed).group;
   await passGates(run, {
     what: 'the cluster passes its final health checks',

@@ -5,26 +5,26 @@ import type { GrowthRunState, RunState } from '../../core/run/state.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
+import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
-import { finish, verifyEnd } from '../engine/finish.js';
-import { focus, loop } from '../engine/loop.js';
-import { outcome } from '../engine/outcome.js';
-import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { progressOf, remember, startRollback } from '../engine/record.js';
-import { newState, type Procedure, runOf } from '../engine/run.js';
+import { finish, verifyFinalState } from '../engine/finish.js';
+import { targetNodes, loop } from '../engine/loop.js';
+import { workflowResult } from '../engine/outcome.js';
+import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
+import { progressOf, recordView, startRollback } from '../engine/record.js';
+import { newState, type Procedure, createRun } from '../engine/run.js';
 import { hasCompensation } from '../engine/saga.js';
-import { whileWritersAreWatched } from '../engine/writers.js';
+import { withWriteMonitor } from '../engine/writers.js';
 import {
-  bringUp,
+  recoverNode,
   movePrimary,
-  proveReplicaRestarts,
-  proveRestarts,
-  returnPrimary,
+  testReplicaRestarts,
+  testRestarts,
+  switchBack,
 } from '../nodes/restarts.js';
-import { whyReconcileFirst, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
-import { goOnCommand, type GrowthRun, howOf, join, joinerId, withdraw } from './join.js';
+import { whyReconcileFirst, recoverTerminatedRun, reconcileAndObserve, nodesOutOfService, reconcileGroups } from '../nodes/settle.js';
+import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJoiner } from './join.js';
 
 /**
  * Adds or rebuilds nodes one at a time, then restarts them (or every node, on request) as a test. A rollback
@@ -34,15 +34,15 @@ import { goOnCommand, type GrowthRun, howOf, join, joinerId, withdraw } from './
 export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
   const { cluster, growth } = input;
   const state = input.state ?? { ...newState<GrowthRunState>({ cluster, growth }), members: [], open: [] };
-  const run = runOf(state, growthProcedure, (next) => ({ cluster, growth, state: next }));
+  const run = createRun(state, growthProcedure, (next) => ({ cluster, growth, state: next }));
   installControls(run);
-  const earlyEnding = await planned(run, () => planRun(run, input.expectPlan));
+  const earlyEnding = await ensurePlan(run, () => planRun(run, input.expectPlan));
   if (earlyEnding !== undefined) await finish(run, earlyEnding);
   else
-    await whileWritersAreWatched(run, async () => {
+    await withWriteMonitor(run, async () => {
       const ending = await loop(run, 'growing', iterate);
-      focus(run, state.members);
-      state.resumeHint = goOnCommand(run);
+      targetNodes(run, state.members);
+      state.resumeHint = resumeCommand(run);
       // Report partially joined nodes from an earlier run. This run does not remove them, but they may retain
       // WAL on the primary.
       for (const node of state.inherited?.filter((id) => !isJoinStarted(run, id)) ?? [])
@@ -53,7 +53,7 @@ export async function clusterGrowth(input: GrowthInput): Promise<RunState> {
         });
       await finish(run, ending);
     });
-  return outcome(run.state);
+  return workflowResult(run.state);
 }
 
 async function planRun(run: GrowthRun, expectedHash: string | undefined): Promise<void> {
@@ -68,12 +68,12 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
     state.members = result.nodes.filter((n) => n.joins === 'no').map((n) => n.id);
     state.open = result.nodes.filter((n) => n.joins !== 'no').map((n) => n.id);
     state.inherited = result.growth?.begun;
-    focus(run, state.members);
+    targetNodes(run, state.members);
     return result;
   };
   let result = await makePlan();
   if (result.cutOff) {
-    await goOn(run, result, result.cutOff);
+    await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
   }
   const primaryStays = result.growth?.primaryStays === true;
@@ -83,10 +83,10 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
   acceptPlan(run, result, expectedHash, 'plan');
 }
 
-async function iterate(run: GrowthRun): Promise<Answer | 'complete'> {
+async function iterate(run: GrowthRun): Promise<StepResult | 'complete'> {
   const { state } = run;
-  focus(run, state.members);
-  if (needsPrepare(run)) return prepareOnce(run);
+  targetNodes(run, state.members);
+  if (needsPrepare(run)) return attemptPrepare(run);
   const view = await attempt(run, 'observe', 'Observe', undefined, () => observe(run));
   if (typeof view === 'string') return view;
   return (state.direction === 'forward' ? stepForward : stepBack)(run, view) ?? verify(run);
@@ -99,7 +99,7 @@ const isJoinStarted = (run: GrowthRun, node: NodeId): boolean =>
 const nonmembersWithData = (run: GrowthRun): NodeId[] =>
   run.state.nodes
     .filter((n) => !run.state.members.includes(n.id))
-    .filter((n) => howOf(run, n.id) === 'rebuild' || isJoinStarted(run, n.id))
+    .filter((n) => joinMethod(run, n.id) === 'rebuild' || isJoinStarted(run, n.id))
     .map((n) => n.id);
 
 /**
@@ -110,11 +110,11 @@ const canReconcile = (run: GrowthRun): boolean =>
   nonmembersWithData(run).length === 0 && (run.state.direction === 'back' || run.state.open.length === 0);
 
 async function observe(run: GrowthRun): Promise<ClusterView> {
-  if (canReconcile(run)) return observeSettled(run);
+  if (canReconcile(run)) return reconcileAndObserve(run);
   const { members, spec } = run.state;
   const cluster = withOnly(spec.cluster, [...members, ...nonmembersWithData(run)]);
   const view = await act('observeCluster', 'Check the cluster status', { ...run.target, cluster });
-  remember(run, view);
+  recordView(run, view);
   const strayPrimary = view.groups.flatMap((g) => g.primaries).find((id) => !members.includes(id));
   if (strayPrimary !== undefined) {
     const remedy = `Switch over to an existing member (${members.join(', ')}) and retry the step, or abort the run.`;
@@ -128,31 +128,31 @@ async function observe(run: GrowthRun): Promise<ClusterView> {
   return view;
 }
 
-function stepForward(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
+function stepForward(run: GrowthRun, view: ClusterView): Promise<StepResult> | undefined {
   const { open } = run.state;
   const [node] = open;
   if (node === undefined) {
     const primaryStays = run.state.plan?.growth?.primaryStays === true && patched('growth-keeps-the-primary');
-    return (primaryStays ? proveReplicaRestarts : proveRestarts)(run, view);
+    return (primaryStays ? testReplicaRestarts : testRestarts)(run, view);
   }
-  return attemptDisturbing(
+  return attemptInWindow(
     run,
-    `${howOf(run, node)}/${node}`,
+    `${joinMethod(run, node)}/${node}`,
     `Join ${node} to the cluster`,
     node,
     async () => {
-      await join(run, node);
+      await joinNode(run, node);
       open.shift();
     },
   );
 }
 
-function stepBack(run: GrowthRun, view: ClusterView): Promise<Answer> | undefined {
+function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | undefined {
   const { state } = run;
   // Remove a new node that fails to start first, so that it cannot block the rollback.
-  const broken = outOfService(state).find((id) => state.open.includes(id));
+  const broken = nodesOutOfService(state).find((id) => state.open.includes(id));
   const repair =
-    broken === undefined && canReconcile(run) ? (bringUp(run, view) ?? returnPrimary(run, view)) : undefined;
+    broken === undefined && canReconcile(run) ? (recoverNode(run, view) ?? switchBack(run, view)) : undefined;
   const node = broken ?? state.open[0];
   if (repair || node === undefined) return repair;
   if (view.groups.some((g) => g.primaries.includes(node))) {
@@ -160,16 +160,16 @@ function stepBack(run: GrowthRun, view: ClusterView): Promise<Answer> | undefine
     return attempt(run, id, `Switch over from ${node}`, node, () => movePrimary(run, node, view));
   }
   return attempt(run, `remove/${node}`, `Remove ${node} from the cluster`, node, async () => {
-    await withdraw(run, node);
+    await removeJoiner(run, node);
     state.open = state.open.filter((id) => id !== node);
   });
 }
 
-const verify = (run: GrowthRun): Promise<Answer | 'complete'> =>
+const verify = (run: GrowthRun): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
     const { members, direction, spec } = run.state;
-    await approvalFor(run, 'finish', 'Finish');
-    await verifyEnd(run, {}, undefined, members);
+    await awaitStepApproval(run, 'finish', 'Finish');
+    await verifyFinalState(run, {}, undefined, members);
     const nodes = [...spec.growth.rebuild, ...spec.growth.add];
     if (direction === 'forward')
       await act('noteProven', 'Mark the new nodes as verified', { ...run.target, nodes });
@@ -192,13 +192,13 @@ const growthProcedure: Procedure<GrowthRunState> = {
         command: `remove ${node} from the cluster with the database's own administration tools`,
       })),
   undo: async (run, compensation) => {
-    if (compensation.kind === 'withdraw-node') await withdraw(run, compensation.node);
+    if (compensation.kind === 'withdraw-node') await removeJoiner(run, compensation.node);
   },
   reconcile: async (run) => {
-    if (canReconcile(run)) await settleGroups(run);
+    if (canReconcile(run)) await reconcileGroups(run);
   },
   restoreNodes: async (run) => {
-    if (canReconcile(run)) await settleGroups(run, []);
+    if (canReconcile(run)) await reconcileGroups(run, []);
   },
   whyReconcileFirst: (run, view) => (canReconcile(run) ? whyReconcileFirst(run, view) : undefined),
   requiredVersions: (run) =>

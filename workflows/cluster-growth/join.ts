@@ -7,13 +7,13 @@ import { act, actLong } from '../engine/activities.js';
 import { Deferred } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
-import { focus } from '../engine/loop.js';
-import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { targetNodes } from '../engine/loop.js';
+import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import { interruptible, type Run, targetWith } from '../engine/run.js';
-import { push, routingId, settle } from '../engine/saga.js';
-import { begin } from '../engine/windows.js';
-import { borrowRouting, rejoin } from '../nodes/replace.js';
-import { inPlace } from '../nodes/restarts.js';
+import { pushUndo, routingId, forgetChange } from '../engine/saga.js';
+import { startChange } from '../engine/windows.js';
+import { trackDrain, rejoin } from '../nodes/replace.js';
+import { sameVersionStep } from '../nodes/restarts.js';
 
 /*
  * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
@@ -22,7 +22,7 @@ import { inPlace } from '../nodes/restarts.js';
 
 export type GrowthRun = Run<GrowthRunState>;
 
-export const howOf = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
+export const joinMethod = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
   state.spec.growth.rebuild.includes(node) ? 'rebuild' : 'add';
 
 export const joinerId = (node: NodeId): string => `joiner/${node}`;
@@ -31,14 +31,14 @@ function joinInput(run: GrowthRun, node: NodeId): JoiningNode {
   const { synchronous, maxRate, timeouts } = run.state.spec.growth;
   return {
     joining: { node, synchronous, maxRate, before: run.state.plan?.growth?.before ?? {} },
-    how: howOf(run, node),
+    how: joinMethod(run, node),
     stopMs: timeouts.stop,
-    resumeHint: goOnCommand(run),
+    resumeHint: resumeCommand(run),
   };
 }
 
 /** Returns the command that resumes this work in a new run. */
-export function goOnCommand({ state }: GrowthRun): string {
+export function resumeCommand({ state }: GrowthRun): string {
   const { rebuild, add, synchronous, accept } = state.spec.growth;
   const lists = Object.entries({ rebuild, add, accept }).flatMap(([flag, values]) =>
     values.length > 0 ? [`--${flag}`, ...values] : [],
@@ -57,15 +57,15 @@ export function goOnCommand({ state }: GrowthRun): string {
  * Copies the data to a node, starts it, waits for it to catch up, admits it as a member, and enables client
  * traffic. A retry resumes from the checkpoint on the host and does not repeat a finished copy.
  */
-export async function join(run: GrowthRun, node: NodeId): Promise<void> {
+export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const { growth } = state.spec;
-  const step = inPlace(run, node);
+  const step = sameVersionStep(run, node);
   const gates = growthGates({ ...step, joinsAs: state.plan?.growth?.joinsAs ?? 'replica' }, growth);
   if (!state.members.includes(node)) {
     await passGates(run, { what: `the cluster is ready for ${node} to join`, node, gates: gates.before });
     await repeatPreflight(run, step.to);
-    focus(run, [...state.members, node]);
+    targetNodes(run, [...state.members, node]);
     unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
     await initializeData(run, node, step.to);
     const input = { ...run.target, ...joinInput(run, node) };
@@ -80,8 +80,8 @@ export async function join(run: GrowthRun, node: NodeId): Promise<void> {
       });
     await act('admitNode', `Make ${node} a full cluster member`, input);
     state.members.push(node);
-    settle(run, joinerId(node));
-    borrowRouting(run, node);
+    forgetChange(run, joinerId(node));
+    trackDrain(run, node);
     addEvent(run, 'step', `${node} joined the cluster`, node);
   }
   await passGates(run, {
@@ -98,7 +98,7 @@ function repeatPreflight(run: GrowthRun, version: string): Promise<void> {
   const { members, open, spec } = run.state;
   const { synchronous, maxRate } = spec.growth;
   const [rebuild = [], add = []] = ['rebuild', 'add'].map((method) =>
-    open.filter((id) => howOf(run, id) === method),
+    open.filter((id) => joinMethod(run, id) === method),
   );
   return act('rehearseGrowth', 'Repeat the preflight checks', {
     ...run.target,
@@ -110,9 +110,9 @@ function repeatPreflight(run: GrowthRun, version: string): Promise<void> {
 async function initializeData(run: GrowthRun, node: NodeId, version: string): Promise<void> {
   const input = { ...run.target, ...joinInput(run, node) };
   try {
-    await begin(run, node, async (limit) => {
-      push(run, { id: joinerId(node), kind: 'withdraw-node', node });
-      setStatus(run, node, 'joining');
+    await startChange(run, node, async (limit) => {
+      pushUndo(run, { id: joinerId(node), kind: 'withdraw-node', node });
+      setNodeStatus(run, node, 'joining');
       // Drain first, because a proxy would route clients to the node as soon as it responds, regardless of
       // its lag.
       const drained = await act('drainNode', `Disable client traffic to ${node}`, {
@@ -129,7 +129,7 @@ async function initializeData(run: GrowthRun, node: NodeId, version: string): Pr
     });
   } catch (error) {
     // Drop the undo action, because a node whose rebuild was postponed still has its data.
-    if (error instanceof Deferred) settle(run, joinerId(node));
+    if (error instanceof Deferred) forgetChange(run, joinerId(node));
     throw error;
   }
   if (run.state.plan?.growth?.install.includes(node) === true)
@@ -139,11 +139,11 @@ async function initializeData(run: GrowthRun, node: NodeId, version: string): Pr
 }
 
 /** Removes a node that this run added or partially initialized. */
-export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
+export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const target = targetWith(run, node);
   if (state.members.includes(node)) {
-    borrowRouting(run, node);
+    trackDrain(run, node);
     await act('drainNode', `Drain ${node}`, { ...target, node });
   }
   const { isOut: isRemoved, kept } = await act('withdrawNode', `Remove ${node} from the cluster`, {
@@ -152,21 +152,21 @@ export async function withdraw(run: GrowthRun, node: NodeId): Promise<void> {
   });
   state.members = state.members.filter((id) => id !== node);
   state.inherited = state.inherited?.filter((id) => id !== node);
-  focus(run, state.members);
-  settle(run, joinerId(node));
-  settle(run, routingId(node));
+  targetNodes(run, state.members);
+  forgetChange(run, joinerId(node));
+  forgetChange(run, routingId(node));
   recordPreservedData(run, node, { kept });
-  setStatus(run, node, 'pending');
+  setNodeStatus(run, node, 'pending');
   if (!isRemoved) {
-    borrowRouting(run, node);
+    trackDrain(run, node);
     return;
   }
   Object.assign(progressOf(run, node), { roleAfter: 'none', lag: undefined, restartedAt: undefined });
   addEvent(run, 'step', `Removed ${node} from the cluster`, node);
-  if (howOf(run, node) === 'add') return;
+  if (joinMethod(run, node) === 'add') return;
   state.leftUndone.push({
     what: `${node} has no data`,
-    command: goOnCommand(run),
+    command: resumeCommand(run),
     error: 'the run ended before the node was rebuilt',
   });
 }

@@ -50,7 +50,7 @@ export const actUrgently = callerWith({
   retry: { initialInterval: 50, maximumInterval: 500, maximumAttempts: 12 },
 });
 /** Like `actUrgently`, but retries for minutes, because giving up would leave the cluster without a primary. */
-export const actPatiently = callerWith({
+export const actPersistently = callerWith({
   startToCloseTimeout: '5m',
   heartbeatTimeout: '1500ms',
   retry: { initialInterval: 50, maximumAttempts: 100 },
@@ -62,7 +62,7 @@ export const actLong = callerWith({
   retry: { maximumAttempts: 60 },
 });
 /** Calls a short read-only activity. Cancellation does not wait for the activity to finish. */
-export const glance = callerWith({
+export const actReadOnly = callerWith({
   cancellationType: ActivityCancellationType.TRY_CANCEL,
   startToCloseTimeout: '2m',
   heartbeatTimeout: '30s',

@@ -1,17 +1,17 @@
 import type { PlanStep } from '../../core/plan/plan.js';
 import type { NodeStatus, RunState } from '../../core/run/state.js';
-import { failedWith, type RunFailure } from '../../core/run/status.js';
+import { currentFailure, type RunFailure } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
-import { writesFirst } from './attend.js';
-import { Deferred, failureOf, Interrupted, now, Overtaken } from './failure.js';
-import { addEvent, setStatus } from './record.js';
-import { wakeIfItCan } from './rest.js';
+import { tryReconcile } from './attend.js';
+import { Deferred, toRunFailure, Interrupted, now, StepObsolete } from './failure.js';
+import { addEvent, setNodeStatus } from './record.js';
+import { tryReactivate } from './rest.js';
 import type { Run, Unblock } from './run.js';
 import { awaitApproval, awaitUnblock } from './safe-point.js';
 import { compensate } from './saga.js';
 import { setFailure } from './status.js';
 import { awaitWindow, isProceeding } from './windows.js';
-import { letWritersGo } from './writers.js';
+import { unblockWrites } from './writers.js';
 
 /*
  * Executes one step of a run and handles its failure. A failed step's changes are undone unless its node has
@@ -27,7 +27,7 @@ const unrecordedIds: readonly string[] = ['plan', 'observe'];
  * Tells the control loop how to continue. `done` starts the next iteration, even after a handled failure.
  * `abort` ends the run as aborted, and `give-up` ends it as failed.
  */
-export type Answer = 'done' | 'abort' | 'give-up';
+export type StepResult = 'done' | 'abort' | 'give-up';
 
 type StepArgs = [run: Run, id: string, title: string, node: NodeId | undefined];
 
@@ -37,8 +37,8 @@ type StepArgs = [run: Run, id: string, title: string, node: NodeId | undefined];
  */
 export function attempt<T extends object | 'complete'>(
   ...step: [...StepArgs, body: () => Promise<T>]
-): Promise<Answer | T>;
-export function attempt(...step: [...StepArgs, body: () => Promise<void>]): Promise<Answer>;
+): Promise<StepResult | T>;
+export function attempt(...step: [...StepArgs, body: () => Promise<void>]): Promise<StepResult>;
 export async function attempt(
   ...[run, id, title, node, body]: [...StepArgs, body: () => Promise<unknown>]
 ): Promise<unknown> {
@@ -56,20 +56,20 @@ export async function attempt(
   if (isStep) state.steps.push(progress);
   try {
     if (id === 'prepare' && planned?.approval === true) await awaitApproval(run, id, planned.title);
-    if (isStep && state.direction === 'back') await wakeIfItCan(run);
+    if (isStep && state.direction === 'back') await tryReactivate(run);
     const value = await body();
     if (isProceeding(state, id)) state.proceeding = undefined;
     progress.endedAt = now();
     progress.result = 'done';
     state.step = undefined;
-    if (failedWith(state)?.step !== undefined) setFailure(state, undefined);
+    if (currentFailure(state)?.step !== undefined) setFailure(state, undefined);
     return value ?? 'done';
   } catch (error) {
     progress.endedAt = now();
     progress.result = resultOf(error);
     // A deferred step never started, so remove its record.
     if (error instanceof Deferred) state.steps = state.steps.filter((s) => s !== progress);
-    if (!(error instanceof Overtaken)) state.proceeding = undefined;
+    if (!(error instanceof StepObsolete)) state.proceeding = undefined;
     return await handleFailure(run, error, step);
   } finally {
     run.deferrable = undefined;
@@ -77,7 +77,7 @@ export async function attempt(
 }
 
 function resultOf(error: unknown): RunState['steps'][number]['result'] {
-  if (error instanceof Overtaken) return 'skipped';
+  if (error instanceof StepObsolete) return 'skipped';
   return error instanceof Interrupted ? 'interrupted' : 'failed';
 }
 
@@ -102,19 +102,19 @@ async function handleFailure(
     /** The undo actions that were recorded before the step started. */
     readonly stack: RunState['compensations'];
   },
-): Promise<Answer> {
+): Promise<StepResult> {
   const { state } = run;
   const { id = '', status, withCaller } = state.nodes.find((n) => n.id === step.node) ?? {};
   if (withCaller !== undefined && !(error instanceof Interrupted)) {
     // The node is under external maintenance, so the run waits for another `rejoin` request. The failure has
     // no step ID, which keeps it visible until that request.
-    recordFailure(run, failureOf(error, step.node));
+    recordFailure(run, toRunFailure(error, step.node));
     return 'done';
   }
   const stopped = withCaller !== undefined || possiblyStopped.includes(status);
   const undoStep = async (): Promise<void> => {
     await compensate(run, step.stack);
-    if (stillRunning.includes(status)) setStatus(run, id, 'pending');
+    if (stillRunning.includes(status)) setNodeStatus(run, id, 'pending');
   };
   const obsoleteReason = whyStepObsolete(run, error);
   if (obsoleteReason !== undefined) {
@@ -123,26 +123,26 @@ async function handleFailure(
     return 'done';
   }
   const failure =
-    error instanceof Interrupted ? undefined : { ...failureOf(error, step.node), step: step.id };
+    error instanceof Interrupted ? undefined : { ...toRunFailure(error, step.node), step: step.id };
   if (failure) recordFailure(run, failure);
-  if (stopped && failure) setStatus(run, id, 'failed', failure.message);
+  if (stopped && failure) setNodeStatus(run, id, 'failed', failure.message);
   // A stopped node must stay drained until a retry or rollback returns it to service.
   if (!stopped) await undoStep();
-  if (!failure) return (await turn(run)) ? 'done' : 'abort';
+  if (!failure) return (await applyInterrupt(run)) ? 'done' : 'abort';
   if (step.id === 'plan') return 'give-up';
   if (rollsBackAutomatically(run)) {
     if (state.direction === 'back') return giveUp(run);
-    await letWritersGo(run);
+    await unblockWrites(run);
     state.cause = failure;
     run.procedure.rollBack(run, 'failure');
     return 'done';
   }
-  await writesFirst(run);
+  await tryReconcile(run);
   const wait = (): Promise<Unblock> => awaitUnblock(run, failure);
   const decision = await (run.procedure.duringWait?.(run, wait) ?? wait());
   if (decision === 'skip') skipStep(run, step.node);
   if (decision === 'retry' || decision === 'skip') return 'done';
-  return (await turn(run)) ? 'done' : 'abort';
+  return (await applyInterrupt(run)) ? 'done' : 'abort';
 }
 
 const rollsBackAutomatically = (run: Run): boolean =>
@@ -159,8 +159,8 @@ function recordObsoleteStep(run: Run, error: unknown, reason: string): void {
   addEvent(run, 'step', error instanceof Deferred ? reason : `Re-evaluating the next step: ${reason}`);
 }
 
-function giveUp(run: Run): Answer {
-  const error = failedWith(run.state)?.message ?? '';
+function giveUp(run: Run): StepResult {
+  const error = currentFailure(run.state)?.message ?? '';
   for (const task of run.procedure.remainingWork?.(run) ?? []) run.state.leftUndone.push({ ...task, error });
   return 'give-up';
 }
@@ -175,20 +175,20 @@ function skipStep(run: Run, node: NodeId | undefined): void {
  * other error.
  */
 function whyStepObsolete({ procedure }: Run, error: unknown): string | undefined {
-  if (error instanceof Overtaken) return error.message;
+  if (error instanceof StepObsolete) return error.message;
   if (!procedure.obsoleteStepCodes || error instanceof Interrupted) return undefined;
-  const { code, message } = failureOf(error);
+  const { code, message } = toRunFailure(error);
   return procedure.obsoleteStepCodes.includes(code) ? message : undefined;
 }
 
 /** Applies a pending rollback or abort request. Returns false if the run must end as aborted. */
-export async function turn(run: Run): Promise<boolean> {
-  await letWritersGo(run);
+export async function applyInterrupt(run: Run): Promise<boolean> {
+  await unblockWrites(run);
   const request = run.interrupt;
   run.interrupt = undefined;
   if (request === 'abort') return false;
   if (request === 'rollback') run.procedure.rollBack(run, 'operator');
-  const failed = failedWith(run.state);
+  const failed = currentFailure(run.state);
   // Clear a failure that belongs to no step, such as `NO_PRIMARY`, because no successful step would clear it.
   if (failed && failed.step === undefined) setFailure(run.state, undefined);
   return true;
@@ -200,7 +200,7 @@ const needsApproval = ({ state }: Run, id: string): boolean =>
   !state.approved.includes(id) &&
   state.plan?.steps.find((s: PlanStep) => s.id === id)?.approval === true;
 
-export async function approvalFor(run: Run, id: string, title: string): Promise<void> {
+export async function awaitStepApproval(run: Run, id: string, title: string): Promise<void> {
   if (needsApproval(run, id)) await awaitApproval(run, id, title);
 }
 
@@ -214,7 +214,7 @@ export async function attemptApproved(
   title: string,
   node: NodeId | undefined,
   body: () => Promise<void>,
-): Promise<Answer> {
+): Promise<StepResult> {
   if (!needsApproval(run, id)) return attempt(run, id, title, node, body);
   const result = await attempt(run, id, title, node, () => awaitApproval(run, id, title));
   // Only the approval has finished, so remove the step's record.
@@ -223,7 +223,7 @@ export async function attemptApproved(
 }
 
 /** Attempts a step that affects clients, after its approval and within a maintenance window. */
-export const attemptDisturbing: typeof attemptApproved = (run, id, title, node, body) =>
+export const attemptInWindow: typeof attemptApproved = (run, id, title, node, body) =>
   attemptApproved(run, id, title, node, async () => {
     await awaitWindow(run, node);
     await body();

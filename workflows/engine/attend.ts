@@ -1,7 +1,7 @@
 import { condition, isCancellation } from '@temporalio/workflow';
-import { seesToPrimary } from '../../core/plan/capabilities.js';
+import { reconcilesPrimary } from '../../core/plan/capabilities.js';
 import { watch } from './activities.js';
-import { beside } from './beside.js';
+import { withMonitor } from './beside.js';
 import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
 
@@ -14,7 +14,7 @@ import type { Run } from './run.js';
  * Reconciles the cluster, so that clients can write during a long wait. Records any error and returns false
  * in that case.
  */
-export async function writesFirst(run: Run): Promise<boolean> {
+export async function tryReconcile(run: Run): Promise<boolean> {
   try {
     await run.procedure.reconcile?.(run);
     return true;
@@ -37,7 +37,7 @@ const idlePollFactor = 50;
  * mark the run as blocked.
  * @returns Whether the timeout expired.
  */
-export async function attend(
+export async function waitAndReconcile(
   run: Run,
   showStatus: () => void,
   isOver: () => boolean,
@@ -46,7 +46,7 @@ export async function attend(
   const { state, procedure } = run;
   const { means: capabilities } = state.plan ?? {};
   const managesRoles =
-    (seesToPrimary(capabilities) || capabilities?.attaches === true) &&
+    (reconcilesPrimary(capabilities) || capabilities?.attaches === true) &&
     state.steps.some((s) => s.id === 'prepare');
   for (;;) {
     showStatus();
@@ -54,13 +54,13 @@ export async function attend(
     const rolesChanged = (): boolean => run.roles !== previousRoles;
     const wait = (): Promise<boolean> => condition(() => isOver() || rolesChanged(), timeoutMs);
     const monitoredWait = (): Promise<boolean> =>
-      managesRoles && procedure.reconcile ? beside(() => watchRoles(run), wait) : wait();
+      managesRoles && procedure.reconcile ? withMonitor(() => watchRoles(run), wait) : wait();
     const inTime = await (procedure.duringWait?.(run, monitoredWait) ?? monitoredWait());
     if (!rolesChanged() || isOver()) return !inTime;
     // The change may also result from steps that the run executed since its previous wait.
     if (previousRoles !== undefined)
       addEvent(run, 'step', `Replication roles changed (${describeRoles(run.roles ?? '')})`);
-    if (!(await writesFirst(run))) {
+    if (!(await tryReconcile(run))) {
       run.roles = undefined;
       showStatus();
       await condition(isOver, Math.min(timeoutMs, retryMs));

@@ -6,7 +6,7 @@ import { CancellationScope, isCancellation, sleep } from '@temporalio/workflow';
  * Runs `monitor` until `body` finishes, then cancels and awaits it. The monitor must handle its own
  * cancellation error.
  */
-export async function beside<T>(monitor: () => Promise<unknown>, body: () => Promise<T>): Promise<T> {
+export async function withMonitor<T>(monitor: () => Promise<unknown>, body: () => Promise<T>): Promise<T> {
   const scope = new CancellationScope();
   const monitoring = scope.run(monitor);
   try {

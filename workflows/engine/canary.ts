@@ -29,7 +29,7 @@ export function requireCanary(run: Run, canary: GateVerdict, from: NodeId, node:
   requirePass(run, { ...canary, node }, 'CANARY_MISSING', remedy);
 }
 
-export const hasFirstCanary = ({ state }: Run): boolean =>
+export const needsInitialCanary = ({ state }: Run): boolean =>
   state.plan?.steps.some(({ id, gates }) => id === 'prepare' && gates.includes('canary-replicated')) ===
     true && patched('canary-before-the-first-stop');
 
@@ -37,7 +37,7 @@ export const hasFirstCanary = ({ state }: Run): boolean =>
  * Every node must show a canary after its restart. Try one before any node is stopped, so that a cluster whose
  * replicas cannot show it fails while it is unchanged. Replicas that are down or behind are left to the gates.
  */
-export async function firstCanary(run: Run): Promise<void> {
+export async function testInitialReplication(run: Run): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status', run.target);
   for (const { id, nodes, primaries } of view.groups) {
     const [from] = primaries;

@@ -9,9 +9,9 @@ import {
 } from '@temporalio/workflow';
 import { isOver } from '../../core/pipeline/chapter.js';
 import { stepName } from '../../core/plan/step-name.js';
-import { ownCalendars } from '../../core/run/calendars.js';
+import { effectiveCalendars } from '../../core/run/calendars.js';
 import {
-  ambiguityOfControl,
+  whyControlAmbiguous,
   controlActions,
   type ControlInput,
   type ControlReply,
@@ -19,23 +19,23 @@ import {
   statusQuery,
 } from '../../core/run/control.js';
 import { documentOf } from '../../core/run/documents.js';
-import { isPausedBy, pausesOf, whosePause } from '../../core/run/pauses.js';
+import { isPausedBy, pausesOf, describePause } from '../../core/run/pauses.js';
 import type { ControlAction, Pause, RunState } from '../../core/run/state.js';
 import {
-  drainedIn,
-  failedWith,
-  isToPause,
+  drainedNode,
+  currentFailure,
+  isPauseRequested,
   phaseOf,
   waitingPhases,
-  waitsFor,
-  windowAwaited,
+  awaitedApproval,
+  awaitedWindow,
 } from '../../core/run/status.js';
-import { areCalendars, areSame } from '../../core/schedule/told-calendars.js';
+import { areValidCalendars, areCalendarsEqual } from '../../core/schedule/told-calendars.js';
 import { now } from './failure.js';
 import { publish } from './publish.js';
 import { addEvent } from './record.js';
-import { type Run, yieldToWriters } from './run.js';
-import { changeStatus, openOf } from './status.js';
+import { type Run, cancelIfStalled } from './run.js';
+import { changeStatus, runningStatus } from './status.js';
 
 /*
  * Handles requests that control a run, such as pause, approve, retry, rollback and abort. A handler validates
@@ -68,7 +68,7 @@ export function installControls(run: Run): void {
       },
       {
         validator: (payload?: ControlInput) => {
-          if (ambiguityOfControl(action, payload) !== undefined) return;
+          if (whyControlAmbiguous(action, payload) !== undefined) return;
           const input = withStepId(normalizeInput(action, payload), 'update');
           const rejection = whyRejected(run, action, input, 'update');
           if (rejection === undefined) return;
@@ -84,7 +84,7 @@ export function installControls(run: Run): void {
 }
 
 const ambiguityRejection = (action: ControlAction, payload: unknown): string | undefined => {
-  const ambiguity = ambiguityOfControl(action, payload);
+  const ambiguity = whyControlAmbiguous(action, payload);
   return ambiguity !== undefined && patched('ambiguous-controls-are-rejected') ? ambiguity : undefined;
 };
 
@@ -131,11 +131,11 @@ function whyRejected(
     case 'pause':
       return owner === undefined && isPausedBy(state, undefined) ? 'the run is already paused' : undefined;
     case 'resume':
-      return owner !== undefined || isToPause(state) ? undefined : 'the run is not paused';
+      return owner !== undefined || isPauseRequested(state) ? undefined : 'the run is not paused';
     case 'proceed':
       return whyCannotProceed(state, input);
     case 'reschedule':
-      return areCalendars(input.calendars)
+      return areValidCalendars(input.calendars)
         ? undefined
         : '"calendars" must be an object with optional "run" and "cluster" keys, each containing "windows" and "freezes" in the cluster file format and "reserve" in milliseconds';
     case 'approve':
@@ -165,7 +165,7 @@ const whyNotBlocked = (state: RunState): string | undefined =>
 
 function whyCannotSkip(run: Run, input: ControlInput, channel: 'update' | 'signal'): string | undefined {
   const { state } = run;
-  const failed = failedWith(state)?.step;
+  const failed = currentFailure(state)?.step;
   // The history contains only accepted updates, but every replay evaluates a signal again.
   const isOther = input.step !== undefined && input.step !== failed;
   if (isOther && (channel === 'update' || patched('skip-means-its-step'))) {
@@ -203,7 +203,7 @@ const ownerOf = ({ owner }: ControlInput): string | undefined =>
   typeof owner === 'string' ? printable(owner) : undefined;
 
 function whyCannotProceed(state: RunState, { step, reason }: ControlInput): string | undefined {
-  const awaited = windowAwaited(state);
+  const awaited = awaitedWindow(state);
   if (!awaited) return `no step is waiting for a maintenance window (current phase: ${phaseOf(state)})`;
   if (step !== undefined && step !== awaited.step)
     return `the step waiting for a maintenance window is ${stepName(awaited.step)}, not ${stepName(step)}`;
@@ -215,7 +215,7 @@ function whyCannotProceed(state: RunState, { step, reason }: ControlInput): stri
 /** A repeated request for a node that is already rejoining is accepted. */
 function whyCannotRejoin(state: RunState, { node }: ControlInput): string | undefined {
   const waitingNode = state.nodes.find((n) => n.withCaller !== undefined)?.id;
-  if (waitingNode === undefined || (drainedIn(state) === undefined && !isRejoining(state))) {
+  if (waitingNode === undefined || (drainedNode(state) === undefined && !isRejoining(state))) {
     return `no node is waiting to rejoin (current phase: ${phaseOf(state)})`;
   }
   return node === undefined || node === waitingNode
@@ -231,7 +231,7 @@ function whyVerdictRejected(
   input: ControlInput,
   channel: 'update' | 'signal',
 ): string | undefined {
-  const awaited = waitsFor(state);
+  const awaited = awaitedApproval(state);
   if (!awaited) return `no step is waiting for approval (current phase: ${phaseOf(state)})`;
   if (input.step !== undefined && input.step !== awaited.step) {
     return `the step waiting for approval is ${stepName(awaited.step)}, not ${stepName(input.step)}`;
@@ -253,12 +253,12 @@ function acceptRequest(run: Run, action: ControlAction, input: ControlInput): Co
   if (isRedundant(state, action, input)) return { accepted: true, effect: 'already' };
   const lifted = action === 'resume' ? liftedBy(state, input) : [];
   const note =
-    lifted.length === 0 ? undefined : `lifts the pause requested by ${lifted.map(whosePause).join(' and ')}`;
+    lifted.length === 0 ? undefined : `lifts the pause requested by ${lifted.map(describePause).join(' and ')}`;
   const effect = apply(run, action, input);
   recordRequest(
     run,
     action,
-    { ...input, step: input.step ?? waitsFor(state)?.step ?? state.step },
+    { ...input, step: input.step ?? awaitedApproval(state)?.step ?? state.step },
     true,
     note,
   );
@@ -281,8 +281,8 @@ function isRedundant(state: RunState, action: ControlAction, input: ControlInput
   const { calendars } = input;
   if (action === 'reschedule' && calendars) {
     // Later pipeline stages may define other calendars, so compare only with an earlier `reschedule` request.
-    const current = state.pipeline ? state.calendars : ownCalendars(state);
-    return current !== undefined && areSame(current, calendars);
+    const current = state.pipeline ? state.calendars : effectiveCalendars(state);
+    return current !== undefined && areCalendarsEqual(current, calendars);
   }
   if (action === 'pause') return isPausedBy(state, ownerOf(input));
   return action === 'resume' && liftedBy(state, input).length === 0;
@@ -312,10 +312,10 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       setPauses(state, remaining);
       return remaining.length === 0
         ? 'at once'
-        : `when the pause requested by ${remaining.map(whosePause).join(' and ')} is also lifted`;
+        : `when the pause requested by ${remaining.map(describePause).join(' and ')} is also lifted`;
     }
     case 'proceed':
-      state.proceeding = windowAwaited(state)?.step;
+      state.proceeding = awaitedWindow(state)?.step;
       return 'immediately, for this step only';
     case 'reschedule':
       state.calendars = input.calendars;
@@ -335,7 +335,7 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       run.settings = { ...run.settings, timeouts: { ...run.settings.timeouts, rejoin: withinMs ?? rejoin } };
       run.rejoinRequested = true;
       // Clear the failure of the previous request, so that the status reflects this one.
-      const { pauseRequested } = openOf(state);
+      const { pauseRequested } = runningStatus(state);
       changeStatus(state, { kind: 'running', work: 'rejoining', pauseRequested });
       return 'at once';
     }
@@ -345,7 +345,7 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       run.unblock = action;
       // Cancel an interruptible wait, such as a gate. Other activities finish first.
       run.interruptibleWait?.cancel();
-      return yieldToWriters(run) || isWaiting || run.interruptibleWait ? 'at once' : safePoint;
+      return cancelIfStalled(run) || isWaiting || run.interruptibleWait ? 'at once' : safePoint;
   }
 }
 

@@ -24,7 +24,7 @@ export class Interrupted extends Error {
  * The selected step no longer matches the state of the cluster. This is not a failure: the loop observes
  * again and selects a new step.
  */
-export class Overtaken extends Error {
+export class StepObsolete extends Error {
   override readonly name = 'Overtaken';
 }
 
@@ -32,14 +32,14 @@ export class Overtaken extends Error {
  * A maintenance window or a pause postponed the step before it started. The message is empty if the timeline
  * already gives the reason.
  */
-export class Deferred extends Overtaken {}
+export class Deferred extends StepObsolete {}
 
 export function failStep(code: string, message: string, remedy: string, node?: NodeId): never {
   throw new StepFailure({ code, message, remedy, node, at: now() });
 }
 
 /** Converts any error thrown by a step to a `RunFailure`. */
-export function failureOf(error: unknown, node?: NodeId): RunFailure {
+export function toRunFailure(error: unknown, node?: NodeId): RunFailure {
   if (error instanceof StepFailure) return error.failure;
   const cause = error instanceof ActivityFailure ? error.cause : error;
   if (cause instanceof ApplicationFailure) {

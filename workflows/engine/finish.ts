@@ -6,7 +6,7 @@ import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { nextStage } from '../../core/pipeline/next-stage.js';
 import { pausesOf } from '../../core/run/pauses.js';
 import type { RunState, Stall } from '../../core/run/state.js';
-import { type Ending, failedWith, isToPause } from '../../core/run/status.js';
+import { type Ending, currentFailure, isPauseRequested } from '../../core/run/status.js';
 import { outcomeTexts } from '../../core/run/wording.js';
 import type { NodeId } from '../../core/view.js';
 import { act } from './activities.js';
@@ -16,14 +16,14 @@ import {
   reportAbandonedConsumers,
   verifyConsumers,
 } from './consumers.js';
-import { failStep, failureOf, now } from './failure.js';
+import { failStep, toRunFailure, now } from './failure.js';
 import { passGates } from './gates.js';
 import { tryFinalWrite } from './probe-stalls.js';
 import { publish } from './publish.js';
 import { addEvent, recordEvent } from './record.js';
-import { type Run, writable } from './run.js';
+import { type Run, writableCluster } from './run.js';
 import { compareAtEnd } from './safeguards.js';
-import { compensate, settle } from './saga.js';
+import { compensate, forgetChange } from './saga.js';
 import { changeStatus, setFailure, setWork } from './status.js';
 
 /*
@@ -35,7 +35,7 @@ import { changeStatus, setFailure, setWork } from './status.js';
  * Verifies on the live cluster that all members are healthy and run their target versions. A node without an
  * entry in `targets` must run its original version.
  */
-export async function verifyEnd(
+export async function verifyFinalState(
   run: Run,
   targets: Readonly<Record<string, string>>,
   level: string | undefined,
@@ -87,10 +87,10 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
       try {
         const place = state.probePlace;
         await act('stopProbe', 'Stop the write probe', { ...run.target, place });
-        settle(run, 'probe');
+        forgetChange(run, 'probe');
         state.writes = await act('readWriteLedger', "Verify the probe's acknowledged writes", {
           ...run.target,
-          cluster: writable(run),
+          cluster: writableCluster(run),
           place,
         });
         addEvent(
@@ -100,8 +100,8 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
         );
       } catch (error) {
         // A run cannot succeed if its probe's writes could not be verified.
-        const failure = failureOf(error);
-        if (!failedWith(state)) setFailure(state, failure);
+        const failure = toRunFailure(error);
+        if (!currentFailure(state)) setFailure(state, failure);
         addEvent(run, 'failure', `Could not check for lost writes: ${failure.message}`);
         outcome = outcome === 'aborted' ? 'aborted' : 'failed';
       }
@@ -126,7 +126,7 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
           'Treat the cluster as inconsistent. Preserve every data directory and the probe history in the report directory, and identify the node that returned stale or incorrect data.',
         at: now(),
       };
-      if (!failedWith(state)) setFailure(state, failure);
+      if (!currentFailure(state)) setFailure(state, failure);
     }
     await tryFinalWrite(run);
     await compensate(run);
@@ -147,7 +147,7 @@ async function restoreNodes(run: Run): Promise<void> {
   try {
     await run.procedure.restoreNodes(run);
   } catch (error) {
-    const { message, remedy, code } = failureOf(error);
+    const { message, remedy, code } = toRunFailure(error);
     run.state.leftUndone.push({
       what: 'could not return one or more stopped nodes to service',
       command: remedy,
@@ -175,8 +175,8 @@ async function closeRun(run: Run, outcome: Ending): Promise<void> {
   const { state } = run;
   state.step = undefined;
   // Keep the pauses for the next pipeline stage.
-  if (isToPause(state)) state.pauses = pausesOf(state);
-  changeStatus(state, { kind: 'ended', outcome, at: now(), failure: failedWith(state) });
+  if (isPauseRequested(state)) state.pauses = pausesOf(state);
+  changeStatus(state, { kind: 'ended', outcome, at: now(), failure: currentFailure(state) });
   recordStageOutcome(state, outcome);
   if (run.procedure.isResumable !== true || outcome === 'completed' || outcome === 'rolled-back')
     state.resumeHint = '';
@@ -192,7 +192,7 @@ async function closeRun(run: Run, outcome: Ending): Promise<void> {
     state.leftUndone.push({
       what: 'report',
       command: `rollgate report ${clusterOfRun(state)} --run-id ${state.pipeline?.runId ?? state.run.id}`,
-      error: failureOf(error).message,
+      error: toRunFailure(error).message,
     });
   }
 }

@@ -5,8 +5,8 @@ import { verdictTexts } from '../../core/run/wording.js';
 import type { ClusterSpec } from '../../core/spec.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { act, actUrgently } from './activities.js';
-import { failStep, Overtaken } from './failure.js';
-import { recordVerdicts, remember } from './record.js';
+import { failStep, StepObsolete } from './failure.js';
+import { recordVerdicts, recordView } from './record.js';
 import { interruptible, type Run } from './run.js';
 
 /*
@@ -39,27 +39,27 @@ interface GateOptions {
  */
 export async function passGates(run: Run, options: GateOptions): Promise<ClusterView | undefined> {
   const call = options.urgent === true ? actUrgently : act;
-  let input = waitFor(run, options);
+  let input = buildGateInput(run, options);
   const limitMs = input.timeoutMs;
   const startedAt = Date.now();
   for (;;) {
     const wait = await interruptible(run, () => call('awaitGates', `Wait until ${options.what}`, input));
     // A major upgrade observes two clusters and does not track the progress of their nodes.
-    if (wait.view && !options.on) remember(run, wait.view);
+    if (wait.view && !options.on) recordView(run, wait.view);
     recordVerdicts(run, wait.verdicts, wait.result !== 'timed-out');
     if (wait.result === 'passed') return wait.view;
     if (wait.result === 'timed-out') failOnTimeout(run, wait.verdicts, options);
     // If the roles need reconciling, abandon the step. The next loop iteration reconciles them and selects it
     // again.
     const reason = run.shielded ? undefined : run.procedure.whyReconcileFirst?.(run, wait.view);
-    if (reason !== undefined) throw new Overtaken(reason);
+    if (reason !== undefined) throw new StepObsolete(reason);
     const timeoutMs = Math.max(0, limitMs - (Date.now() - startedAt));
     input = { ...input, timeoutMs, reported: wait.verdicts, held: wait.held };
   }
 }
 
 /** Builds the input of the `awaitGates` activity. With `timeoutMs: 0`, the activity checks only once. */
-export const waitFor = (
+export const buildGateInput = (
   run: Run,
   { gates, timeoutMs = run.settings.timeouts.gate, on }: Pick<GateOptions, 'gates' | 'timeoutMs' | 'on'>,
 ): Parameters<Activities['awaitGates']>[0] => ({

@@ -1,7 +1,7 @@
 import { outOfService } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { isGoingBack, isPausedBy } from '../../core/run/pauses.js';
+import { isRollingBack, isPausedBy } from '../../core/run/pauses.js';
 import type { NodeProgress } from '../../core/run/state.js';
-import { isToPause } from '../../core/run/status.js';
+import { isPauseRequested } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import type { Run } from './run.js';
 
@@ -18,19 +18,19 @@ const isOutOfService = ({ status, withCaller }: NodeProgress): boolean =>
  * change.
  */
 export const cannotWait = (run: Run, node: NodeId | undefined): boolean =>
-  isGoingBack(run.state) ||
+  isRollingBack(run.state) ||
   run.procedure.isHalfDone?.(run) === true ||
   run.state.nodes.some((n) => n.id === node && isOutOfService(n));
 
 /** Returns whether the run must pause before its next step. An operator's pause applies to every step. */
-export const isHeld = (run: Run): boolean => isPausedBy(run.state, undefined) || isHeldByOwner(run);
+export const mustPause = (run: Run): boolean => isPausedBy(run.state, undefined) || mustPauseForOwner(run);
 
 /**
  * Returns whether an owner's pause applies. It never delays a rollback or the completion of a partial change.
  */
-export function isHeldByOwner(run: Run): boolean {
+export function mustPauseForOwner(run: Run): boolean {
   const { state } = run;
-  const hasOwnerPause = isToPause(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
+  const hasOwnerPause = isPauseRequested(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
   const isHalfDone = state.nodes.some(isOutOfService) || state.switchovers.at(-1)?.result === 'failed';
   return hasOwnerPause && !isHalfDone && !cannotWait(run, undefined);
 }

@@ -1,9 +1,9 @@
 import type { Ending, Work } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
-import { type Answer, turn } from './attempt.js';
+import { type StepResult, applyInterrupt } from './attempt.js';
 import { Interrupted } from './failure.js';
-import { whileProbeIsWatched } from './probe-stalls.js';
+import { withProbeMonitor } from './probe-stalls.js';
 import type { Run } from './run.js';
 import { safePoint } from './safe-point.js';
 
@@ -13,12 +13,12 @@ import { safePoint } from './safe-point.js';
  * iterations.
  */
 export const loop: typeof runIterations = (run, work, iterate) =>
-  whileProbeIsWatched(run, () => runIterations(run, work, iterate));
+  withProbeMonitor(run, () => runIterations(run, work, iterate));
 
 async function runIterations<R extends Run>(
   run: R,
   work: Work,
-  iterate: (run: R) => Promise<Answer | 'complete'>,
+  iterate: (run: R) => Promise<StepResult | 'complete'>,
 ): Promise<Ending> {
   const { state } = run;
   for (;;) {
@@ -26,7 +26,7 @@ async function runIterations<R extends Run>(
       await safePoint(run, state.direction === 'forward' ? work : 'rolling-back');
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
-      if (!(await turn(run))) return 'aborted';
+      if (!(await applyInterrupt(run))) return 'aborted';
       continue;
     }
     const result = await iterate(run);
@@ -50,7 +50,7 @@ async function runIterations<R extends Run>(
  * Restricts later activities to the given nodes, so that they ignore nodes that are not currently members.
  * `undefined` selects all configured nodes.
  */
-export function focus(run: Run, nodes: readonly NodeId[] | undefined): void {
+export function targetNodes(run: Run, nodes: readonly NodeId[] | undefined): void {
   const { cluster } = run.state.spec;
   run.target = {
     ...run.target,
@@ -59,4 +59,4 @@ export function focus(run: Run, nodes: readonly NodeId[] | undefined): void {
 }
 
 /** How long unresponsive members are polled before the step fails. */
-export const patienceMs = 30_000;
+export const memberTimeoutMs = 30_000;

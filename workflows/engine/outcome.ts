@@ -1,6 +1,6 @@
 import { ApplicationFailure } from '@temporalio/workflow';
 import type { RunState } from '../../core/run/state.js';
-import { failedWith, outcomeOf } from '../../core/run/status.js';
+import { currentFailure, outcomeOf } from '../../core/run/status.js';
 import { outcomeTexts } from '../../core/run/wording.js';
 
 /**
@@ -8,10 +8,10 @@ import { outcomeTexts } from '../../core/run/wording.js';
  * and metrics reflect it. The failure carries the state in its details, where `temporal/executions.ts` reads
  * it.
  */
-export function outcome(state: RunState): RunState {
+export function workflowResult(state: RunState): RunState {
   const ending = state.pipeline?.outcome ?? outcomeOf(state);
   if (ending === 'completed') return state;
-  const reasons = [(failedWith(state) ?? state.cause)?.message, (state.stall ?? state.probeStall)?.what];
+  const reasons = [(currentFailure(state) ?? state.cause)?.message, (state.stall ?? state.probeStall)?.what];
   const reason = [...new Set(reasons)].filter(Boolean).join('; ');
   const summary = `the run ${ending === 'running' ? 'did not finish' : outcomeTexts[ending]}`;
   throw ApplicationFailure.create({

@@ -5,13 +5,13 @@ import type { NodeProgress, RunState } from '../../core/run/state.js';
 import type { Ending, RunFailure } from '../../core/run/status.js';
 import { counted } from '../../core/format.js';
 import { act } from './activities.js';
-import { type Answer, attempt } from './attempt.js';
-import { firstCanary, hasFirstCanary } from './canary.js';
+import { type StepResult, attempt } from './attempt.js';
+import { testInitialReplication, needsInitialCanary } from './canary.js';
 import { now } from './failure.js';
 import { addEvent } from './record.js';
 import type { Run } from './run.js';
-import { holdData, runProbe, saveAndCompare } from './safeguards.js';
-import { borrow, manualUndo } from './saga.js';
+import { lockNodes, ensureProbe, compareAndBackUp } from './safeguards.js';
+import { trackChange, manualUndo } from './saga.js';
 import { setFailure } from './status.js';
 
 /*
@@ -24,7 +24,7 @@ import { setFailure } from './status.js';
 export const needsPrepare = ({ state }: Run): boolean =>
   state.direction === 'forward' && !state.steps.some((s) => s.id === 'prepare' && s.result === 'done');
 
-export const prepareOnce = (run: Run): Promise<Answer> =>
+export const attemptPrepare = (run: Run): Promise<StepResult> =>
   attempt(run, 'prepare', 'Prepare', undefined, () => prepare(run));
 
 /**
@@ -32,11 +32,11 @@ export const prepareOnce = (run: Run): Promise<Answer> =>
  * not changed.
  */
 async function prepare(run: Run): Promise<void> {
-  await holdData(run);
+  await lockNodes(run);
   await fetchArtifacts(run);
-  await saveAndCompare(run, 'before-start');
-  await makeScratch(run);
-  if (hasFirstCanary(run)) await firstCanary(run);
+  await compareAndBackUp(run, 'before-start');
+  await createScratch(run);
+  if (needsInitialCanary(run)) await testInitialReplication(run);
   await startProbe(run);
 }
 
@@ -47,10 +47,10 @@ async function fetchArtifacts(run: Run): Promise<void> {
   await act('fetchArtifacts', 'Fetch the required packages or binaries', { ...run.target, versions });
 }
 
-export async function makeScratch(run: Run): Promise<void> {
+export async function createScratch(run: Run): Promise<void> {
   const undo = { kind: 'drop-scratch' } as const;
   const name = 'temporary test tables or keys for canary and probe writes';
-  borrow(run, { id: 'scratch', kind: 'scratch', name, value: 'present', giveBack: manualUndo(undo) }, undo);
+  trackChange(run, { id: 'scratch', kind: 'scratch', name, value: 'present', giveBack: manualUndo(undo) }, undo);
   await act('createScratch', 'Create temporary tables or keys for test writes', run.target);
 }
 
@@ -59,9 +59,9 @@ export async function startProbe(run: Run): Promise<void> {
   if (!probe.enabled) return;
   const undo = { kind: 'stop-probe' } as const;
   const name = 'the write probe process';
-  borrow(run, { id: 'probe', kind: 'probe', name, value: 'running', giveBack: manualUndo(undo) }, undo);
+  trackChange(run, { id: 'probe', kind: 'probe', name, value: 'running', giveBack: manualUndo(undo) }, undo);
   const writers = Math.max(probe.writers, run.state.plan?.means?.probedGroups ?? 1);
-  await runProbe(run, `Start the write probe with ${counted(writers, 'writer')}`);
+  await ensureProbe(run, `Start the write probe with ${counted(writers, 'writer')}`);
   addEvent(run, 'probe', `Started the write probe with ${counted(writers, 'writer')}`);
 }
 
@@ -69,7 +69,7 @@ export async function startProbe(run: Run): Promise<void> {
  * Calls `plan` unless the run already has a plan. Returns the run's outcome if it must end now, or
  * `undefined` if there are steps to execute.
  */
-export async function planned(run: Run, plan: () => Promise<void>): Promise<Ending | undefined> {
+export async function ensurePlan(run: Run, plan: () => Promise<void>): Promise<Ending | undefined> {
   const { state } = run;
   if (state.plan) return undefined;
   addEvent(run, 'step', 'Running preflight checks and creating the plan');

@@ -1,10 +1,10 @@
 import { condition, isCancellation, patched } from '@temporalio/workflow';
 import { capitalized } from '../../core/format.js';
 import { act, watch } from './activities.js';
-import { beside } from './beside.js';
-import { failureOf } from './failure.js';
+import { withMonitor } from './beside.js';
+import { toRunFailure } from './failure.js';
 import { addEvent, recordError } from './record.js';
-import { type Run, writable } from './run.js';
+import { type Run, writableCluster } from './run.js';
 import { compensate } from './saga.js';
 
 /*
@@ -19,8 +19,8 @@ const stallAfterMs = 5000;
 const finalWriteMs = 15_000;
 
 /** Keeps `probeStall` current while `body` runs. */
-export const whileProbeIsWatched = <T>(run: Run, body: () => Promise<T>): Promise<T> =>
-  patched('probe-is-watched') ? beside(() => watchProbe(run), body) : body();
+export const withProbeMonitor = <T>(run: Run, body: () => Promise<T>): Promise<T> =>
+  patched('probe-is-watched') ? withMonitor(() => watchProbe(run), body) : body();
 
 async function watchProbe(run: Run): Promise<void> {
   const { state } = run;
@@ -60,7 +60,7 @@ export async function tryFinalWrite(run: Run): Promise<void> {
   try {
     const { stall } = await act('tryWrites', 'Verify that the cluster accepts writes', {
       ...run.target,
-      cluster: writable(run),
+      cluster: writableCluster(run),
       timeoutMs: Math.max(finalWriteMs, 3 * run.settings.probe.timeout),
     });
     const previous = state.probeStall;
@@ -71,7 +71,7 @@ export async function tryFinalWrite(run: Run): Promise<void> {
     state.leftUndone.push({
       what: 'could not perform the final test write',
       command: 'verify that the cluster accepts writes',
-      error: failureOf(error).message,
+      error: toRunFailure(error).message,
     });
   }
 }

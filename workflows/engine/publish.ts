@@ -1,21 +1,21 @@
 import { setCurrentDetails } from '@temporalio/workflow';
 import type { RunState } from '../../core/run/state.js';
 import type { Tone, ViewBlock, ViewLine } from '../../core/run/view-block.js';
-import { viewOf } from '../../core/run/view.js';
+import { buildRunView } from '../../core/run/view.js';
 
 /** Displays the run's status, node table and suggested commands in the Temporal UI. */
 export function publish(state: RunState): void {
-  setCurrentDetails(describe(state));
+  setCurrentDetails(renderRunMarkdown(state));
 }
 
 /**
  * Renders a run as Markdown. The most important lines come first, because the UI may cut off the rest.
  * @param at The current time in ISO 8601 format.
  */
-export const describe = (state: RunState, at: string = new Date().toISOString()): string =>
-  viewOf(state, at).map(markdownOf).join('\n\n');
+export const renderRunMarkdown = (state: RunState, at: string = new Date().toISOString()): string =>
+  buildRunView(state, at).map(toMarkdown).join('\n\n');
 
-export function markdownOf(block: ViewBlock): string {
+export function toMarkdown(block: ViewBlock): string {
   if (block.kind === 'table') {
     // The UI has no padding between columns. Unlike ordinary spaces, an em space is not trimmed.
     const spaced = (cells: readonly string[]): string[] => cells.map((cell) => `${escapeText(cell)}\u2003`);

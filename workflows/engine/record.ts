@@ -1,10 +1,10 @@
 import type { GateVerdict } from '../../core/gates/gate.js';
 import { compareVersions } from '../../core/plan/version-path.js';
-import type { Done } from '../../core/ports/data-system.js';
+import type { NodeChange } from '../../core/ports/data-system.js';
 import type { NodeProgress, TimelineEvent } from '../../core/run/state.js';
 import { changeText, verdictTexts } from '../../core/run/wording.js';
 import { type ClusterView, type NodeId, nodesOf, valueOf } from '../../core/view.js';
-import { failStep, failureOf, now } from './failure.js';
+import { failStep, toRunFailure, now } from './failure.js';
 import { publish } from './publish.js';
 import type { Run } from './run.js';
 import { setWork } from './status.js';
@@ -49,7 +49,7 @@ export function recordEvent(run: Run, event: Omit<TimelineEvent, 'at' | 'step'>,
 export function recordChanges(
   run: Run,
   kind: TimelineEvent['kind'],
-  changes: readonly Done[],
+  changes: readonly NodeChange[],
   scheduledAt: string,
 ): void {
   for (const change of changes)
@@ -65,7 +65,7 @@ export function progressOf(run: Run, node: NodeId): NodeProgress {
   return progress ?? failStep('INTERNAL', `the run has no progress record for node ${node}`, remedy);
 }
 
-export function setStatus(run: Run, node: NodeId, status: NodeProgress['status'], reason?: string): void {
+export function setNodeStatus(run: Run, node: NodeId, status: NodeProgress['status'], reason?: string): void {
   const progress = progressOf(run, node);
   if (progress.status === status && progress.reason === reason) return;
   progress.status = status;
@@ -100,7 +100,7 @@ function upgradeVerb(state: Run['state'], node: NodeId): string {
 }
 
 /** Records the versions, roles, feature levels and lag from an observation. */
-export function remember(run: Run, view: ClusterView): void {
+export function recordView(run: Run, view: ClusterView): void {
   const { state } = run;
   for (const node of nodesOf(view)) {
     const progress = state.nodes.find((n) => n.id === node.id);
@@ -151,4 +151,4 @@ export function startRollback(run: Run, eventText: string): void {
 
 /** Adds an error that does not fail the step to the timeline. */
 export const recordError = (run: Run, context: string, error: unknown): void =>
-  addEvent(run, 'failure', `${context}: ${failureOf(error).message}`);
+  addEvent(run, 'failure', `${context}: ${toRunFailure(error).message}`);

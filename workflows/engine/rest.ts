@@ -2,7 +2,7 @@ import { act } from './activities.js';
 import { now } from './failure.js';
 import { addEvent, recordError } from './record.js';
 import type { Run } from './run.js';
-import { holdData, runProbe, saveAndCompare } from './safeguards.js';
+import { lockNodes, ensureProbe, compareAndBackUp } from './safeguards.js';
 import { hasCompensation } from './saga.js';
 
 /*
@@ -21,7 +21,7 @@ export const isAtStart = ({ state }: Run): boolean =>
  * Stops the write probe and re-enables automatic package updates on the hosts. The nodes stay locked, and the
  * probe later continues its journals.
  */
-export async function rest(run: Run): Promise<void> {
+export async function suspend(run: Run): Promise<void> {
   const { state, target } = run;
   const hasAnythingToStop = hasCompensation(run, 'probe') || hasCompensation(run, 'data-lock');
   if (state.restingSince !== undefined || !hasAnythingToStop) return;
@@ -46,16 +46,16 @@ export async function rest(run: Run): Promise<void> {
 }
 
 /** Reverts {@link suspend}. After a shorter wait, it still ensures that the probe is running. */
-export async function wake(run: Run): Promise<void> {
+export async function reactivate(run: Run): Promise<void> {
   const { state } = run;
   const isSuspended = state.restingSince !== undefined;
   if (!isSuspended && run.hasWaited !== true) return;
-  if (isSuspended && hasCompensation(run, 'data-lock')) await holdData(run);
+  if (isSuspended && hasCompensation(run, 'data-lock')) await lockNodes(run);
   // The initial backup may be weeks old by now.
   if (state.direction === 'forward' && state.backups.length > 0 && isAtStart(run))
-    await saveAndCompare(run, 'after-waiting');
+    await compareAndBackUp(run, 'after-waiting');
   if (hasCompensation(run, 'probe')) {
-    await runProbe(run, 'Ensure that the write probe is running');
+    await ensureProbe(run, 'Ensure that the write probe is running');
     if (isSuspended) addEvent(run, 'probe', 'Restarted the write probe');
   }
   state.restingSince = undefined;
@@ -66,12 +66,12 @@ export async function wake(run: Run): Promise<void> {
  * Reactivates a suspended run but only records errors, so that a probe failure cannot block a rollback or
  * repair.
  */
-export async function wakeIfItCan(run: Run): Promise<void> {
+export async function tryReactivate(run: Run): Promise<void> {
   if (run.state.restingSince === undefined) return;
   await bestEffort(
     run,
     'Continuing the run without confirming that the write probe restarted and automatic package updates are suspended',
-    () => wake(run),
+    () => reactivate(run),
   );
 }
 

@@ -4,7 +4,7 @@ import type { FollowUp } from '../../core/ports/consumers.js';
 import type { Target } from '../../core/run/activities.js';
 import type { KindCompensation } from '../../core/run/compensation.js';
 import { documentOf } from '../../core/run/documents.js';
-import type { InputOfEvery } from '../../core/run/input.js';
+import type { CommonInput } from '../../core/run/input.js';
 import type { RunRecord, RunState } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import type { ClusterSpec, RunSettings } from '../../core/spec.js';
@@ -81,7 +81,7 @@ export interface Run<S extends RunState = RunState> {
   readonly state: S;
   readonly procedure: Procedure<S>;
   /** Builds the workflow input for continue-as-new. */
-  nextInput(state: S): InputOfEvery;
+  nextInput(state: S): CommonInput;
   /** The settings from the run's document. A `rejoin` request can override the rejoin timeout. */
   settings: RunSettings;
   /** The common input of activities. Its node list follows membership changes (see `targetNodes`). */
@@ -124,9 +124,9 @@ export function targetOf(run: Run, node: NodeId | undefined): Target {
 }
 
 /** Returns the cluster that currently accepts writes. */
-export const writable = (run: Run): ClusterSpec => run.procedure.writableCluster?.(run) ?? run.target.cluster;
+export const writableCluster = (run: Run): ClusterSpec => run.procedure.writableCluster?.(run) ?? run.target.cluster;
 
-export const runOf = <S extends RunState>(
+export const createRun = <S extends RunState>(
   state: S,
   procedure: Procedure<S>,
   nextInput: Run<S>['nextInput'],
@@ -210,7 +210,7 @@ export async function interruptible<T>(run: Run, wait: () => Promise<T>): Promis
  * Runs a wait that a rollback or abort request cancels even in a shielded section. Returns `undefined` if it
  * was canceled; the request stays pending.
  */
-export const unlessAsked = <T>(run: Run, wait: () => Promise<T>): Promise<T | undefined> =>
+export const unlessInterrupted = <T>(run: Run, wait: () => Promise<T>): Promise<T | undefined> =>
   runCancelable(run, 'interruptibleWait', wait);
 
 /**
@@ -241,7 +241,7 @@ async function runCancelable<T>(
  * Cancels the shielded wait if writes are stalled and a rollback or abort is pending. Returns whether it did
  * so.
  */
-export function yieldToWriters(run: Run): boolean {
+export function cancelIfStalled(run: Run): boolean {
   if (run.interrupt === undefined || !run.state.stall || !run.shieldedWait) return false;
   run.shieldedWait.cancel();
   return true;

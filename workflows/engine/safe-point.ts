@@ -2,17 +2,17 @@ import { allHandlersFinished, condition, continueAsNew, workflowInfo } from '@te
 import { stepName } from '../../core/plan/step-name.js';
 import { isPausedBy } from '../../core/run/pauses.js';
 import type { RunState } from '../../core/run/state.js';
-import { failedWith, type RunFailure, type Work } from '../../core/run/status.js';
+import { currentFailure, type RunFailure, type Work } from '../../core/run/status.js';
 import { rejoinCommand } from '../../core/run/view.js';
 import { duration } from '../../core/format.js';
 import type { NodeId } from '../../core/view.js';
-import { attend } from './attend.js';
+import { waitAndReconcile } from './attend.js';
 import { failStep, Interrupted, now } from './failure.js';
-import { isHeld } from './held.js';
+import { mustPause } from './held.js';
 import { addEvent } from './record.js';
-import { longWaitMs, rest } from './rest.js';
+import { longWaitMs, suspend } from './rest.js';
 import { checkInterrupt, type Run, type Unblock } from './run.js';
-import { changeStatus, openOf, setWork } from './status.js';
+import { changeStatus, runningStatus, setWork } from './status.js';
 
 /*
  * The places where a run waits for outside input: a pause, an approval, the end of external maintenance, or a
@@ -26,10 +26,10 @@ import { changeStatus, openOf, setWork } from './status.js';
 export async function safePoint(run: Run, work: Work): Promise<void> {
   const { state } = run;
   checkInterrupt(run);
-  if (isHeld(run)) {
-    await hold(run, work);
+  if (mustPause(run)) {
+    await waitWhilePaused(run, work);
     checkInterrupt(run);
-    if (!isHeld(run)) addEvent(run, 'step', 'Resumed the run');
+    if (!mustPause(run)) addEvent(run, 'step', 'Resumed the run');
   }
   setWork(state, work);
   if (workflowInfo().continueAsNewSuggested) {
@@ -44,13 +44,13 @@ export async function safePoint(run: Run, work: Work): Promise<void> {
  * Waits until the run is resumed or interrupted. During a pause by automation, it also returns when
  * continue-as-new is due.
  */
-export async function hold(run: Run, work: Work): Promise<void> {
+export async function waitWhilePaused(run: Run, work: Work): Promise<void> {
   const { state } = run;
   const showPaused = (): void => {
-    if (isHeld(run)) changeStatus(state, { kind: 'paused', work, failure: failedWith(state) });
+    if (mustPause(run)) changeStatus(state, { kind: 'paused', work, failure: currentFailure(state) });
   };
   const byOperator = (): boolean => isPausedBy(state, undefined);
-  const isOver = (): boolean => !isHeld(run) || run.interrupt !== undefined;
+  const isOver = (): boolean => !mustPause(run) || run.interrupt !== undefined;
   state.proceeding = undefined;
   showPaused();
   addEvent(run, 'step', 'Paused before the next step');
@@ -61,7 +61,7 @@ export async function hold(run: Run, work: Work): Promise<void> {
       await condition(() => !byOperator() || run.interrupt !== undefined);
       continue;
     }
-    if (await attend(run, showPaused, () => isOver() || byOperator(), longWaitMs)) await rest(run);
+    if (await waitAndReconcile(run, showPaused, () => isOver() || byOperator(), longWaitMs)) await suspend(run);
     if (workflowInfo().continueAsNewSuggested) return;
   }
 }
@@ -74,7 +74,7 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   const since = now();
   const expiresAt = new Date(Date.parse(since) + expireAfter).toISOString();
   const approval = { step, title, since, expiresAt };
-  changeStatus(state, { ...openOf(state), kind: 'waiting-for-approval', approval });
+  changeStatus(state, { ...runningStatus(state), kind: 'waiting-for-approval', approval });
   addEvent(
     run,
     'step',
@@ -83,7 +83,7 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
   delete run.verdict;
   state.proceeding = undefined;
   const inTime = await condition(() => run.verdict !== undefined || run.interrupt !== undefined, expireAfter);
-  changeStatus(state, openOf(state));
+  changeStatus(state, runningStatus(state));
   checkInterrupt(run);
   const remedy = 'Retry the step to request approval again, or roll back or abort the run.';
   if (!inTime) {
@@ -108,10 +108,10 @@ export async function awaitApproval(run: Run, step: string, title: string): Prom
 }
 
 /** Waits for the `rejoin` request that ends the external maintenance of a node. */
-export async function awaitCaller(run: Run, node: NodeId): Promise<void> {
+export async function awaitRejoinRequest(run: Run, node: NodeId): Promise<void> {
   const { state } = run;
   const since = state.nodes.find((n) => n.id === node)?.withCaller ?? now();
-  changeStatus(state, { ...openOf(state), kind: 'waiting-for-caller', node, since });
+  changeStatus(state, { ...runningStatus(state), kind: 'waiting-for-caller', node, since });
   const { resumeHint } = state;
   state.resumeHint = rejoinCommand(state) ?? '';
   addEvent(
@@ -123,7 +123,7 @@ export async function awaitCaller(run: Run, node: NodeId): Promise<void> {
   await condition(() => run.rejoinRequested === true || run.interrupt !== undefined);
   delete run.rejoinRequested;
   state.resumeHint = resumeHint;
-  if (state.status.kind === 'waiting-for-caller') changeStatus(state, openOf(state));
+  if (state.status.kind === 'waiting-for-caller') changeStatus(state, runningStatus(state));
   checkInterrupt(run);
 }
 
@@ -133,7 +133,7 @@ const verdictOf = (run: Run): Run['verdict'] => run.verdict;
 /** Blocks the run after a failed step, and returns the operator's decision. */
 export async function awaitUnblock(run: Run, failure: RunFailure): Promise<Unblock> {
   run.unblock = run.interrupt;
-  changeStatus(run.state, { ...openOf(run.state), kind: 'blocked', failure });
+  changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
   await condition(() => run.unblock !== undefined);
   const decision = run.unblock;
   run.unblock = undefined;

@@ -5,15 +5,15 @@ import { requirePass } from './gates.js';
 import { pinIdentities } from './identities.js';
 import { addEvent, recordVerdicts } from './record.js';
 import type { Run } from './run.js';
-import { push } from './saga.js';
+import { pushUndo } from './saga.js';
 
 /*
  * The precautions that a run takes before its first change and repeats after a long wait: node locks, the
  * write probe (a process that detects lost writes), data comparison and backups.
  */
 
-export async function holdData(run: Run): Promise<void> {
-  push(run, { id: 'data-lock', kind: 'release-data' });
+export async function lockNodes(run: Run): Promise<void> {
+  pushUndo(run, { id: 'data-lock', kind: 'release-data' });
   const { cluster } = run.state.spec;
   await act('holdData', 'Lock the nodes against concurrent runs', { ...run.target, cluster });
   await pinIdentities(run, cluster);
@@ -23,7 +23,7 @@ export async function holdData(run: Run): Promise<void> {
  * Starts the probe unless it is running. It may have crashed, or its lease may have expired during a long
  * wait.
  */
-export async function runProbe(run: Run, summary: string): Promise<void> {
+export async function ensureProbe(run: Run, summary: string): Promise<void> {
   const { state, settings, target } = run;
   state.probePlace = await act('startProbe', summary, {
     ...target,
@@ -69,7 +69,7 @@ export async function compareAtEnd(run: Run): Promise<void> {
  * Compares the nodes' data and saves a backup, if the system supports it. `name` must be unique within the
  * run, because a retry verifies and reuses the existing file.
  */
-export async function saveAndCompare(run: Run, name: string): Promise<void> {
+export async function compareAndBackUp(run: Run, name: string): Promise<void> {
   const { state, target } = run;
   await compareCopies(run);
   const backupMode = state.plan?.means?.backup ?? false;

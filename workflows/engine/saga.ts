@@ -1,12 +1,12 @@
 import { CancellationScope } from '@temporalio/workflow';
 import { type Direction, opposite } from '../../core/kinds/major-upgrade/migration.js';
 import type { Compensation } from '../../core/run/compensation.js';
-import type { BorrowedSetting } from '../../core/run/ledger.js';
+import type { TemporaryChange } from '../../core/run/ledger.js';
 import { describeChange } from '../../core/run/wording.js';
 import { replicationName } from '../../core/format.js';
-import type { BorrowRequest, NodeId } from '../../core/view.js';
+import type { OverrideRequest, NodeId } from '../../core/view.js';
 import { act } from './activities.js';
-import { failureOf, now } from './failure.js';
+import { toRunFailure, now } from './failure.js';
 import { addEvent } from './record.js';
 import { type Run, targetOf, targetWith } from './run.js';
 
@@ -26,38 +26,38 @@ export const isInLedger = ({ state }: Run, id: string): boolean => state.borrowe
 /** Returns the ID under which the ledger and the compensation stack record that a node is drained. */
 export const routingId = (node: NodeId): string => `routing/${node}`;
 
-const settingName = ({ name, node }: BorrowedSetting): string => `${name} on ${node ?? 'the cluster'}`;
+const settingName = ({ name, node }: TemporaryChange): string => `${name} on ${node ?? 'the cluster'}`;
 
 /** Records an undo action unless it already exists. Call this function before making the change. */
-export function push(run: Run, compensation: Compensation): void {
+export function pushUndo(run: Run, compensation: Compensation): void {
   if (!hasCompensation(run, compensation.id)) run.state.compensations.push(compensation);
 }
 
 /** Removes a change from the ledger and the undo stack, because it was reverted or has become permanent. */
-export function settle(run: Run, id: string): void {
+export function forgetChange(run: Run, id: string): void {
   run.state.compensations = run.state.compensations.filter((c) => c.id !== id);
   run.state.borrowed = run.state.borrowed.filter((b) => b.id !== id);
 }
 
 /** Removes the undo action of a change but keeps its ledger entry. */
-export function withdraw(run: Run, id: string): void {
+export function dropUndo(run: Run, id: string): void {
   run.state.compensations = run.state.compensations.filter((c) => c.id !== id);
 }
 
 type Undo = Compensation extends infer C ? (C extends Compensation ? Omit<C, 'id'> : never) : never;
 
 /** A ledger entry whose time defaults to the moment at which it is recorded. */
-export type LedgerEntry = Omit<BorrowedSetting, 'borrowedAt'> & { readonly borrowedAt?: string };
+export type LedgerEntry = Omit<TemporaryChange, 'borrowedAt'> & { readonly borrowedAt?: string };
 
 /**
  * Records a temporary change in the ledger. Call this function before making the change.
  *
  * @param undo The compensation. Omit it if another compensation or an operator reverts the change.
  */
-export function borrow(run: Run, entry: LedgerEntry, undo?: Undo): void {
+export function trackChange(run: Run, entry: LedgerEntry, undo?: Undo): void {
   const { id } = entry;
   if (!isInLedger(run, id)) run.state.borrowed.push({ borrowedAt: now(), ...entry });
-  if (undo) push(run, { id, ...undo });
+  if (undo) pushUndo(run, { id, ...undo });
 }
 
 /**
@@ -65,9 +65,9 @@ export function borrow(run: Run, entry: LedgerEntry, undo?: Undo): void {
  * @param reapply Also applies overrides that are already in the ledger, in case the setting was changed
  * externally.
  */
-export async function borrowSettings(
+export async function overrideSettings(
   run: Run,
-  requests: readonly BorrowRequest[],
+  requests: readonly OverrideRequest[],
   reapply = false,
 ): Promise<void> {
   for (const request of requests) {
@@ -80,7 +80,7 @@ export async function borrowSettings(
         ? { ...existing, value, giveBack: instructions, ...(opens !== undefined && { opens }) }
         : existing;
       run.state.borrowed = run.state.borrowed.map((b) => (b === existing ? entry : b));
-      push(run, { id, kind: 'give-back', borrowed: entry });
+      pushUndo(run, { id, kind: 'give-back', borrowed: entry });
       if (reapply) await applyOverride(run, entry);
       continue;
     }
@@ -88,7 +88,7 @@ export async function borrowSettings(
       ...targetOf(run, request.node),
       request,
     });
-    const entry: BorrowedSetting = {
+    const entry: TemporaryChange = {
       id,
       kind: 'setting',
       node: request.node,
@@ -99,7 +99,7 @@ export async function borrowSettings(
       borrowedAt: now(),
       giveBack: restoreInstructions(request, formerValue),
     };
-    borrow(run, entry, { kind: 'give-back', borrowed: entry });
+    trackChange(run, entry, { kind: 'give-back', borrowed: entry });
     await applyOverride(run, entry);
   }
 }
@@ -109,7 +109,7 @@ export async function borrowSettings(
  * the previous value is not recommended, because it would block them again.
  */
 function restoreInstructions(
-  { node, setting, opens, restoreBy }: BorrowRequest,
+  { node, setting, opens, restoreBy }: OverrideRequest,
   formerValue: string | undefined,
 ): string {
   if (restoreBy !== undefined) return restoreBy;
@@ -121,7 +121,7 @@ function restoreInstructions(
     : `set ${setting} on ${node} to ${formerValue}`;
 }
 
-async function applyOverride(run: Run, entry: BorrowedSetting): Promise<void> {
+async function applyOverride(run: Run, entry: TemporaryChange): Promise<void> {
   const { node } = entry;
   const name = settingName(entry);
   await act('borrowSetting', `Temporarily override ${name}`, { ...targetOf(run, node), borrowed: entry });
@@ -129,19 +129,19 @@ async function applyOverride(run: Run, entry: BorrowedSetting): Promise<void> {
 }
 
 /** Restores all overridden settings in reverse order. */
-export async function giveBackSettings(run: Run): Promise<void> {
+export async function restoreSettings(run: Run): Promise<void> {
   for (const entry of run.state.borrowed.filter((b) => b.kind === 'setting').reverse()) {
     const name = settingName(entry);
     try {
       await act('giveBackSetting', `Restore ${name}`, { ...targetOf(run, entry.node), borrowed: entry });
     } catch (error) {
-      const { code, message } = failureOf(error);
+      const { code, message } = toRunFailure(error);
       // If the previous value would block writes again, continue and retry at the end of the run.
       if (entry.opens === undefined || code !== 'SYSTEM_REFUSED') throw error;
       addEvent(run, 'failure', `Could not restore ${name} yet: ${message}`);
       continue;
     }
-    settle(run, entry.id);
+    forgetChange(run, entry.id);
     addEvent(run, 'step', `Restored ${name}`, entry.node);
   }
 }
@@ -159,7 +159,7 @@ export async function compensate(run: Run, kept: readonly Compensation[] = []): 
         await undo(run, compensation);
         addEvent(run, 'compensation', undoneText(compensation));
       } catch (error) {
-        const failure = failureOf(error);
+        const failure = toRunFailure(error);
         run.state.leftUndone.push({
           what: compensation.id,
           command: manualUndo(compensation),
@@ -171,12 +171,12 @@ export async function compensate(run: Run, kept: readonly Compensation[] = []): 
           `Could not clean up ${describeChange(compensation.id) ?? compensation.id}: ${failure.message}`,
         );
         // Drop the failed action so that the loop advances. The ledger still shows the change.
-        withdraw(run, compensation.id);
+        dropUndo(run, compensation.id);
         if (compensation.kind === 'unfence-side')
           keepReverseReplication(run, opposite(compensation.direction));
         continue;
       }
-      settle(run, compensation.id);
+      forgetChange(run, compensation.id);
     }
   });
 }

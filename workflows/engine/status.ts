@@ -3,7 +3,7 @@ import { upsertSearchAttributes, workflowInfo } from '@temporalio/workflow';
 import { searchAttributes, withoutSearchAttributes } from '../../core/run/control.js';
 import type { RunState } from '../../core/run/state.js';
 import type { RunFailure, RunStatus, Work } from '../../core/run/status.js';
-import { failedWith, isToPause, phaseOf } from '../../core/run/status.js';
+import { currentFailure, isPauseRequested, phaseOf } from '../../core/run/status.js';
 import { publish } from './publish.js';
 
 const phaseKey = defineSearchAttributeKey(searchAttributes.phase, SearchAttributeType.KEYWORD);
@@ -20,16 +20,16 @@ export function changeStatus(state: RunState, status: RunStatus): void {
 }
 
 /** Returns a `running` status that preserves the current work, pause request and failure. */
-export const openOf = (state: RunState): Extract<RunStatus, { kind: 'running' }> => ({
+export const runningStatus = (state: RunState): Extract<RunStatus, { kind: 'running' }> => ({
   kind: 'running',
   work: state.status.kind === 'ended' ? 'finishing' : state.status.work,
-  pauseRequested: isToPause(state),
-  failure: failedWith(state),
+  pauseRequested: isPauseRequested(state),
+  failure: currentFailure(state),
 });
 
 /** Marks the run as running the given kind of work. */
-export const setWork = (state: RunState, work: Work): void => changeStatus(state, { ...openOf(state), work });
+export const setWork = (state: RunState, work: Work): void => changeStatus(state, { ...runningStatus(state), work });
 
 /** Marks the run as running and sets its failure. `undefined` clears the failure. */
 export const setFailure = (state: RunState, failure: RunFailure | undefined): void =>
-  changeStatus(state, { ...openOf(state), failure });
+  changeStatus(state, { ...runningStatus(state), failure });

@@ -1,19 +1,19 @@
 import { workflowInfo } from '@temporalio/workflow';
 import { stepName } from '../../core/plan/step-name.js';
-import type { CalendarLook, NotAfter } from '../../core/run/activities.js';
+import type { CalendarStatus, NotAfter } from '../../core/run/activities.js';
 import { calendarsOf } from '../../core/run/calendars.js';
 import type { RunState, WindowWait } from '../../core/run/state.js';
 import type { AwaitedWindow } from '../../core/run/status.js';
 import type { NodeId } from '../../core/view.js';
 import { watch } from './activities.js';
-import { attend } from './attend.js';
-import { Deferred, failureOf, now } from './failure.js';
-import { cannotWait, isHeld, isHeldByOwner } from './held.js';
+import { waitAndReconcile } from './attend.js';
+import { Deferred, toRunFailure, now } from './failure.js';
+import { cannotWait, mustPause, mustPauseForOwner } from './held.js';
 import { addEvent } from './record.js';
-import { isAtStart, longWaitMs, rest, wake, wakeIfItCan } from './rest.js';
+import { isAtStart, longWaitMs, suspend, reactivate, tryReactivate } from './rest.js';
 import { checkInterrupt, interruptible, type Run } from './run.js';
-import { hold } from './safe-point.js';
-import { changeStatus, openOf } from './status.js';
+import { waitWhilePaused } from './safe-point.js';
+import { changeStatus, runningStatus } from './status.js';
 
 /*
  * Enforces maintenance windows and change freezes. A step that affects clients calls `awaitWindow` first,
@@ -21,7 +21,7 @@ import { changeStatus, openOf } from './status.js';
  * the window again. After that change, the step continues even if the window closes.
  */
 
-type Closed = Extract<CalendarLook, { kind: 'closed' }>;
+type Closed = Extract<CalendarStatus, { kind: 'closed' }>;
 
 /**
  * The bounds on the interval between checks of a closed window. A worker's clock may be behind, or its time
@@ -36,8 +36,8 @@ const maxWaits = 100;
  * @throws Deferred after a wait or for a pause, so that the loop observes the cluster again.
  */
 export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
-  if (cannotWait(run, node)) return wakeIfItCan(run);
-  if (isHeldByOwner(run)) throw new Deferred();
+  if (cannotWait(run, node)) return tryReactivate(run);
+  if (mustPauseForOwner(run)) throw new Deferred();
   const schedule = await checkSchedule(run);
   if (schedule.kind === 'closed') {
     await waitUntilOpen(run, schedule, true);
@@ -45,7 +45,7 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
   }
   endWait(run.state);
   if (!isProceeding(run.state, run.state.step)) run.state.proceeding = undefined;
-  await wake(run);
+  await reactivate(run);
   run.deferrable = 'untouched';
 }
 
@@ -53,7 +53,7 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
  * Waits for a window without leaving the step, to preserve hours of work that has not affected clients. The
  * caller must check its gates again afterward.
  */
-export async function stayForWindow(run: Run): Promise<void> {
+export async function awaitWindowInStep(run: Run): Promise<void> {
   if (run.deferrable === undefined) return;
   for (
     let schedule = await checkSchedule(run);
@@ -61,12 +61,12 @@ export async function stayForWindow(run: Run): Promise<void> {
     schedule = await checkSchedule(run)
   ) {
     await waitUntilOpen(run, schedule, false);
-    while (isHeld(run)) {
-      await hold(run, openOf(run.state).work);
+    while (mustPause(run)) {
+      await waitWhilePaused(run, runningStatus(run.state).work);
       checkInterrupt(run);
     }
   }
-  await wake(run);
+  await reactivate(run);
 }
 
 /**
@@ -76,7 +76,7 @@ export async function stayForWindow(run: Run): Promise<void> {
  * @param change Must pass the deadline to its activity, which rejects a late start.
  * @throws Deferred if the window has closed or automation has paused the run.
  */
-export async function begin<T>(
+export async function startChange<T>(
   run: Run,
   node: NodeId | undefined,
   change: (limit: NotAfter) => Promise<T>,
@@ -88,14 +88,14 @@ export async function begin<T>(
     throw new Deferred(
       `Postponed step ${stepName(state.step ?? '')} because the current time is ${schedule.why}`,
     );
-  if (run.deferrable === 'untouched' && isHeldByOwner(run)) throw new Deferred();
+  if (run.deferrable === 'untouched' && mustPauseForOwner(run)) throw new Deferred();
   const progress = state.nodes.find((n) => n.id === node);
   const { status, swappedAt, startedAt } = progress ?? {};
   run.deferrable = undefined;
   try {
     return await change(schedule.notAfter === undefined ? {} : { notAfter: schedule.notAfter });
   } catch (error) {
-    const { code, message } = failureOf(error);
+    const { code, message } = toRunFailure(error);
     if (code !== 'WINDOW_CLOSED') throw error;
     if (progress) Object.assign(progress, { status, swappedAt, startedAt });
     throw new Deferred(`Postponed step ${stepName(state.step ?? '')}: ${message}`);
@@ -115,7 +115,7 @@ export const isProceeding = ({ proceeding }: RunState, step: string | undefined)
  * Checks the schedule, and repeats the check if it was replaced in the meantime. A run without calendars
  * calls no activity, which keeps older histories replayable.
  */
-async function checkSchedule(run: Run): Promise<CalendarLook> {
+async function checkSchedule(run: Run): Promise<CalendarStatus> {
   const { state } = run;
   for (;;) {
     const override = state.calendars;
@@ -145,11 +145,11 @@ async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promis
   const title = state.steps.at(-1)?.title ?? state.step ?? '';
   state.proceeding = undefined;
   run.hasWaited = true;
-  const isOver = (): boolean => run.interrupt !== undefined || state.proceeding !== undefined || isHeld(run);
+  const isOver = (): boolean => run.interrupt !== undefined || state.proceeding !== undefined || mustPause(run);
   let lastText: string | undefined;
   try {
     for (
-      let schedule: CalendarLook = first;
+      let schedule: CalendarStatus = first;
       schedule.kind === 'closed';
       schedule = await checkSchedule(run)
     ) {
@@ -157,13 +157,13 @@ async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promis
       const wait = ensureWaitRecord(state, schedule);
       const window = describeWait({ ...wait, from: waitingSince(state, wait) }, title, schedule);
       const opensAt = schedule.opens?.at ?? Infinity;
-      if (isAtStart(run) || opensAt - Date.now() > longWaitMs) await rest(run);
+      if (isAtStart(run) || opensAt - Date.now() > longWaitMs) await suspend(run);
       if (state.restingSince !== undefined) wait.rested = true;
       if (window.text !== lastText) addEvent(run, 'step', window.text);
       lastText = window.text;
-      await attend(
+      await waitAndReconcile(
         run,
-        () => changeStatus(state, { ...openOf(state), kind: 'waiting-for-window', window }),
+        () => changeStatus(state, { ...runningStatus(state), kind: 'waiting-for-window', window }),
         () => isOver() || state.calendars !== override,
         Math.min(Math.max(opensAt - Date.now(), recheckMs.min), recheckMs.max),
       );
@@ -174,7 +174,7 @@ async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promis
     endWait(state);
     checkInterrupt(run);
   } finally {
-    changeStatus(state, openOf(state));
+    changeStatus(state, runningStatus(state));
   }
 }
 

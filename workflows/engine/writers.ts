@@ -1,10 +1,10 @@
 import { isCancellation, patched, sleep } from '@temporalio/workflow';
 import { watch } from './activities.js';
-import { beside, ignoreCancellation } from './beside.js';
+import { withMonitor, ignoreCancellation } from './beside.js';
 import { publish } from './publish.js';
 import { addEvent, recordError } from './record.js';
-import { type Run, writable, yieldToWriters } from './run.js';
-import { borrowSettings } from './saga.js';
+import { type Run, writableCluster, cancelIfStalled } from './run.js';
+import { overrideSettings } from './saga.js';
 
 /*
  * Monitors the database for blocked client writes during a run, such as commits that wait for a missing
@@ -15,9 +15,9 @@ import { borrowSettings } from './saga.js';
 const retryMs = 10_000;
 
 /** Keeps `state.stall` current while `body` runs. */
-export const whileWritersAreWatched = <T>(run: Run, body: () => Promise<T>): Promise<T> =>
+export const withWriteMonitor = <T>(run: Run, body: () => Promise<T>): Promise<T> =>
   // Histories from earlier releases do not contain this monitor.
-  patched('writers-are-watched') ? beside(() => watchWriters(run), body) : body();
+  patched('writers-are-watched') ? withMonitor(() => watchWriters(run), body) : body();
 
 async function watchWriters(run: Run): Promise<void> {
   try {
@@ -37,7 +37,7 @@ async function recordNextChange(run: Run): Promise<boolean> {
   try {
     const result = await watch('watchWriters', 'Monitor the cluster for blocked writes', {
       ...run.target,
-      cluster: writable(run),
+      cluster: writableCluster(run),
       ...(previous && { known: previous }),
     });
     if (result.kind === 'unwatched') return false;
@@ -53,7 +53,7 @@ async function recordNextChange(run: Run): Promise<boolean> {
   else if (stall.what !== previous?.what) addEvent(run, 'failure', `Writes are blocked: ${stall.what}`);
   for (const { code, message } of stall?.causes ?? []) addEvent(run, 'failure', `${code}: ${message}`);
   publish(state);
-  yieldToWriters(run);
+  cancelIfStalled(run);
   return true;
 }
 
@@ -61,11 +61,11 @@ async function recordNextChange(run: Run): Promise<boolean> {
  * Before a rollback or abort, applies the temporary overrides that the system proposes to unblock writes
  * (`relief`). They are restored when writes can succeed without them.
  */
-export async function letWritersGo(run: Run): Promise<void> {
+export async function unblockWrites(run: Run): Promise<void> {
   const { relief } = run.state.stall ?? {};
   if (!relief) return;
   try {
-    await borrowSettings(run, relief.borrow, true);
+    await overrideSettings(run, relief.borrow, true);
     addEvent(run, 'step', `Unblocked writes: ${relief.price}`);
   } catch (error) {
     recordError(run, 'Could not unblock writes', error);

@@ -4,11 +4,11 @@ import { act, actLong } from '../engine/activities.js';
 import { failStep } from '../engine/failure.js';
 import { addEvent } from '../engine/record.js';
 import { shielded, targetOf } from '../engine/run.js';
-import { giveBackSettings } from '../engine/saga.js';
+import { restoreSettings } from '../engine/saga.js';
 import { setFailure } from '../engine/status.js';
-import { enter, type MigrationRun, partsOf } from './migration-run.js';
-import { tellOfClients } from './move-writes.js';
-import { forget } from './undo.js';
+import { enterPhase, type MigrationRun, migrationParts } from './migration-run.js';
+import { recordClientRouting } from './move-writes.js';
+import { forgetMigration } from './undo.js';
 
 /*
  * Handles the loss of a cluster during the rollback of a major upgrade. The rollback blocks until the cluster
@@ -20,8 +20,8 @@ import { forget } from './undo.js';
  * Fails the step if a cluster is unreachable, and records that cluster in `course.silent`. Only an operator
  * can declare it lost.
  */
-export async function requireBothSides(run: MigrationRun): Promise<void> {
-  const { state, pair, target } = partsOf(run);
+export async function requireBothClusters(run: MigrationRun): Promise<void> {
+  const { state, pair, target } = migrationParts(run);
   const clusters = await act('observeSides', 'Check that both clusters are reachable', target);
   const unreachable = (['destination', 'source'] as const).find((side) => clusters[side].kind === 'unknown');
   const { course } = state;
@@ -41,11 +41,11 @@ export async function requireBothSides(run: MigrationRun): Promise<void> {
 }
 
 /** Makes the surviving cluster the active one and removes rollgate's objects from it. */
-export async function goOnAlone(
+export async function continueOnSurvivor(
   run: MigrationRun,
   { lost, discard }: Extract<Course, { kind: 'alone' }>,
 ): Promise<void> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   try {
     if (lost === 'destination') await reactivateSource(run);
     else await finalizeWithoutSource(run);
@@ -57,7 +57,7 @@ export async function goOnAlone(
 }
 
 async function reactivateSource(run: MigrationRun): Promise<void> {
-  const { spec, state, pair, target } = partsOf(run);
+  const { spec, state, pair, target } = migrationParts(run);
   const { source, destination } = pair;
   const survival = await actLong(
     'openSurvivor',
@@ -66,7 +66,7 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
   );
   state.authority = 'source';
   state.fenceCut = undefined;
-  forget(run);
+  forgetMigration(run);
   forgetOverrides(run, 'destination');
   addEvent(
     run,
@@ -75,7 +75,7 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
     undefined,
     survival.at,
   );
-  tellOfClients(run, survival);
+  recordClientRouting(run, survival);
   if (!spec.observe.synchronousReverse) {
     addEvent(
       run,
@@ -90,8 +90,8 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
       error: `${destination.name} was declared lost`,
     });
   }
-  enter(run, 'cut-back');
-  enter(run, 'discarded');
+  enterPhase(run, 'cut-back');
+  enterPhase(run, 'discarded');
 }
 
 /**
@@ -99,16 +99,16 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
  * target may be waiting for the source.
  */
 async function finalizeWithoutSource(run: MigrationRun): Promise<void> {
-  const { state, pair, target } = partsOf(run);
+  const { state, pair, target } = migrationParts(run);
   await shielded(run, async () => {
-    await giveBackSettings(run);
+    await restoreSettings(run);
     await actLong('acceptMigration', `Stop reverse replication to the lost cluster ${pair.source.name}`, {
       ...target,
       without: 'source',
     });
   });
   state.fenceCut = undefined;
-  forget(run);
+  forgetMigration(run);
   run.state.direction = 'forward';
   setFailure(run.state, undefined);
   addEvent(
@@ -116,12 +116,12 @@ async function finalizeWithoutSource(run: MigrationRun): Promise<void> {
     'migration',
     `Finalized the upgrade on ${pair.destination.name} after ${pair.source.name} was declared lost`,
   );
-  enter(run, 'accepted');
+  enterPhase(run, 'accepted');
 }
 
 /** Forgets the temporary overrides on a lost cluster, which cannot be restored. */
 function forgetOverrides(run: MigrationRun, side: Side): void {
-  const { pair } = partsOf(run);
+  const { pair } = migrationParts(run);
   const isLost = (node: string | undefined): boolean => targetOf(run, node).cluster.name === pair[side].name;
   const { state } = run;
   state.borrowed = state.borrowed.filter((b) => b.kind !== 'setting' || !isLost(b.node));

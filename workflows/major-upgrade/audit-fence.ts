@@ -1,13 +1,13 @@
 import { CancellationScope, condition, isCancellation, patched, sleep } from '@temporalio/workflow';
 import { auditKey, type FenceAudit } from '../../core/kinds/major-upgrade/fence-audit.js';
 import { receiverOf, type Side } from '../../core/kinds/major-upgrade/migration.js';
-import { flowing } from '../../core/kinds/major-upgrade/phases.js';
+import { replicationDirection } from '../../core/kinds/major-upgrade/phases.js';
 import { actLong, watch } from '../engine/activities.js';
-import { beside, ignoreCancellation } from '../engine/beside.js';
-import { failStep, failureOf, now } from '../engine/failure.js';
+import { withMonitor, ignoreCancellation } from '../engine/beside.js';
+import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { recordVerdicts } from '../engine/record.js';
-import { type MigrationRun, partsOf } from './migration-run.js';
-import { isHalfMoved } from './move-writes.js';
+import { type MigrationRun, migrationParts } from './migration-run.js';
+import { isSenderFenced } from './move-writes.js';
 
 /*
  * During a major upgrade, the cluster that receives replication is fenced against client writes. A monitor
@@ -18,10 +18,10 @@ import { isHalfMoved } from './move-writes.js';
 
 /** The cluster that is fenced and receives replication. There is none during a cutover or rollback, which make their own checks. */
 function fencedSide(run: MigrationRun): Side | undefined {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   if (run.shielded || run.state.direction === 'back') return undefined;
-  if (state.authority === 'source' && isHalfMoved(run, 'forward')) return undefined;
-  const direction = ['dual-writing', 'cutting-over'].includes(state.phase) ? 'forward' : flowing(state);
+  if (state.authority === 'source' && isSenderFenced(run, 'forward')) return undefined;
+  const direction = ['dual-writing', 'cutting-over'].includes(state.phase) ? 'forward' : replicationDirection(state);
   const side = direction && receiverOf(direction);
   return side === state.authority ? undefined : side;
 }
@@ -31,22 +31,22 @@ const isAudited = (side: Side | undefined): side is Side =>
   side !== undefined && patched(`fenced-${side}-is-audited`);
 
 export const whileAuditing = <T>(run: MigrationRun, body: () => Promise<T>): Promise<T> =>
-  beside(() => keepAuditing(run).catch(ignoreCancellation), body);
+  withMonitor(() => keepAuditing(run).catch(ignoreCancellation), body);
 
 async function keepAuditing(run: MigrationRun): Promise<never> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   for (;;) {
     const [side, known] = [fencedSide(run), auditKey(state.fenceAudit)];
     const changed = (): Promise<void> =>
       condition(() => fencedSide(run) !== side || auditKey(state.fenceAudit) !== known);
     if (isAudited(side))
-      await beside(() => recordNextAudit(run, side, known).catch(ignoreCancellation), changed);
+      await withMonitor(() => recordNextAudit(run, side, known).catch(ignoreCancellation), changed);
     else await changed();
   }
 }
 
 async function recordNextAudit(run: MigrationRun, side: Side, known: string): Promise<void> {
-  const { pair, target } = partsOf(run);
+  const { pair, target } = migrationParts(run);
   for (;;) {
     try {
       const summary = `Monitor the fenced cluster ${pair[side].name} for client writes`;
@@ -54,7 +54,7 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
       return;
     } catch (error) {
       if (isCancellation(error)) throw error;
-      recordAudit(run, { side, kind: 'unverified', message: failureOf(error).message });
+      recordAudit(run, { side, kind: 'unverified', message: toRunFailure(error).message });
       await sleep('1m');
     }
   }
@@ -64,7 +64,7 @@ const verdicts = { intact: 'pass', bypassed: 'hold', unverified: 'unknown' } as 
 
 function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
   if (!audit) return;
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   state.fenceAudit = audit;
   if (audit.kind === 'bypassed' && audit.tables.length > 0) {
     const tables = [...new Set([...(state.foreignWrites?.[audit.side] ?? []), ...audit.tables])];
@@ -82,7 +82,7 @@ function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
 }
 
 function currentBypass(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed' }> | undefined {
-  const audit = partsOf(run).state.fenceAudit;
+  const audit = migrationParts(run).state.fenceAudit;
   return audit?.kind === 'bypassed' && audit.side === fencedSide(run) ? audit : undefined;
 }
 
@@ -91,7 +91,7 @@ function currentBypass(run: MigrationRun): Extract<FenceAudit, { kind: 'bypassed
  * @throws StepFailure FENCE_BYPASSED
  */
 export async function requireFenceIntact(run: MigrationRun): Promise<void> {
-  const { pair, target } = partsOf(run);
+  const { pair, target } = migrationParts(run);
   const side = fencedSide(run);
   if (!isAudited(side)) return;
   recordAudit(
@@ -119,7 +119,7 @@ export async function unlessFenceBypassed<T>(run: MigrationRun, wait: () => Prom
       () => scope.cancel(),
       ignoreCancellation,
     );
-  return beside(cancelOnBypass, () => scope.run(wait)).catch((error: unknown) => {
+  return withMonitor(cancelOnBypass, () => scope.run(wait)).catch((error: unknown) => {
     if (bypass && isCancellation(error)) failStep('FENCE_BYPASSED', bypass.message, bypass.remedy);
     throw error;
   });

@@ -7,7 +7,7 @@ import {
   type TableDifference,
   type Validation,
 } from '../../core/kinds/major-upgrade/migration.js';
-import { batchesOf, bytesOf, compareSums, rangesOf, workOf } from '../../core/kinds/major-upgrade/ranges.js';
+import { groupIntoBatches, estimateBytes, compareSums, splitIntoRanges, estimateWork } from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { sideName } from '../../core/kinds/major-upgrade/words.js';
 import type { TableHash } from '../../core/run/activities.js';
@@ -17,9 +17,9 @@ import { failStep, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { publish } from '../engine/publish.js';
 import { addEvent, recordVerdicts } from '../engine/record.js';
-import { borrow, settle } from '../engine/saga.js';
-import { begin } from '../engine/windows.js';
-import { cutId, cutOf, inLanes, type MigrationRun, partsOf, tablesOf } from './migration-run.js';
+import { trackChange, forgetChange } from '../engine/saga.js';
+import { startChange } from '../engine/windows.js';
+import { cutId, cutEntry, processConcurrently, type MigrationRun, migrationParts, listTables } from './migration-run.js';
 
 /*
  * Validates that the source and target clusters of a major upgrade contain the same rows. The comparison uses
@@ -40,18 +40,18 @@ const maxCuts = 3;
  * Takes a cut, compares both clusters at it, and records the result under `name`.
  * @param direction The direction of replication, or `undefined` if it has not started.
  */
-export async function compareAtCut(
+export async function compareAtNewCut(
   run: MigrationRun,
   name: string,
   direction: Direction | undefined,
 ): Promise<void> {
-  const { spec, state, target } = partsOf(run);
+  const { spec, state, target } = migrationParts(run);
   const { maxWritePause } = spec.cutover;
   const { deferrable } = run;
   for (let attempt = 1; ; attempt++) {
     const cutName = attempt === 1 ? name : `${name}.${attempt}`;
-    const cut = await begin(run, undefined, (limit) => {
-      borrow(run, cutOf(cutName), { kind: 'release-cut', name: cutName });
+    const cut = await startChange(run, undefined, (limit) => {
+      trackChange(run, cutEntry(cutName), { kind: 'release-cut', name: cutName });
       return actLong('makeCut', `Take matching snapshots of both clusters for validation ${cutName}`, {
         ...target,
         ...limit,
@@ -82,9 +82,9 @@ export async function compareAtCut(
 }
 
 export async function releaseCut(run: MigrationRun, name: string): Promise<void> {
-  const { target } = partsOf(run);
+  const { target } = migrationParts(run);
   await actLong('releaseCut', `Release the snapshots for validation ${name}`, { ...target, name });
-  settle(run, cutId(name));
+  forgetChange(run, cutId(name));
 }
 
 /**
@@ -100,16 +100,16 @@ export async function compareCut(
   name: string,
   direction: Direction | undefined,
 ): Promise<readonly string[]> {
-  const { spec, state, target } = partsOf(run);
+  const { spec, state, target } = migrationParts(run);
   const startedAt = now();
   const { streams } = spec.validation;
   const sizes = {
-    source: await tablesOf(run, 'source', direction),
-    destination: await tablesOf(run, 'destination', direction),
+    source: await listTables(run, 'source', direction),
+    destination: await listTables(run, 'destination', direction),
   };
   const sides = (['source', 'destination'] as const).map((side) => {
-    const ranges = rangesOf(sizes[side], streams);
-    return { side, ranges, work: workOf(ranges, sizes[side]) };
+    const ranges = splitIntoRanges(sizes[side], streams);
+    return { side, ranges, work: estimateWork(ranges, sizes[side]) };
   });
   const progress: Progress & { cut: string } = {
     cut: name,
@@ -124,18 +124,18 @@ export async function compareCut(
   };
   state.comparison = progress;
   const work = sides.map(({ side, ranges }) =>
-    batchesOf(ranges, sizes[side], streams).map((batch) => ({ side, ranges: batch })),
+    groupIntoBatches(ranges, sizes[side], streams).map((batch) => ({ side, ranges: batch })),
   );
   const hashes: TableHash[] = [];
-  await inLanes(run, work, streams, async ({ side, ranges }) => {
+  await processConcurrently(run, work, streams, async ({ side, ranges }) => {
     const summary = `Compute checksums for ${counted(ranges.length, 'chunk')} on the ${sideName(side)}`;
     const batchHashes = await actLong('hashRanges', summary, { ...target, cut, side, ranges });
     hashes.push(...batchHashes);
     progress.done += ranges.length;
-    progress.worked += workOf(ranges, sizes[side]);
+    progress.worked += estimateWork(ranges, sizes[side]);
     if (side === 'source') {
       progress.rows += batchHashes.reduce((n, h) => n + h.rows, 0);
-      progress.bytes += bytesOf(ranges, sizes.source);
+      progress.bytes += estimateBytes(ranges, sizes.source);
     }
     publish(run.state);
   });
@@ -206,7 +206,7 @@ export async function compareCut(
 
 /** Waits until logical replication in the given direction has caught up. */
 export async function awaitStream(run: MigrationRun, direction: Direction): Promise<void> {
-  const { spec, pair } = partsOf(run);
+  const { spec, pair } = migrationParts(run);
   await passGates(run, {
     what: `${replicationName(direction)} catches up`,
     on: { cluster: pair[receiverOf(direction)], pair },

@@ -1,26 +1,26 @@
-import { exportCut, exportHold } from '../../core/kinds/major-upgrade/phases.js';
-import { batchesOf, bytesOf, rangesOf, workOf } from '../../core/kinds/major-upgrade/ranges.js';
+import { exportCut, exportSnapshotName } from '../../core/kinds/major-upgrade/phases.js';
+import { groupIntoBatches, estimateBytes, splitIntoRanges, estimateWork } from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { counted } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';
-import { failInternal, failureOf, now, Overtaken } from '../engine/failure.js';
+import { failInternal, toRunFailure, now, StepObsolete } from '../engine/failure.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
-import { borrow, settle } from '../engine/saga.js';
+import { trackChange, forgetChange } from '../engine/saga.js';
 import { requireFenceIntact } from './audit-fence.js';
-import { awaitStream, compareAtCut } from './compare.js';
+import { awaitStream, compareAtNewCut } from './compare.js';
 import {
-  enter,
-  exportedSnapshot,
-  inLanes,
+  enterPhase,
+  snapshotEntry,
+  processConcurrently,
   type MigrationRun,
-  partsOf,
+  migrationParts,
   snapshotId,
   stopStream,
   streamId,
-  streamOf,
-  tablesOf,
+  streamEntry,
+  listTables,
 } from './migration-run.js';
 
 /*
@@ -34,45 +34,45 @@ import {
  * schema.
  */
 export async function exportSource(run: MigrationRun): Promise<void> {
-  const { state, target } = partsOf(run);
-  borrow(run, streamOf('forward'));
-  borrow(run, exportedSnapshot());
+  const { state, target } = migrationParts(run);
+  trackChange(run, streamEntry('forward'));
+  trackChange(run, snapshotEntry());
   state.export = await actLong('exportSource', 'Create the replication slot and export a snapshot', target);
   addEvent(run, 'migration', `Exported a snapshot of the source at LSN ${state.export.position.text}`);
   await actLong('createSchema', 'Copy roles and schema', target);
-  enter(run, 'bootstrapping');
+  enterPhase(run, 'bootstrapping');
 }
 
 /**
  * Copies all rows from the exported snapshot, then builds the indexes. A retry skips ranges that were already
  * copied.
  */
-export async function bootstrap(run: MigrationRun): Promise<void> {
-  const { spec, state, target } = partsOf(run);
+export async function copyInitialData(run: MigrationRun): Promise<void> {
+  const { spec, state, target } = migrationParts(run);
   const cut = state.export ?? failInternal('cannot start the initial copy without an exported snapshot');
   const { streams } = spec.copy;
   try {
-    const tables = await tablesOf(run, 'source', undefined);
-    const ranges = rangesOf(tables, streams);
+    const tables = await listTables(run, 'source', undefined);
+    const ranges = splitIntoRanges(tables, streams);
     const progress: Progress = {
       ranges: ranges.length,
       done: 0,
       rows: 0,
       bytes: 0,
       startedAt: now(),
-      totalBytes: bytesOf(ranges, tables),
-      work: workOf(ranges, tables),
+      totalBytes: estimateBytes(ranges, tables),
+      work: estimateWork(ranges, tables),
       worked: 0,
     };
     state.copy = progress;
     // The copy is interruptible, so that a rollback does not wait for it or for an unreachable target.
     await interruptible(run, () =>
-      inLanes(run, [batchesOf(ranges, tables, streams)], streams, async (batch) => {
+      processConcurrently(run, [groupIntoBatches(ranges, tables, streams)], streams, async (batch) => {
         const [first] = batch;
         const summary = `Copy ${counted(batch.length, 'chunk')}, starting with table ${first?.table ?? ''}`;
         const { rows, bytes } = await actLong('copyRanges', summary, { ...target, cut, ranges: batch });
         progress.done += batch.length;
-        progress.worked += workOf(batch, tables);
+        progress.worked += estimateWork(batch, tables);
         progress.rows += rows;
         progress.bytes += bytes;
         publish(run.state);
@@ -82,9 +82,9 @@ export async function bootstrap(run: MigrationRun): Promise<void> {
     progress.endedAt = now();
     addEvent(run, 'migration', `Copied ${counted(progress.rows, 'row')}`);
   } catch (error) {
-    beginAnew(run, error);
+    restartCopyOrThrow(run, error);
   }
-  enter(run, 'validating-export');
+  enterPhase(run, 'validating-export');
 }
 
 /**
@@ -93,34 +93,34 @@ export async function bootstrap(run: MigrationRun): Promise<void> {
  */
 export async function compareExport(run: MigrationRun): Promise<void> {
   try {
-    await compareAtCut(run, exportCut, undefined);
+    await compareAtNewCut(run, exportCut, undefined);
   } catch (error) {
     // A retry repeats the export step, which reuses the snapshot if it still exists.
-    if (failureOf(error).code === 'CUT_LOST') enter(run, 'exporting');
+    if (toRunFailure(error).code === 'CUT_LOST') enterPhase(run, 'exporting');
     throw error;
   }
-  enter(run, 'dual-writing');
+  enterPhase(run, 'dual-writing');
 }
 
 /**
  * Starts replicating the changes made since the export. Only discarding the whole upgrade undoes this step.
  */
-export async function dualWrite(run: MigrationRun): Promise<void> {
-  const { target } = partsOf(run);
+export async function replicateChanges(run: MigrationRun): Promise<void> {
+  const { target } = migrationParts(run);
   await startForward(run);
   await awaitStream(run, 'forward');
   // An open snapshot prevents vacuum from removing dead rows.
   await actLong('releaseCut', 'Release the snapshot used for the initial copy', {
     ...target,
-    name: exportHold,
+    name: exportSnapshotName,
   });
-  settle(run, snapshotId);
-  enter(run, 'validating-cutover');
+  forgetChange(run, snapshotId);
+  enterPhase(run, 'validating-cutover');
 }
 
 /** Starts forward replication, or restarts the copy if the source no longer retains the required WAL. */
 export async function startForward(run: MigrationRun): Promise<void> {
-  const { target } = partsOf(run);
+  const { target } = migrationParts(run);
   try {
     await actLong('startStream', 'Start forward replication', {
       ...target,
@@ -128,13 +128,13 @@ export async function startForward(run: MigrationRun): Promise<void> {
       synchronous: false,
     });
   } catch (error) {
-    if (failureOf(error).code === 'MIGRATION_RESTART') {
+    if (toRunFailure(error).code === 'MIGRATION_RESTART') {
       // Check for client writes on the target first, because a new copy would discard them.
       await requireFenceIntact(run);
       await stopStream(run, 'forward');
-      settle(run, streamId('forward'));
+      forgetChange(run, streamId('forward'));
     }
-    beginAnew(run, error);
+    restartCopyOrThrow(run, error);
   }
 }
 
@@ -142,11 +142,11 @@ export async function startForward(run: MigrationRun): Promise<void> {
 const maxRestarts = 3;
 
 /** Returns to the export phase if the error means that the copy is unusable. Rethrows any other error. */
-export function beginAnew(run: MigrationRun, error: unknown): never {
-  const { code, message } = failureOf(error);
+export function restartCopyOrThrow(run: MigrationRun, error: unknown): never {
+  const { code, message } = toRunFailure(error);
   if (code !== 'MIGRATION_RESTART') throw error;
-  enter(run, 'exporting');
-  const restartCount = partsOf(run).state.phases.filter((p) => p.phase === 'exporting').length - 1;
+  enterPhase(run, 'exporting');
+  const restartCount = migrationParts(run).state.phases.filter((p) => p.phase === 'exporting').length - 1;
   if (restartCount % maxRestarts === 0) throw error;
-  throw new Overtaken(`restarting the initial copy: ${message}`);
+  throw new StepObsolete(`restarting the initial copy: ${message}`);
 }

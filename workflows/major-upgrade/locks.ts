@@ -1,8 +1,8 @@
 import { patched } from '@temporalio/workflow';
 import { act } from '../engine/activities.js';
 import { addEvent } from '../engine/record.js';
-import { push } from '../engine/saga.js';
-import { type MigrationRun, partsOf } from './migration-run.js';
+import { pushUndo } from '../engine/saga.js';
+import { type MigrationRun, migrationParts } from './migration-run.js';
 
 /*
  * A major upgrade locks the nodes of both clusters against concurrent runs. It may have only SQL access, so
@@ -12,7 +12,7 @@ import { type MigrationRun, partsOf } from './migration-run.js';
 
 export async function lockClusters(run: MigrationRun): Promise<void> {
   if (!patched('migration-locks-nodes')) return;
-  push(run, { id: 'cluster-locks', kind: 'unlock-clusters' });
+  pushUndo(run, { id: 'cluster-locks', kind: 'unlock-clusters' });
   await onBothClusters(run, 'holdData', 'Lock');
 }
 
@@ -25,7 +25,7 @@ async function onBothClusters(
   activity: 'holdData' | 'releaseData',
   verb: string,
 ): Promise<void> {
-  const { source, destination } = partsOf(run).pair;
+  const { source, destination } = migrationParts(run).pair;
   for (const cluster of [source, destination]) {
     const input = { ...run.target, cluster, accessibleOnly: true } as const;
     const skipped = await act(activity, `${verb} the nodes of ${cluster.name}`, input);

@@ -1,37 +1,37 @@
-import { cutoverCut, cutovers, cutoverValidation, fenceCut } from '../../core/kinds/major-upgrade/phases.js';
-import { momentOfCutover } from '../../core/kinds/major-upgrade/undo.js';
+import { cutoverCut, countCutovers, cutoverValidation, fenceCut } from '../../core/kinds/major-upgrade/phases.js';
+import { scheduleCutover } from '../../core/kinds/major-upgrade/undo.js';
 import type { MigrationInput } from '../../core/run/input.js';
 import type { MigrationRunState, RunState } from '../../core/run/state.js';
-import { failedWith } from '../../core/run/status.js';
+import { currentFailure } from '../../core/run/status.js';
 import { actLong, actToPlan } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt } from '../engine/attempt.js';
+import { type StepResult, awaitStepApproval, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
-import { failureOf, now } from '../engine/failure.js';
+import { toRunFailure, now } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
 import { pinIdentities } from '../engine/identities.js';
 import { loop } from '../engine/loop.js';
-import { outcome } from '../engine/outcome.js';
-import { acceptPlan, initialProgress, makeScratch, planned, startProbe } from '../engine/prepare.js';
-import { wake } from '../engine/rest.js';
+import { workflowResult } from '../engine/outcome.js';
+import { acceptPlan, initialProgress, createScratch, ensurePlan, startProbe } from '../engine/prepare.js';
+import { reactivate } from '../engine/rest.js';
 import { interruptible } from '../engine/run.js';
 import { awaitApproval } from '../engine/safe-point.js';
-import { borrow, isInLedger } from '../engine/saga.js';
+import { trackChange, isInLedger } from '../engine/saga.js';
 import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
 import { awaitWindow, isProceeding } from '../engine/windows.js';
-import { goOnAlone, requireBothSides } from './alone.js';
+import { continueOnSurvivor, requireBothClusters } from './alone.js';
 import { requireFenceIntact, unlessFenceBypassed, whileAuditing } from './audit-fence.js';
-import { compareAtCut } from './compare.js';
-import { bootstrap, compareExport, dualWrite, exportSource } from './copy.js';
+import { compareAtNewCut } from './compare.js';
+import { copyInitialData, compareExport, replicateChanges, exportSource } from './copy.js';
 import { lockClusters } from './locks.js';
 import type { MigrationRun } from './migration-run.js';
-import { bookkeeping, createMigrationRun, enter, newMigration, partsOf, streamId } from './migration-run.js';
-import { endStream, isHalfMoved, moveWrites, releaseFenceCut, settleCutover } from './move-writes.js';
-import { accept, awaitMoment, compareAtCutBack, compareAtFence, observeFor } from './observe.js';
+import { bookkeepingEntry, createMigrationRun, enterPhase, newMigration, migrationParts, streamId } from './migration-run.js';
+import { endStream, isSenderFenced, moveWrites, releaseFenceCut, resolveCutover } from './move-writes.js';
+import { finalizeUpgrade, awaitCutoverWindow, validateRollback, compareAtFence, awaitObservationPeriod } from './observe.js';
 import { migrationProcedure } from './procedure.js';
-import { type Step, stepFromStandby } from './standby-start.js';
+import { type Step, nextStandbyStep } from './standby-start.js';
 import { discard, discardStep } from './undo.js';
-import { requireNothingLeftBehind, whileCommitsPass, whileLooking } from './watch-sides.js';
+import { requireFullyReplicable, withCommitMonitor, withClusterMonitors } from './watch-sides.js';
 
 /**
  * Performs a major upgrade by migrating a live source cluster to a target cluster (`destination`). The run
@@ -43,18 +43,18 @@ import { requireNothingLeftBehind, whileCommitsPass, whileLooking } from './watc
 export async function storageMigration(input: MigrationInput): Promise<RunState> {
   const run = createMigrationRun(input, migrationProcedure);
   await runMigration(run, input.expectPlan);
-  return outcome(run.state);
+  return workflowResult(run.state);
 }
 
 /** Executes a major upgrade, either as its own workflow or as a pipeline stage. */
 async function runMigration(run: MigrationRun, expectedHash?: string): Promise<void> {
   installControls(run);
-  const ending = await planned(run, () => planRun(run, expectedHash));
+  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
   await finish(run, ending ?? (await whileAuditing(run, () => loop(run, 'migrating', iterate))));
 }
 
 async function planRun(run: MigrationRun, expectedHash: string | undefined): Promise<void> {
-  const { spec, pair, target } = partsOf(run);
+  const { spec, pair, target } = migrationParts(run);
   const summary = `Plan the major upgrade from ${pair.source.name} to ${pair.destination.name}`;
   const result = await actToPlan('makeMigrationPlan', summary, { ...target, migration: spec });
   run.state.nodes = result.nodes.map((n) => ({ ...initialProgress(n), version: n.from }));
@@ -62,10 +62,10 @@ async function planRun(run: MigrationRun, expectedHash: string | undefined): Pro
 }
 
 /** Executes the step for the current phase. */
-function iterate(run: MigrationRun): Promise<Answer | 'complete'> {
-  const { state } = partsOf(run);
+function iterate(run: MigrationRun): Promise<StepResult | 'complete'> {
+  const { state } = migrationParts(run);
   if (run.state.direction === 'back') return stepBack(run);
-  const fromStandby = stepFromStandby(run);
+  const fromStandby = nextStandbyStep(run);
   if (fromStandby) return step(run, ...fromStandby);
   switch (state.phase) {
     case 'preflight':
@@ -73,24 +73,24 @@ function iterate(run: MigrationRun): Promise<Answer | 'complete'> {
     case 'exporting':
       return step(run, 'export', 'Take a snapshot of the source and copy its schema', exportSource);
     case 'bootstrapping':
-      return step(run, 'bootstrap', 'Copy the data to the target', bootstrap);
+      return step(run, 'bootstrap', 'Copy the data to the target', copyInitialData);
     case 'validating-export':
       return step(run, 'validate/export', 'Validate the copy against the snapshot', compareExport);
     case 'dual-writing':
-      return step(run, 'dual-write', 'Start forward replication', dualWrite);
+      return step(run, 'dual-write', 'Start forward replication', replicateChanges);
     case 'cut-back':
       return step(
         run,
         nth('validate/cut-back', lastCutover(run)),
         'Validate both clusters after the rollback',
         async () => {
-          await compareAtCutBack(run);
+          await validateRollback(run);
           if (state.course.kind === 'back' && state.course.discard) {
             run.procedure.rollBack(run, 'failure');
             return;
           }
           state.course = { kind: 'forward' };
-          enter(run, 'validating-cutover');
+          enterPhase(run, 'validating-cutover');
         },
       );
     case 'validating-cutover':
@@ -107,12 +107,12 @@ function iterate(run: MigrationRun): Promise<Answer | 'complete'> {
       return state.observedUntil === undefined
         ? monitorTarget(run)
         : attempt(run, 'accept', 'Finalize the upgrade', undefined, async () => {
-            await whileLooking(run, async () => {
-              await unlessFenceBypassed(run, () => approvalFor(run, 'accept', 'Finalize the upgrade'));
+            await withClusterMonitors(run, async () => {
+              await unlessFenceBypassed(run, () => awaitStepApproval(run, 'accept', 'Finalize the upgrade'));
               // Finalization checks again, but by then a rollback is no longer possible.
               await requireFenceIntact(run);
             });
-            await accept(run);
+            await finalizeUpgrade(run);
           });
     case 'accepted':
     case 'discarded':
@@ -123,24 +123,24 @@ function iterate(run: MigrationRun): Promise<Answer | 'complete'> {
 /** Numbers the ID of a step that repeats after a rollback: `cutover`, then `cutover/2`. */
 const nth = (id: string, count: number): string => (count === 1 ? id : `${id}/${count}`);
 /** Returns the number of the upcoming or retried cutover. */
-const nextCutover = (run: MigrationRun): number => cutovers(partsOf(run).state) + 1;
+const nextCutover = (run: MigrationRun): number => countCutovers(migrationParts(run).state) + 1;
 /** Returns the number of the last completed cutover. */
-const lastCutover = (run: MigrationRun): number => cutovers(partsOf(run).state);
+const lastCutover = (run: MigrationRun): number => countCutovers(migrationParts(run).state);
 
-const step = (run: MigrationRun, ...[id, title, body]: Step): Promise<Answer> =>
+const step = (run: MigrationRun, ...[id, title, body]: Step): Promise<StepResult> =>
   attempt(run, id, title, undefined, async () => {
-    await approvalFor(run, id, title);
+    await awaitStepApproval(run, id, title);
     await body(run);
   });
 
 async function prepare(run: MigrationRun): Promise<void> {
   await pinIdentities(run, run.state.spec.cluster);
   await pinIdentities(run, run.state.spec.destination);
-  const { target } = partsOf(run);
+  const { target } = migrationParts(run);
   await lockClusters(run);
   // Create the test tables before DDL is blocked, so that they are copied to the target.
-  await makeScratch(run);
-  borrow(run, bookkeeping(), { kind: 'discard-migration' });
+  await createScratch(run);
+  trackChange(run, bookkeepingEntry(), { kind: 'discard-migration' });
   await actLong(
     'prepareMigration',
     "Create rollgate's progress tables and DDL-blocking event triggers",
@@ -148,74 +148,74 @@ async function prepare(run: MigrationRun): Promise<void> {
   );
   // The write probe connects as an ordinary client, with a role that was just created.
   await startProbe(run);
-  enter(run, 'exporting');
+  enterPhase(run, 'exporting');
 }
 
 async function validate(run: MigrationRun): Promise<void> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   await requireFenceIntact(run);
-  await requireNothingLeftBehind(run, 'forward');
+  await requireFullyReplicable(run, 'forward');
   // A recent validation, such as the one after a rollback, is reused. After a failure it is repeated, because
   // data may have been repaired.
-  const isRecent = momentOfCutover(cutoverValidation(state), undefined, now()).kind === 'now';
-  if (!isRecent || failedWith(run.state) !== undefined) {
+  const isRecent = scheduleCutover(cutoverValidation(state), undefined, now()).kind === 'now';
+  if (!isRecent || currentFailure(run.state) !== undefined) {
     // Validation pauses writes, so it needs a maintenance window. A `proceed` request for the cutover covers
     // it too.
-    await (isProceeding(run.state, 'cutover') ? wake(run) : awaitWindow(run));
-    await compareAtCut(run, cutoverCut(state), 'forward');
+    await (isProceeding(run.state, 'cutover') ? reactivate(run) : awaitWindow(run));
+    await compareAtNewCut(run, cutoverCut(state), 'forward');
   }
-  enter(run, 'awaiting-approval');
+  enterPhase(run, 'awaiting-approval');
 }
 
 const cutoverTitle = 'Cut over to the target';
 
 async function cutOver(run: MigrationRun): Promise<void> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   const count = nextCutover(run);
   const whileFenced = (wait: () => Promise<void>): Promise<void> =>
     unlessFenceBypassed(run, wait).catch((error: unknown) => {
       // A retry must compare the repaired clusters first.
-      if (failureOf(error).code === 'FENCE_BYPASSED') enter(run, 'validating-cutover');
+      if (toRunFailure(error).code === 'FENCE_BYPASSED') enterPhase(run, 'validating-cutover');
       throw error;
     });
   await whileFenced(async () => {
-    await approvalFor(run, nth('cutover', count), cutoverTitle);
+    await awaitStepApproval(run, nth('cutover', count), cutoverTitle);
     // After a failback, the next cutover always needs an approval.
     if (count > 1) await awaitApproval(run, nth('cutover', count), 'Cut over to the target again');
   });
-  if (!isHalfMoved(run, 'forward')) {
+  if (!isSenderFenced(run, 'forward')) {
     await awaitWindow(run);
-    await whileFenced(() => awaitMoment(run));
+    await whileFenced(() => awaitCutoverWindow(run));
     try {
       await requireFenceIntact(run);
-      await requireNothingLeftBehind(run, 'forward');
+      await requireFullyReplicable(run, 'forward');
     } catch (error) {
       // A retry must validate any repair before the cutover.
-      enter(run, 'validating-cutover');
+      enterPhase(run, 'validating-cutover');
       throw error;
     }
   }
-  if (state.phase === 'awaiting-approval') enter(run, 'cutting-over');
+  if (state.phase === 'awaiting-approval') enterPhase(run, 'cutting-over');
   await moveWrites(run, 'forward');
   state.observedSince = state.observedUntil = undefined;
-  enter(run, 'observing');
+  enterPhase(run, 'observing');
 }
 
-function monitorTarget(run: MigrationRun): Promise<Answer> {
+function monitorTarget(run: MigrationRun): Promise<StepResult> {
   const id = nth('observe', lastCutover(run));
   const title = 'Monitor the target';
   return attempt(run, id, title, undefined, async () => {
     // Stop forward replication here, because a failure within the cutover step would undo reverse
     // replication.
     await endStream(run, 'forward');
-    await unlessFenceBypassed(run, () => approvalFor(run, id, title));
+    await unlessFenceBypassed(run, () => awaitStepApproval(run, id, title));
     // A rollback request does not wait for this validation.
-    await whileCommitsPass(run, () =>
+    await withCommitMonitor(run, () =>
       unlessFenceBypassed(run, () =>
-        interruptible(run, () => compareAtFence(run, fenceCut(partsOf(run).state), 'back')),
+        interruptible(run, () => compareAtFence(run, fenceCut(migrationParts(run).state), 'back')),
       ),
     );
-    await observeFor(run);
+    await awaitObservationPeriod(run);
   });
 }
 
@@ -223,37 +223,37 @@ function monitorTarget(run: MigrationRun): Promise<Answer> {
  * Executes the next rollback step. If the target accepts writes, they return to the source. Otherwise, the
  * run resolves an unfinished cutover, stops reverse replication, or discards the upgrade.
  */
-async function stepBack(run: MigrationRun): Promise<Answer | 'complete'> {
-  const { state } = partsOf(run);
+async function stepBack(run: MigrationRun): Promise<StepResult | 'complete'> {
+  const { state } = migrationParts(run);
   if (state.phase === 'discarded') return 'complete';
   const { course } = state;
   if (course.kind === 'alone') {
     return attempt(run, 'alone', 'Continue without the lost cluster', undefined, () =>
-      goOnAlone(run, course),
+      continueOnSurvivor(run, course),
     );
   }
   if (state.authority === 'destination') {
     return attempt(run, nth('cut-back', lastCutover(run)), 'Roll back to the source', undefined, async () => {
-      await requireBothSides(run);
+      await requireBothClusters(run);
       // Clients write to the target until it is fenced, and their commits must not hang if the source fails.
-      await whileCommitsPass(run, async () => {
+      await withCommitMonitor(run, async () => {
         // If the source may already accept writes, keep forward replication, which carries them to the
         // target.
-        if (!isHalfMoved(run, 'back')) await endStream(run, 'forward');
+        if (!isSenderFenced(run, 'back')) await endStream(run, 'forward');
         await releaseFenceCut(run);
         await moveWrites(run, 'back');
-        enter(run, 'cut-back');
+        enterPhase(run, 'cut-back');
       });
     });
   }
-  if (isHalfMoved(run, 'forward')) {
+  if (isSenderFenced(run, 'forward')) {
     return attempt(
       run,
       'cutover/settle',
       'Determine which cluster is accepting writes',
       undefined,
       async () => {
-        if ((await settleCutover(run)) === 'done') enter(run, 'observing');
+        if ((await resolveCutover(run)) === 'done') enterPhase(run, 'observing');
       },
     );
   }
@@ -273,7 +273,7 @@ async function stepBack(run: MigrationRun): Promise<Answer | 'complete'> {
   }
   return attempt(run, discardStep, 'Discard the major upgrade', undefined, async () => {
     await discard(run);
-    enter(run, 'discarded');
+    enterPhase(run, 'discarded');
   });
 }
 

@@ -1,5 +1,5 @@
 import type { Direction, Pair, Side, TableSize } from '../../core/kinds/major-upgrade/migration.js';
-import { objectionToPhase } from '../../core/kinds/major-upgrade/phases.js';
+import { whyCannotEnterPhase } from '../../core/kinds/major-upgrade/phases.js';
 import type { MigrationPhase, MigrationState } from '../../core/kinds/major-upgrade/state.js';
 import { phaseDescriptions } from '../../core/kinds/major-upgrade/words.js';
 import type { Activities, PairTarget } from '../../core/run/activities.js';
@@ -12,7 +12,7 @@ import { actLong } from '../engine/activities.js';
 import { failStep, now } from '../engine/failure.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
-import { checkInterrupt, newState, type Procedure, type Run, runOf } from '../engine/run.js';
+import { checkInterrupt, newState, type Procedure, type Run, createRun } from '../engine/run.js';
 import type { LedgerEntry } from '../engine/saga.js';
 
 /*
@@ -28,7 +28,7 @@ export function createMigrationRun(
 ): MigrationRun {
   const { cluster, destination, migration } = input;
   const state = input.state ?? newMigration({ cluster, destination, migration });
-  return runOf(state, procedure, (next) => ({ cluster, destination, migration, state: next }));
+  return createRun(state, procedure, (next) => ({ cluster, destination, migration, state: next }));
 }
 
 /** Creates the initial state of a major upgrade. */
@@ -53,7 +53,7 @@ interface MigrationParts {
 }
 
 /** Returns the parts of the run that most steps need. */
-export function partsOf({ state: { spec, migration, run, identities } }: MigrationRun): MigrationParts {
+export function migrationParts({ state: { spec, migration, run, identities } }: MigrationRun): MigrationParts {
   const target = { ...pairTarget(spec, run.id), identities };
   return { spec: spec.migration, state: migration, pair: target.pair, target };
 }
@@ -72,12 +72,12 @@ export const pairTarget = (
  * response contains.
  * @param direction The direction of replication, or `undefined` if it has not started.
  */
-export async function tablesOf(
+export async function listTables(
   run: MigrationRun,
   side: Side,
   direction: Direction | undefined,
 ): Promise<TableSize[]> {
-  const { target, pair } = partsOf(run);
+  const { target, pair } = migrationParts(run);
   const tables: TableSize[] = [];
   for (let from: number | undefined = 0; from !== undefined;) {
     const summary = `List the tables in ${pair[side].name}`;
@@ -94,9 +94,9 @@ export async function tablesOf(
 }
 
 /** Enters a phase, or fails the step if its preconditions are not met. */
-export function enter(run: MigrationRun, phase: MigrationPhase): void {
-  const { state } = partsOf(run);
-  const reason = objectionToPhase(state, phase);
+export function enterPhase(run: MigrationRun, phase: MigrationPhase): void {
+  const { state } = migrationParts(run);
+  const reason = whyCannotEnterPhase(state, phase);
   if (reason !== undefined) {
     failStep(
       'STUCK',
@@ -111,7 +111,7 @@ export function enter(run: MigrationRun, phase: MigrationPhase): void {
 }
 
 export const stopStream = (run: MigrationRun, direction: Direction): Promise<void> =>
-  actLong('stopStream', `Stop ${replicationName(direction)}`, { ...partsOf(run).target, direction });
+  actLong('stopStream', `Stop ${replicationName(direction)}`, { ...migrationParts(run).target, direction });
 
 const manualCleanup = 'fix the cause, then run rollgate major discard';
 
@@ -124,23 +124,23 @@ const objectEntry = (id: string, name: string): LedgerEntry => ({
 });
 
 export const migrationId = 'migration';
-export const bookkeeping = (): LedgerEntry =>
+export const bookkeepingEntry = (): LedgerEntry =>
   objectEntry(migrationId, "rollgate's progress tables and DDL-blocking event triggers on both clusters");
 
 export const streamId = (direction: Direction): string => `stream/${direction}`;
-export const streamOf = (direction: Direction): LedgerEntry =>
+export const streamEntry = (direction: Direction): LedgerEntry =>
   objectEntry(
     streamId(direction),
     `the publication, slot and subscription for ${replicationName(direction)}`,
   );
 
 export const snapshotId = 'snapshot/export';
-export const exportedSnapshot = (): LedgerEntry =>
+export const snapshotEntry = (): LedgerEntry =>
   objectEntry(snapshotId, 'the source snapshot for the initial copy');
 
 export const fenceId = (direction: Direction): string => `fence/${direction}`;
 /** Returns the ledger entry for the fence that blocks client access to `cluster`. */
-export const fenceOf = (direction: Direction, cluster: string): LedgerEntry => ({
+export const fenceEntry = (direction: Direction, cluster: string): LedgerEntry => ({
   id: fenceId(direction),
   kind: 'fence',
   name: `client access to ${cluster}`,
@@ -150,14 +150,14 @@ export const fenceOf = (direction: Direction, cluster: string): LedgerEntry => (
 });
 
 export const cutId = (name: string): string => `cut/${name}`;
-export const cutOf = (name: string): LedgerEntry =>
+export const cutEntry = (name: string): LedgerEntry =>
   objectEntry(cutId(name), `the snapshots for validation ${name} on both clusters`);
 
 /**
  * Processes all lists concurrently, with up to `concurrency` items in flight per list. No item starts after a
  * failure or an interrupt. The function waits for all running items before it throws.
  */
-export async function inLanes<T>(
+export async function processConcurrently<T>(
   run: MigrationRun,
   lists: readonly (readonly T[])[],
   concurrency: number,

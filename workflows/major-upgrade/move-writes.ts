@@ -1,7 +1,7 @@
 import { replicaGates } from '../../core/gates/of-step.js';
 import {
   type Direction,
-  type Opening,
+  type CutoverResult,
   opposite,
   passedFrom,
   type PassedValidation,
@@ -11,28 +11,28 @@ import {
 } from '../../core/kinds/major-upgrade/migration.js';
 import { cutoverValidation } from '../../core/kinds/major-upgrade/phases.js';
 import type { SideSwitch } from '../../core/kinds/major-upgrade/state.js';
-import type { Activities, NotAfter, SentClients } from '../../core/run/activities.js';
+import type { Activities, NotAfter, RedirectResult } from '../../core/run/activities.js';
 import { replicationName } from '../../core/format.js';
 import { valueOf } from '../../core/view.js';
-import { act, actLong, actPatiently } from '../engine/activities.js';
-import { failStep, failureOf, now } from '../engine/failure.js';
+import { act, actLong, actPersistently } from '../engine/activities.js';
+import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, shielded } from '../engine/run.js';
-import { borrow, borrowSettings, giveBackSettings, isInLedger, settle, withdraw } from '../engine/saga.js';
-import { begin } from '../engine/windows.js';
+import { trackChange, overrideSettings, restoreSettings, isInLedger, forgetChange, dropUndo } from '../engine/saga.js';
+import { startChange } from '../engine/windows.js';
 import { awaitStream, releaseCut } from './compare.js';
 import {
-  bookkeeping,
-  cutOf,
+  bookkeepingEntry,
+  cutEntry,
   fenceId,
-  fenceOf,
+  fenceEntry,
   migrationId,
   type MigrationRun,
-  partsOf,
+  migrationParts,
   stopStream,
   streamId,
-  streamOf,
+  streamEntry,
 } from './migration-run.js';
 
 /*
@@ -47,13 +47,13 @@ import {
  * awaiting anything else. See R-MIG 1 and 2 in test/RULES.md.
  */
 export async function moveWrites(run: MigrationRun, direction: Direction): Promise<void> {
-  const { spec, state, target } = partsOf(run);
+  const { spec, state, target } = migrationParts(run);
   const validation = validationFor(run, direction);
   const back = opposite(direction);
   const synchronous = direction === 'forward' && spec.observe.synchronousReverse;
   // Check replication, because a sender that failed over has lost its slot. Skip the check if the sender is
   // already fenced and clients are waiting.
-  if (!isHalfMoved(run, direction)) await awaitStream(run, direction);
+  if (!isSenderFenced(run, direction)) await awaitStream(run, direction);
   await startReverseReplication(run, back, synchronous);
   await requireReplicas(run, direction);
   if (synchronous) {
@@ -65,12 +65,12 @@ export async function moveWrites(run: MigrationRun, direction: Direction): Promi
         direction: back,
       },
     );
-    await borrowSettings(run, [request]);
+    await overrideSettings(run, [request]);
     delete state.asynchronousSince;
   }
   // Apply a pending rollback or abort now. Requests are deferred once fencing starts.
   checkInterrupt(run);
-  await begin(run, undefined, (limit) => switchClusters(run, direction, validation, limit));
+  await startChange(run, undefined, (limit) => switchClusters(run, direction, validation, limit));
 }
 
 async function switchClusters(
@@ -79,7 +79,7 @@ async function switchClusters(
   validation: PassedValidation,
   limit: NotAfter = {},
 ): Promise<void> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   const record: SideSwitch = {
     direction,
     validation: validation.id,
@@ -91,7 +91,7 @@ async function switchClusters(
     await shielded(run, () => fenceAndEnable(run, direction, validation, record, limit));
   } catch (error) {
     record.result = 'undone';
-    if (failureOf(error).code === 'WINDOW_CLOSED') state.switches.pop();
+    if (toRunFailure(error).code === 'WINDOW_CLOSED') state.switches.pop();
     throw error;
   }
 }
@@ -101,7 +101,7 @@ async function switchClusters(
  * has since received only the target's writes.
  */
 function validationFor(run: MigrationRun, direction: Direction): PassedValidation {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   const forward = state.switches.findLastIndex((s) => s.direction === 'forward' && s.result === 'done');
   const before = direction === 'forward' ? state.switches : state.switches.slice(0, Math.max(0, forward));
   const validation = cutoverValidation({ ...state, switches: before });
@@ -121,8 +121,8 @@ async function startReverseReplication(
   direction: Direction,
   synchronous: boolean,
 ): Promise<void> {
-  const { target } = partsOf(run);
-  borrow(run, streamOf(direction), { kind: 'stop-stream', direction });
+  const { target } = migrationParts(run);
+  trackChange(run, streamEntry(direction), { kind: 'stop-stream', direction });
   await actLong('startStream', `Start ${replicationName(direction)}`, { ...target, direction, synchronous });
   addEvent(run, 'migration', `Started ${replicationName(direction)}`);
   await awaitStream(run, direction);
@@ -136,18 +136,18 @@ async function fenceAndEnable(
   record: SideSwitch,
   limit: NotAfter,
 ): Promise<void> {
-  const { state, pair, target } = partsOf(run);
+  const { state, pair, target } = migrationParts(run);
   const fence = await fenceSender(run, direction, limit);
   record.position = fence.position;
   const receiver = pair[receiverOf(direction)].name;
   const summary = `Enable writes on ${receiver}`;
   try {
-    const opening = await actPatiently('openSide', summary, { ...target, direction, fence, validation });
+    const opening = await actPersistently('openSide', summary, { ...target, direction, fence, validation });
     record.openedAt = opening.at;
     record.writeGapMs = opening.writeGapMs;
     const text = `${receiver} is accepting writes (paused for ${Math.round(opening.writeGapMs)} ms)`;
     addEvent(run, 'migration', text, undefined, opening.at);
-    tellOfClients(run, opening);
+    recordClientRouting(run, opening);
   } catch (error) {
     // The activity may have succeeded with its response lost. Check first, because failing the step would
     // unfence the sender.
@@ -162,23 +162,23 @@ async function fenceAndEnable(
   state.authority = receiverOf(direction);
   state.fenceCut = fence.cut;
   const { name } = fence.cut;
-  borrow(run, cutOf(name), { kind: 'release-cut', name });
+  trackChange(run, cutEntry(name), { kind: 'release-cut', name });
   // The sender stays fenced until writes return to it. Any earlier fence on the receiver is now gone.
-  withdraw(run, fenceId(direction));
-  settle(run, fenceId(opposite(direction)));
+  dropUndo(run, fenceId(direction));
+  forgetChange(run, fenceId(opposite(direction)));
   // The upgrade must not be discarded automatically while the target accepts writes.
-  if (direction === 'forward') withdraw(run, migrationId);
-  else borrow(run, bookkeeping(), { kind: 'discard-migration' });
+  if (direction === 'forward') dropUndo(run, migrationId);
+  else trackChange(run, bookkeepingEntry(), { kind: 'discard-migration' });
 }
 
 async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAfter): Promise<SideFence> {
-  const { spec, state, pair, target } = partsOf(run);
+  const { spec, state, pair, target } = migrationParts(run);
   const sender = pair[senderOf(direction)].name;
-  borrow(run, fenceOf(direction, sender), { kind: 'unfence-side', direction });
+  trackChange(run, fenceEntry(direction, sender), { kind: 'unfence-side', direction });
   addEvent(run, 'migration', `Preparing to fence ${sender}`);
   try {
     // Many retries are acceptable here, because clients are not blocked while a cluster is unreachable.
-    state.fence = await actPatiently('fenceSide', `Fence ${sender}`, {
+    state.fence = await actPersistently('fenceSide', `Fence ${sender}`, {
       ...target,
       ...limit,
       direction,
@@ -191,7 +191,7 @@ async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAf
   } catch (error) {
     // An earlier attempt may have enabled the receiver without reporting it. Repeating `openSide` with the
     // stored fence confirms that.
-    if (failureOf(error).code !== 'PRIMARY_MOVED' || state.fence?.side !== senderOf(direction)) throw error;
+    if (toRunFailure(error).code !== 'PRIMARY_MOVED' || state.fence?.side !== senderOf(direction)) throw error;
   }
   return state.fence;
 }
@@ -200,8 +200,8 @@ async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAf
  * Resolves an unfinished cutover before a rollback. If the target already accepts writes, completes the
  * cutover so that it can be rolled back normally. Otherwise, unfences the source.
  */
-export async function settleCutover(run: MigrationRun): Promise<'done' | 'undone'> {
-  const { pair, target } = partsOf(run);
+export async function resolveCutover(run: MigrationRun): Promise<'done' | 'undone'> {
+  const { pair, target } = migrationParts(run);
   const { destination } = await observeSides(run);
   if (destination.kind === 'unknown') {
     failStep(
@@ -215,19 +215,19 @@ export async function settleCutover(run: MigrationRun): Promise<'done' | 'undone
     return 'done';
   }
   const summary = `Unfence ${pair.source.name}`;
-  tellOfClients(run, await actPatiently('unfenceSide', summary, { ...target, direction: 'forward' }));
-  settle(run, fenceId('forward'));
+  recordClientRouting(run, await actPersistently('unfenceSide', summary, { ...target, direction: 'forward' }));
+  forgetChange(run, fenceId('forward'));
   run.state.leftUndone = run.state.leftUndone.filter((l) => l.what !== fenceId('forward'));
   await endStream(run, 'back');
   return 'undone';
 }
 
 const observeSides = (run: MigrationRun): ReturnType<Activities['observeSides']> =>
-  actPatiently('observeSides', 'Check which cluster is accepting writes', partsOf(run).target);
+  actPersistently('observeSides', 'Check which cluster is accepting writes', migrationParts(run).target);
 
-export function tellOfClients(
+export function recordClientRouting(
   run: MigrationRun,
-  { node, clients }: Pick<Opening, 'node'> & SentClients,
+  { node, clients }: Pick<CutoverResult, 'node'> & RedirectResult,
 ): void {
   if (!clients) return;
   if (clients.error === undefined) addEvent(run, 'migration', `Routed client connections to ${node}`);
@@ -238,21 +238,21 @@ export function tellOfClients(
 export async function endStream(run: MigrationRun, direction: Direction): Promise<void> {
   if (!isInLedger(run, streamId(direction))) return;
   // Disable synchronous commits immediately before stopping the replication that they wait for.
-  if (direction === 'back') await giveBackSettings(run);
+  if (direction === 'back') await restoreSettings(run);
   await stopStream(run, direction);
-  settle(run, streamId(direction));
+  forgetChange(run, streamId(direction));
 }
 
 /**
  * Returns whether the sender may still be fenced. After a move that could not be undone, clients wait until a
  * retry completes it.
  */
-export const isHalfMoved = (run: MigrationRun, direction: Direction): boolean =>
+export const isSenderFenced = (run: MigrationRun, direction: Direction): boolean =>
   isInLedger(run, fenceId(direction));
 
 /** Releases the snapshots taken at the fence, which hold back vacuum on both clusters. */
 export async function releaseFenceCut(run: MigrationRun): Promise<void> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   if (!state.fenceCut) return;
   await releaseCut(run, state.fenceCut.name);
   state.fenceCut = undefined;
@@ -260,7 +260,7 @@ export async function releaseFenceCut(run: MigrationRun): Promise<void> {
 
 /** Waits until the receiver's nodes are running and its replicas are streaming. */
 export async function requireReplicas(run: MigrationRun, direction: Direction): Promise<void> {
-  const { spec, pair } = partsOf(run);
+  const { spec, pair } = migrationParts(run);
   const cluster = pair[receiverOf(direction)];
   await passGates(run, {
     what: `the replicas of ${cluster.name} are streaming`,

@@ -2,17 +2,17 @@ import { condition } from '@temporalio/workflow';
 import { counted, listed } from '../../core/format.js';
 import { type Direction, passedFrom } from '../../core/kinds/major-upgrade/migration.js';
 import { cutBackCut, cutoverValidation, validationOf } from '../../core/kinds/major-upgrade/phases.js';
-import { momentOfCutover } from '../../core/kinds/major-upgrade/undo.js';
+import { scheduleCutover } from '../../core/kinds/major-upgrade/undo.js';
 import { actLong } from '../engine/activities.js';
-import { failStep, failureOf, now, Overtaken } from '../engine/failure.js';
+import { failStep, toRunFailure, now, StepObsolete } from '../engine/failure.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, interruptible, shielded } from '../engine/run.js';
-import { giveBackSettings, settle } from '../engine/saga.js';
+import { restoreSettings, forgetChange } from '../engine/saga.js';
 import { unlessFenceBypassed } from './audit-fence.js';
-import { awaitStream, compareAtCut, compareCut } from './compare.js';
-import { enter, fenceId, migrationId, type MigrationRun, partsOf, streamId } from './migration-run.js';
+import { awaitStream, compareAtNewCut, compareCut } from './compare.js';
+import { enterPhase, fenceId, migrationId, type MigrationRun, migrationParts, streamId } from './migration-run.js';
 import { releaseFenceCut, requireReplicas } from './move-writes.js';
-import { requireNothingLeftBehind, whileLooking } from './watch-sides.js';
+import { requireFullyReplicable, withClusterMonitors } from './watch-sides.js';
 
 /*
  * The steps around the cutover of a major upgrade: waiting for the cutover window, validating afterward,
@@ -24,14 +24,14 @@ import { requireNothingLeftBehind, whileLooking } from './watch-sides.js';
  * Waits for the cutover window. Returns to the validation phase if the last validation would be too old by
  * then. A rollback does not use this wait.
  */
-export async function awaitMoment(run: MigrationRun): Promise<void> {
-  const { spec, state } = partsOf(run);
+export async function awaitCutoverWindow(run: MigrationRun): Promise<void> {
+  const { spec, state } = migrationParts(run);
   for (;;) {
-    const moment = momentOfCutover(cutoverValidation(state), spec.cutover.window, now());
+    const moment = scheduleCutover(cutoverValidation(state), spec.cutover.window, now());
     if (moment.kind === 'now') return;
     if (moment.kind === 'compare') {
-      enter(run, 'validating-cutover');
-      throw new Overtaken(
+      enterPhase(run, 'validating-cutover');
+      throw new StepObsolete(
         'repeating the validation, because the last result would be too old at the cutover',
       );
     }
@@ -52,13 +52,13 @@ export async function awaitMoment(run: MigrationRun): Promise<void> {
  * @param direction The current direction of replication.
  */
 export async function compareAtFence(run: MigrationRun, name: string, direction: Direction): Promise<void> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   if (state.fenceCut) {
     let unread: readonly string[];
     try {
       unread = await compareCut(run, state.fenceCut, name, direction);
     } catch (error) {
-      if (failureOf(error).code === 'CUT_LOST') await releaseFenceCut(run);
+      if (toRunFailure(error).code === 'CUT_LOST') await releaseFenceCut(run);
       throw error;
     }
     await releaseFenceCut(run);
@@ -70,7 +70,7 @@ export async function compareAtFence(run: MigrationRun, name: string, direction:
     );
   }
   const validation = validationOf(state, name);
-  if (!validation || !passedFrom(validation)) await compareAtCut(run, name, direction);
+  if (!validation || !passedFrom(validation)) await compareAtNewCut(run, name, direction);
 }
 
 /**
@@ -78,12 +78,12 @@ export async function compareAtFence(run: MigrationRun, name: string, direction:
  * replication does not cover. The target's data is deleted only after this check passes or on an operator's
  * request.
  */
-export async function compareAtCutBack(run: MigrationRun): Promise<void> {
-  const { state, pair } = partsOf(run);
+export async function validateRollback(run: MigrationRun): Promise<void> {
+  const { state, pair } = migrationParts(run);
   try {
     await interruptible(run, () => compareAtFence(run, cutBackCut(state), 'forward'));
   } catch (error) {
-    const { code, message } = failureOf(error);
+    const { code, message } = toRunFailure(error);
     if (code !== 'COPIES_DIFFER') throw error;
     // These snapshots will always differ. Release them, so that a retry takes a new cut that includes the
     // repair.
@@ -95,19 +95,19 @@ export async function compareAtCutBack(run: MigrationRun): Promise<void> {
       `List the mismatched rows with rollgate report. Copy any missing rows from ${destination.name}, whose data is still intact, to ${source.name}. Then fix the remaining mismatches and retry, or roll back again. A second rollback deletes the data on ${destination.name}.`,
     );
   }
-  await requireNothingLeftBehind(run, 'back');
+  await requireFullyReplicable(run, 'back');
 }
 
 /**
  * Monitors the target for the period `observe.for`, then waits for reverse replication to catch up. A
  * rollback request interrupts the wait.
  */
-export async function observeFor(run: MigrationRun): Promise<void> {
-  const { spec, state } = partsOf(run);
+export async function awaitObservationPeriod(run: MigrationRun): Promise<void> {
+  const { spec, state } = migrationParts(run);
   state.observedSince ??= now();
   const remainingMs = Date.parse(state.observedSince) + spec.observe.for - Date.parse(now());
   if (remainingMs > 0)
-    await whileLooking(run, () =>
+    await withClusterMonitors(run, () =>
       unlessFenceBypassed(run, () => condition(() => run.interrupt !== undefined, remainingMs)),
     );
   checkInterrupt(run);
@@ -116,23 +116,23 @@ export async function observeFor(run: MigrationRun): Promise<void> {
 }
 
 /** Finalizes the upgrade and retires the source. This is the point of no return. */
-export async function accept(run: MigrationRun): Promise<void> {
-  const { state } = partsOf(run);
+export async function finalizeUpgrade(run: MigrationRun): Promise<void> {
+  const { state } = migrationParts(run);
   checkInterrupt(run);
   // The target needs healthy replicas, because the source will no longer receive its data.
   await requireReplicas(run, 'forward');
   state.course = { kind: 'retiring' };
   await shielded(run, async () => {
-    await giveBackSettings(run);
+    await restoreSettings(run);
     await retireSource(run);
   });
-  for (const id of [streamId('back'), streamId('forward'), fenceId('forward'), migrationId]) settle(run, id);
-  enter(run, 'accepted');
+  for (const id of [streamId('back'), streamId('forward'), fenceId('forward'), migrationId]) forgetChange(run, id);
+  enterPhase(run, 'accepted');
 }
 
 /** If the source cannot prove that it accepted no write behind the fence, a comparison of both clusters has to pass instead. */
 async function retireSource(run: MigrationRun): Promise<void> {
-  const { state, target } = partsOf(run);
+  const { state, target } = migrationParts(run);
   const summary = "Check the fenced source for client writes and remove rollgate's objects";
   try {
     run.state.followUps = await actLong('acceptMigration', summary, target);
@@ -144,13 +144,13 @@ async function retireSource(run: MigrationRun): Promise<void> {
     )
       state.sourceVerifiedBy ??= 'audit';
   } catch (error) {
-    const { code, message, remedy } = failureOf(error);
+    const { code, message, remedy } = toRunFailure(error);
     if (code !== 'FENCE_UNVERIFIED') throw error;
     addEvent(run, 'migration', `Comparing both clusters before finalization: ${message}`);
-    await compareAtCut(run, 'before-accept', 'back').catch((cause: unknown) =>
+    await compareAtNewCut(run, 'before-accept', 'back').catch((cause: unknown) =>
       failStep(
         code,
-        `${message}, and comparing the clusters also failed: ${failureOf(cause).message}`,
+        `${message}, and comparing the clusters also failed: ${toRunFailure(cause).message}`,
         remedy,
       ),
     );

@@ -1,21 +1,21 @@
 import { ApplicationFailure, patched, workflowInfo } from '@temporalio/workflow';
 import type { Side, Validation } from '../../core/kinds/major-upgrade/migration.js';
 import { validationOf } from '../../core/kinds/major-upgrade/phases.js';
-import { isRetiring, lostSide, silentSide } from '../../core/kinds/major-upgrade/state.js';
+import { isRetiring, lostSide, unreachableSide } from '../../core/kinds/major-upgrade/state.js';
 import type { MigrationInput, ValidationInput } from '../../core/run/input.js';
 import type { MigrationRunState } from '../../core/run/state.js';
-import { failedWith } from '../../core/run/status.js';
+import { currentFailure } from '../../core/run/status.js';
 import type { Observed } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
-import { failureOf, now } from '../engine/failure.js';
+import { toRunFailure, now } from '../engine/failure.js';
 import { addEvent, startRollback } from '../engine/record.js';
 import type { Procedure } from '../engine/run.js';
 import { compensate } from '../engine/saga.js';
-import { compareAtCut } from './compare.js';
-import { createMigrationRun, type MigrationRun, pairTarget, partsOf } from './migration-run.js';
-import { isHalfMoved } from './move-writes.js';
+import { compareAtNewCut } from './compare.js';
+import { createMigrationRun, type MigrationRun, pairTarget, migrationParts } from './migration-run.js';
+import { isSenderFenced } from './move-writes.js';
 import { undoInMigration } from './undo.js';
-import { whileCommitsPass } from './watch-sides.js';
+import { withCommitMonitor } from './watch-sides.js';
 
 /*
  * The rollback, skip and abort rules of a major upgrade, and the workflows behind `rollgate major validate`
@@ -28,7 +28,7 @@ import { whileCommitsPass } from './watch-sides.js';
  * After a failover of the target, the source never will.
  */
 function isAwaitingSource(run: MigrationRun): boolean {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   return (
     run.state.direction === 'forward' &&
     state.phase === 'observing' &&
@@ -43,14 +43,14 @@ function isAwaitingSource(run: MigrationRun): boolean {
  */
 const isRollbackBlocked = (run: MigrationRun): boolean =>
   run.state.direction === 'back' &&
-  partsOf(run).state.authority === 'destination' &&
-  failedWith(run.state)?.code === 'GATE_HELD' &&
-  !isHalfMoved(run, 'back');
+  migrationParts(run).state.authority === 'destination' &&
+  currentFailure(run.state)?.code === 'GATE_HELD' &&
+  !isSenderFenced(run, 'back');
 
 /** Whether the failure concerns rows that exist only on the fenced cluster, which an automatic rollback could discard. */
 function mayHaveOnlyCopy(run: MigrationRun): boolean {
-  const code = failedWith(run.state)?.code;
-  const hasExtraRows = partsOf(run)
+  const code = currentFailure(run.state)?.code;
+  const hasExtraRows = migrationParts(run)
     .state.validations.at(-1)
     ?.differing.some(
       ({ rows, mismatches }) => rows.destination > rows.source || mismatches.some((m) => m.kind === 'extra'),
@@ -64,7 +64,7 @@ function mayHaveOnlyCopy(run: MigrationRun): boolean {
 /** The engine hooks of a major upgrade. */
 export const migrationProcedure: Procedure<MigrationRunState> = {
   rollBack(run, cause) {
-    const { state } = partsOf(run);
+    const { state } = migrationParts(run);
     // An operator's first rollback reverts the cutover, and a second discards the upgrade. An automatic
     // rollback does both.
     state.course = { kind: 'back', discard: cause === 'failure' || state.authority === 'source' };
@@ -77,7 +77,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
   },
 
   remainingWork(run) {
-    const { state, pair } = partsOf(run);
+    const { state, pair } = migrationParts(run);
     const what = `the major upgrade stopped in phase ${state.phase}, with ${pair[state.authority].name} as the active cluster`;
     const command = 'fix the cause, then run rollgate major discard';
     return [{ what, command }];
@@ -86,20 +86,20 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
   // A failure must not end the run if that would remove reverse replication or interrupt finalization. The
   // same applies until a rollback is validated, because the target may have data that the source lacks.
   needsOperator(run) {
-    const { state } = partsOf(run);
+    const { state } = migrationParts(run);
     const isRollback = run.state.direction === 'back';
     return (
       isRetiring(state) ||
       mayHaveOnlyCopy(run) ||
-      (isRollback && (state.authority === 'destination' || isHalfMoved(run, 'forward'))) ||
+      (isRollback && (state.authority === 'destination' || isSenderFenced(run, 'forward'))) ||
       (!isRollback && state.phase === 'cut-back')
     );
   },
 
   // The validation after a rollback counts as part of the rollback.
-  isHalfDone: (run) => isHalfMoved(run, 'forward') || run.state.migration.phase === 'cut-back',
+  isHalfDone: (run) => isSenderFenced(run, 'forward') || run.state.migration.phase === 'cut-back',
 
-  duringWait: whileCommitsPass,
+  duringWait: withCommitMonitor,
 
   undo: undoInMigration,
 
@@ -119,12 +119,12 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
 
   skip: {
     whyRejected(run) {
-      return silentSide(partsOf(run).state) === undefined && !isAwaitingSource(run) && !isRollbackBlocked(run)
+      return unreachableSide(migrationParts(run).state) === undefined && !isAwaitingSource(run) && !isRollbackBlocked(run)
         ? 'during a major upgrade, skip is only available when reverse replication cannot catch up, or when a rollback cannot reach one of the clusters'
         : undefined;
     },
     apply(run) {
-      const { state, pair } = partsOf(run);
+      const { state, pair } = migrationParts(run);
       const { course } = state;
       if (isAwaitingSource(run)) {
         state.observedUntil = now();
@@ -168,14 +168,14 @@ export async function validateMigration(input: ValidationInput): Promise<Validat
   const run = createMigrationRun(input, migrationProcedure);
   let failure: unknown;
   try {
-    await compareAtCut(run, input.name, input.direction);
+    await compareAtNewCut(run, input.name, input.direction);
   } catch (error) {
     failure = error;
   }
   await compensate(run);
-  const validation = validationOf(partsOf(run).state, input.name);
+  const validation = validationOf(migrationParts(run).state, input.name);
   if (validation) return validation;
-  const { code, message, remedy } = failureOf(failure);
+  const { code, message, remedy } = toRunFailure(failure);
   throw ApplicationFailure.nonRetryable(message, code, { remedy });
 }
 

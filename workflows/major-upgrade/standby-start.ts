@@ -2,20 +2,20 @@ import { isCancellation } from '@temporalio/workflow';
 import { counted, listed } from '../../core/format.js';
 import type { IndexCheck } from '../../core/kinds/major-upgrade/migration.js';
 import { cutoverCut } from '../../core/kinds/major-upgrade/phases.js';
-import type { FromStandby } from '../../core/kinds/major-upgrade/state.js';
-import { actLong, glance } from '../engine/activities.js';
-import { backOff, beside } from '../engine/beside.js';
-import { failInternal, failStep, failureOf, now } from '../engine/failure.js';
+import type { StandbyProgress } from '../../core/kinds/major-upgrade/state.js';
+import { actLong, actReadOnly } from '../engine/activities.js';
+import { backOff, withMonitor } from '../engine/beside.js';
+import { failInternal, failStep, toRunFailure, now } from '../engine/failure.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { publish } from '../engine/publish.js';
 import { addEvent } from '../engine/record.js';
 import { interruptible } from '../engine/run.js';
-import { borrow } from '../engine/saga.js';
+import { trackChange } from '../engine/saga.js';
 import { awaitWindow } from '../engine/windows.js';
 import { requireFenceIntact } from './audit-fence.js';
-import { awaitStream, compareAtCut } from './compare.js';
-import { beginAnew, startForward } from './copy.js';
-import { enter, type MigrationRun, partsOf, streamOf } from './migration-run.js';
+import { awaitStream, compareAtNewCut } from './compare.js';
+import { restartCopyOrThrow, startForward } from './copy.js';
+import { enterPhase, type MigrationRun, migrationParts, streamEntry } from './migration-run.js';
 import { requireReplicas } from './move-writes.js';
 
 /*
@@ -28,8 +28,8 @@ import { requireReplicas } from './move-writes.js';
 export type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
 
 /** Returns the next seeding step, or `undefined` if the ordinary step for the current phase applies. */
-export function stepFromStandby(run: MigrationRun): Step | undefined {
-  const { spec, state } = partsOf(run);
+export function nextStandbyStep(run: MigrationRun): Step | undefined {
+  const { spec, state } = migrationParts(run);
   if (spec.copy.from !== 'standby') return undefined;
   if (state.phase === 'exporting') return ['export', 'Clone the source to the target hosts', cloneSource];
   if (state.phase === 'bootstrapping')
@@ -48,15 +48,15 @@ export function stepFromStandby(run: MigrationRun): Step | undefined {
   }
 }
 
-const standbyOf = (run: MigrationRun): FromStandby =>
+const standbyOf = (run: MigrationRun): StandbyProgress =>
   run.state.migration.standby ??
   failInternal('the run state does not identify the physical standby to upgrade');
 
 async function cloneSource(run: MigrationRun): Promise<void> {
   // pg_upgrade gives each new copy its own system identifier.
   unpinIdentities(run, run.state.spec.destination, 'server');
-  const { spec, state, pair, target } = partsOf(run);
-  borrow(run, streamOf('forward'));
+  const { spec, state, pair, target } = migrationParts(run);
+  trackChange(run, streamEntry('forward'));
   const [node, spare] = await whileCopying(run, () =>
     actLong('followSource', `Create physical standbys of ${pair.source.name}`, {
       ...target,
@@ -70,7 +70,7 @@ async function cloneSource(run: MigrationRun): Promise<void> {
     'migration',
     `${node} is streaming from ${pair.source.name} (${spare === undefined ? 'no spare standby' : `spare standby: ${spare}`})`,
   );
-  enter(run, 'bootstrapping');
+  enterPhase(run, 'bootstrapping');
 }
 
 /**
@@ -78,7 +78,7 @@ async function cloneSource(run: MigrationRun): Promise<void> {
  * starts, so all other work is left to later steps.
  */
 async function upgrade(run: MigrationRun): Promise<void> {
-  const { target } = partsOf(run);
+  const { target } = migrationParts(run);
   const standby = standbyOf(run);
   const input = { ...target, node: standby.node };
   try {
@@ -97,10 +97,10 @@ async function upgrade(run: MigrationRun): Promise<void> {
       );
     });
   } catch (error) {
-    beginAnew(run, error);
+    restartCopyOrThrow(run, error);
   }
   standby.reached = 'upgraded';
-  enter(run, 'dual-writing');
+  enterPhase(run, 'dual-writing');
 }
 
 /**
@@ -108,7 +108,7 @@ async function upgrade(run: MigrationRun): Promise<void> {
  * copy, because a fix on the source reaches only a standby that is still streaming.
  */
 async function runPgUpgrade(run: MigrationRun): Promise<void> {
-  const { spec, target } = partsOf(run);
+  const { spec, target } = migrationParts(run);
   const standby = standbyOf(run);
   const { node } = standby;
   try {
@@ -116,7 +116,7 @@ async function runPgUpgrade(run: MigrationRun): Promise<void> {
     for (const note of await actLong('upgradeStandby', `Run pg_upgrade on ${node}`, input))
       addEvent(run, 'migration', note);
   } catch (error) {
-    const { code, message } = failureOf(error);
+    const { code, message } = toRunFailure(error);
     if (code !== 'SYSTEM_REFUSED') throw error;
     if (standby.wasRefused) failStep('MIGRATION_RESTART', message, 'Fix the cause, then retry.');
     standby.wasRefused = true;
@@ -131,7 +131,7 @@ async function runPgUpgrade(run: MigrationRun): Promise<void> {
 function describeRestart(run: MigrationRun): string {
   const { untouched: spare } = standbyOf(run);
   return spare === undefined
-    ? `with a new base backup of ${partsOf(run).pair.source.name}`
+    ? `with a new base backup of ${migrationParts(run).pair.source.name}`
     : `from the spare standby on ${spare}`;
 }
 
@@ -141,20 +141,20 @@ function describeRestart(run: MigrationRun): string {
  */
 async function ensureReplicating(run: MigrationRun): Promise<void> {
   const { node } = standbyOf(run);
-  await actLong('startDestination', `Make sure that ${node} is running`, { ...partsOf(run).target, node });
+  await actLong('startDestination', `Make sure that ${node} is running`, { ...migrationParts(run).target, node });
   await startForward(run);
 }
 
 async function startReplication(run: MigrationRun): Promise<void> {
   await ensureReplicating(run);
   await interruptible(run, () =>
-    actLong('gatherStatistics', 'Collect planner statistics', partsOf(run).target),
+    actLong('gatherStatistics', 'Collect planner statistics', migrationParts(run).target),
   );
   standbyOf(run).reached = 'flowing';
 }
 
 async function checkIndexes(run: MigrationRun): Promise<void> {
-  const { target } = partsOf(run);
+  const { target } = migrationParts(run);
   await ensureReplicating(run);
   const checkOthers = () =>
     actLong('checkIndexes', 'Check the remaining indexes', { ...target, of: 'others' });
@@ -175,19 +175,19 @@ function recordIndexCheck(run: MigrationRun, { checked, rebuilt, some: examples 
  * created.
  */
 async function compare(run: MigrationRun): Promise<void> {
-  const { state } = partsOf(run);
+  const { state } = migrationParts(run);
   await ensureReplicating(run);
   await awaitStream(run, 'forward');
   await awaitWindow(run);
   try {
-    await compareAtCut(run, cutoverCut(state), 'forward');
+    await compareAtNewCut(run, cutoverCut(state), 'forward');
   } catch (error) {
-    const { code, message } = failureOf(error);
+    const { code, message } = toRunFailure(error);
     if (code !== 'COPIES_DIFFER') throw error;
     // Check for client writes on the target first, because a new copy would discard them.
     await requireFenceIntact(run);
     const { node } = standbyOf(run);
-    enter(run, 'exporting');
+    enterPhase(run, 'exporting');
     failStep(
       code,
       message,
@@ -198,7 +198,7 @@ async function compare(run: MigrationRun): Promise<void> {
 }
 
 async function addReplicas(run: MigrationRun): Promise<void> {
-  const { spec, pair, target } = partsOf(run);
+  const { spec, pair, target } = migrationParts(run);
   await ensureReplicating(run);
   const notes = await whileCopying(run, () =>
     actLong('addReplicas', `Create the replicas of ${pair.destination.name}`, {
@@ -209,24 +209,24 @@ async function addReplicas(run: MigrationRun): Promise<void> {
   await requireReplicas(run, 'forward');
   await pinIdentities(run, pair.destination);
   for (const note of notes) addEvent(run, 'migration', note);
-  enter(run, 'validating-cutover');
+  enterPhase(run, 'validating-cutover');
 }
 
 /** Runs a copy that a rollback can interrupt, and publishes its progress. */
 const whileCopying = <T>(run: MigrationRun, copy: () => Promise<T>): Promise<T> =>
-  beside(
+  withMonitor(
     () => showProgress(run),
     () => interruptible(run, copy),
   );
 
 /** Publishes the progress of the base backups until it is canceled. */
 async function showProgress(run: MigrationRun): Promise<void> {
-  const { state, target } = partsOf(run);
+  const { state, target } = migrationParts(run);
   const startedAt = Date.parse(now());
   for (;;) {
     try {
       await backOff(startedAt, 10_000);
-      state.backups = await glance('observeBackups', 'Check base backup progress', target);
+      state.backups = await actReadOnly('observeBackups', 'Check base backup progress', target);
     } catch (error) {
       // Only clear the stale progress. The copy activity reports an unreachable cluster itself.
       state.backups = undefined;

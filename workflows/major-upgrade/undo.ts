@@ -1,10 +1,10 @@
 import type { Compensation, MigrationCompensation } from '../../core/run/compensation.js';
-import { failedWith } from '../../core/run/status.js';
-import { actLong, actPatiently } from '../engine/activities.js';
+import { currentFailure } from '../../core/run/status.js';
+import { actLong, actPersistently } from '../engine/activities.js';
 import type { Run } from '../engine/run.js';
 import { unlockClusters } from './locks.js';
-import { enter, type MigrationRun, partsOf, stopStream } from './migration-run.js';
-import { tellOfClients } from './move-writes.js';
+import { enterPhase, type MigrationRun, migrationParts, stopStream } from './migration-run.js';
+import { recordClientRouting } from './move-writes.js';
 
 /*
  * The undo actions that are specific to a major upgrade. The engine calls them from `engine/saga.ts` when a
@@ -19,12 +19,12 @@ const migrationUndoKinds: readonly Compensation['kind'][] = [
 ];
 
 export async function undoInMigration(run: MigrationRun, compensation: MigrationCompensation): Promise<void> {
-  const { state, target } = partsOf(run);
+  const { state, target } = migrationParts(run);
   switch (compensation.kind) {
     case 'discard-migration':
       await discard(run);
       // In the preflight phase, only a failed preparation was undone, and it can still be retried.
-      if (state.phase !== 'preflight') enter(run, 'discarded');
+      if (state.phase !== 'preflight') enterPhase(run, 'discarded');
       return;
     case 'unlock-clusters':
       return unlockClusters(run);
@@ -34,7 +34,7 @@ export async function undoInMigration(run: MigrationRun, compensation: Migration
     case 'unfence-side': {
       const { direction } = compensation;
       const summary = `Unfence the ${direction === 'forward' ? 'source' : 'target'} cluster`;
-      tellOfClients(run, await actPatiently('unfenceSide', summary, { ...target, direction }));
+      recordClientRouting(run, await actPersistently('unfenceSide', summary, { ...target, direction }));
       return;
     }
     case 'release-cut': {
@@ -50,8 +50,8 @@ export const discardStep = 'discard';
 
 /** Removes the copied data from the target and rollgate's objects from both clusters. */
 export async function discard(run: MigrationRun): Promise<void> {
-  const { spec, state, target } = partsOf(run);
-  const failure = failedWith(run.state);
+  const { spec, state, target } = migrationParts(run);
+  const failure = currentFailure(run.state);
   const wasUnreachable = failure?.step === discardStep && failure.code === 'SYSTEM_UNREACHABLE';
   await actLong(
     'discardMigration',
@@ -64,11 +64,11 @@ export async function discard(run: MigrationRun): Promise<void> {
   );
   // Discarding also released the snapshots taken at the fence.
   state.fenceCut = undefined;
-  forget(run);
+  forgetMigration(run);
 }
 
 /** Removes the upgrade's objects and fences from the ledger of temporary changes and from the undo stack. */
-export function forget({ state }: Run): void {
+export function forgetMigration({ state }: Run): void {
   state.borrowed = state.borrowed.filter((b) => b.kind !== 'migration' && b.kind !== 'fence');
   state.compensations = state.compensations.filter((c) => !migrationUndoKinds.includes(c.kind));
 }

@@ -4,13 +4,13 @@ import { replicaGates, streamGates } from '../../core/gates/of-step.js';
 import { type Direction, senderOf } from '../../core/kinds/major-upgrade/migration.js';
 import { counted } from '../../core/format.js';
 import type { Obstacle } from '../../core/view.js';
-import { actLong, glance, watch } from '../engine/activities.js';
-import { backOff, beside, ignoreCancellation } from '../engine/beside.js';
-import { failStep, failureOf, now } from '../engine/failure.js';
-import { waitFor } from '../engine/gates.js';
+import { actLong, actReadOnly, watch } from '../engine/activities.js';
+import { backOff, withMonitor, ignoreCancellation } from '../engine/beside.js';
+import { failStep, toRunFailure, now } from '../engine/failure.js';
+import { buildGateInput } from '../engine/gates.js';
 import { addEvent, recordError, recordVerdicts } from '../engine/record.js';
-import { giveBackSettings } from '../engine/saga.js';
-import { type MigrationRun, partsOf } from './migration-run.js';
+import { restoreSettings } from '../engine/saga.js';
+import { type MigrationRun, migrationParts } from './migration-run.js';
 
 /*
  * Checks and monitors for both clusters of a major upgrade. They detect changes that logical replication does
@@ -22,8 +22,8 @@ import { type MigrationRun, partsOf } from './migration-run.js';
  * no DDL are neither replicated nor found by comparing rows. See R-MIG 4 in test/RULES.md.
  * @throws StepFailure GATE_HELD for a blocker, or COPIES_DIFFER for a schema or role difference.
  */
-export async function requireNothingLeftBehind(run: MigrationRun, direction: Direction): Promise<void> {
-  const { target, pair, spec } = partsOf(run);
+export async function requireFullyReplicable(run: MigrationRun, direction: Direction): Promise<void> {
+  const { target, pair, spec } = migrationParts(run);
   const blockers = await actLong('findObstacles', 'Repeat the preflight checks', {
     ...target,
     direction,
@@ -55,12 +55,12 @@ export async function requireNothingLeftBehind(run: MigrationRun, direction: Dir
  * Runs all post-cutover monitors during `wait`. Their findings appear in the status but do not block a
  * rollback.
  */
-export const whileLooking = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
-  beside(() => Promise.all([watchBlockers(run), watchServers(run), watchCommits(run)]), wait);
+export const withClusterMonitors = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
+  withMonitor(() => Promise.all([watchBlockers(run), watchServers(run), watchCommits(run)]), wait);
 
 /** Enforces `observe.maxCommitWait` on the target during `wait`. */
-export const whileCommitsPass = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
-  beside(() => watchCommits(run), wait);
+export const withCommitMonitor = <T>(run: MigrationRun, wait: () => Promise<T>): Promise<T> =>
+  withMonitor(() => watchCommits(run), wait);
 
 /**
  * Returns whether reverse replication is synchronous, which is the only setting that a major upgrade
@@ -74,7 +74,7 @@ const waitsForSource = (run: MigrationRun): boolean => run.state.borrowed.some((
  * would unblock the commits.
  */
 async function watchCommits(run: MigrationRun): Promise<void> {
-  const { spec, pair, target } = partsOf(run);
+  const { spec, pair, target } = migrationParts(run);
   const startedAt = Date.parse(now());
   let reason: string | undefined;
   try {
@@ -100,8 +100,8 @@ async function watchCommits(run: MigrationRun): Promise<void> {
 
 /** Lets the target acknowledge commits without waiting for the source. */
 async function switchToAsynchronous(run: MigrationRun, reason: string): Promise<void> {
-  const { spec, state, pair } = partsOf(run);
-  await CancellationScope.nonCancellable(() => giveBackSettings(run));
+  const { spec, state, pair } = migrationParts(run);
+  await CancellationScope.nonCancellable(() => restoreSettings(run));
   state.asynchronousSince = now();
   addEvent(
     run,
@@ -113,16 +113,16 @@ async function switchToAsynchronous(run: MigrationRun, reason: string): Promise<
 const blockerPollMs = 5 * 60_000;
 
 function watchBlockers(run: MigrationRun): Promise<void> {
-  const { target, spec } = partsOf(run);
+  const { target, spec } = migrationParts(run);
   return pollVerdicts(run, blockerPollMs, ['no-obstacles', 'definitions-equal'], async () => {
-    const blockers = await glance('findObstacles', 'Check for changes that a rollback would not replicate', {
+    const blockers = await actReadOnly('findObstacles', 'Check for changes that a rollback would not replicate', {
       ...target,
       direction: 'back',
       migration: spec,
     });
     return [
       blockerVerdict(blockers),
-      await glance('compareDefinitions', 'Compare the schemas and roles of both clusters', target),
+      await actReadOnly('compareDefinitions', 'Compare the schemas and roles of both clusters', target),
     ];
   });
 }
@@ -167,7 +167,7 @@ async function checkOrUnknown(
     return await check();
   } catch (error) {
     if (isCancellation(error)) throw error;
-    const { message } = failureOf(error);
+    const { message } = toRunFailure(error);
     return gates.map((name) => ({
       name,
       verdict: 'unknown' as const,
@@ -182,12 +182,12 @@ const minPollMs = 10_000;
 
 /** Shows the state of the target's replicas and of reverse replication in the status, until canceled. */
 function watchServers(run: MigrationRun): Promise<void> {
-  const { spec, pair } = partsOf(run);
+  const { spec, pair } = migrationParts(run);
   const gates = [...replicaGates(spec), ...streamGates('back', spec)];
   const names = gates.map((g) => g.gate);
   return pollVerdicts(run, minPollMs, names, async () => {
-    const input = waitFor(run, { gates, timeoutMs: 0, on: { cluster: pair.destination, pair } });
-    return (await glance('awaitGates', 'Check the target replicas and reverse replication lag', input))
+    const input = buildGateInput(run, { gates, timeoutMs: 0, on: { cluster: pair.destination, pair } });
+    return (await actReadOnly('awaitGates', 'Check the target replicas and reverse replication lag', input))
       .verdicts;
   });
 }

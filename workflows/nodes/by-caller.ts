@@ -1,18 +1,18 @@
 import { condition } from '@temporalio/workflow';
-import type { BorrowedSetting } from '../../core/run/ledger.js';
-import { failedWith } from '../../core/run/status.js';
+import type { TemporaryChange } from '../../core/run/ledger.js';
+import { currentFailure } from '../../core/run/status.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { withOnly } from '../../core/with-only.js';
 import { act } from '../engine/activities.js';
 import { Interrupted, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
-import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { awaitCaller } from '../engine/safe-point.js';
-import { borrow, isInLedger, routingId, withdraw } from '../engine/saga.js';
-import { begin } from '../engine/windows.js';
-import { attach, gatesOf, rejoin, type Replace, takeOut } from './replace.js';
+import { awaitRejoinRequest } from '../engine/safe-point.js';
+import { trackChange, isInLedger, routingId, dropUndo } from '../engine/saga.js';
+import { startChange } from '../engine/windows.js';
+import { attachToPrimary, nodeGates, rejoin, type NodeStep, takeOutOfService } from './replace.js';
 
 /*
  * Hands a drained node to the caller (an operator or external tool) for maintenance, and returns it to
@@ -29,11 +29,11 @@ const retryMs = 10_000;
  */
 export function handOver(run: Run, node: NodeId): void {
   progressOf(run, node).withCaller = now();
-  for (const { id } of drainChanges(run, node)) withdraw(run, id);
+  for (const { id } of drainChanges(run, node)) dropUndo(run, id);
 }
 
 /** Returns the temporary setting and routing changes that allow the node to be down. */
-const drainChanges = ({ state }: Run, node: NodeId): BorrowedSetting[] =>
+const drainChanges = ({ state }: Run, node: NodeId): TemporaryChange[] =>
   state.borrowed.filter((b) => b.kind === 'setting' || b.id === routingId(node));
 
 /**
@@ -41,9 +41,9 @@ const drainChanges = ({ state }: Run, node: NodeId): BorrowedSetting[] =>
  * caller.
  * @param check An additional check to run before client traffic is restored.
  */
-export async function takeBack(
+export async function rejoinAfterMaintenance(
   run: Run,
-  step: Replace,
+  step: NodeStep,
   check: () => Promise<void> = () => Promise.resolve(),
 ): Promise<void> {
   const { node } = step;
@@ -51,7 +51,7 @@ export async function takeBack(
   const changes = drainChanges(run, node);
   // A failed rejoin may have restored client traffic. Drain the node before the caller can stop it again.
   try {
-    if (failedWith(run.state)) for (const change of changes) await reapplyChange(run, node, change);
+    if (currentFailure(run.state)) for (const change of changes) await reapplyChange(run, node, change);
   } catch (error) {
     // Delay here, because the control loop retries immediately.
     await condition(() => run.interrupt !== undefined, retryMs);
@@ -60,24 +60,24 @@ export async function takeBack(
   // The caller may replace the host. The data must still belong to this cluster.
   const returning = withOnly(run.target.cluster, [node]);
   unpinIdentities(run, returning, 'host');
-  await awaitCaller(run, node);
+  await awaitRejoinRequest(run, node);
   try {
-    await attach(run, step, run.settings.timeouts.rejoin);
+    await attachToPrimary(run, step, run.settings.timeouts.rejoin);
     await check();
     await rejoin(run, step);
     await pinIdentities(run, returning);
   } catch (error) {
-    setStatus(run, node, status);
+    setNodeStatus(run, node, status);
     const hasClients = changes.some((b) => b.id === routingId(node)) && !isInLedger(run, routingId(node));
     // An interrupt leaves the node as it is. If it already serves clients, its maintenance is over.
     if (error instanceof Interrupted && hasClients) progressOf(run, node).withCaller = undefined;
-    else for (const change of changes) borrow(run, change);
+    else for (const change of changes) trackChange(run, change);
     throw error;
   }
   progressOf(run, node).withCaller = undefined;
 }
 
-async function reapplyChange(run: Run, node: NodeId, change: BorrowedSetting): Promise<void> {
+async function reapplyChange(run: Run, node: NodeId, change: TemporaryChange): Promise<void> {
   if (change.kind === 'setting') {
     await act('borrowSetting', `Ensure that ${change.name} is still overridden`, {
       ...run.target,
@@ -87,22 +87,22 @@ async function reapplyChange(run: Run, node: NodeId, change: BorrowedSetting): P
 }
 
 /** Upgrades a node by letting the caller install the software, then verifies the version. */
-export async function replaceByCaller(run: Run, step: Replace, view: ClusterView): Promise<void> {
+export async function upgradeExternally(run: Run, step: NodeStep, view: ClusterView): Promise<void> {
   const { node, to } = step;
   if (progressOf(run, node).withCaller === undefined) {
-    await takeOut(run, step, view);
+    await takeOutOfService(run, step, view);
     // If draining did not affect clients, the handover is the first change that does, so recheck the
     // maintenance window.
-    await begin(run, node, () => Promise.resolve());
+    await startChange(run, node, () => Promise.resolve());
     handOver(run, node);
-    setStatus(run, node, 'upgrading');
+    setNodeStatus(run, node, 'upgrading');
   }
-  await takeBack(run, step, async () => {
+  await rejoinAfterMaintenance(run, step, async () => {
     await passGates(run, {
       what: `${node} is running version ${to}`,
       timeoutMs: run.settings.timeouts.rejoin,
       node,
-      gates: gatesOf(run, step).started,
+      gates: nodeGates(run, step).started,
       remedy: `Start ${node} on version ${to}, then run: rollgate rejoin ${run.state.run.cluster} ${node}`,
     });
   });
@@ -112,7 +112,7 @@ export async function replaceByCaller(run: Run, step: Replace, view: ClusterView
  * Records follow-up tasks for nodes that are still under maintenance when the run ends, and returns those
  * nodes.
  */
-export function leaveToCallers(run: Run): NodeId[] {
+export function reportNodesInMaintenance(run: Run): NodeId[] {
   const nodes = run.state.nodes.filter((n) => n.withCaller !== undefined).map((n) => n.id);
   for (const node of nodes) {
     const isDrained = isInLedger(run, routingId(node));

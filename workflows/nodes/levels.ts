@@ -10,9 +10,9 @@ import { Deferred, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { addEvent } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { compareCopies, saveAndCompare } from '../engine/safeguards.js';
-import { push, settle } from '../engine/saga.js';
-import { awaitWindow, begin } from '../engine/windows.js';
+import { compareCopies, compareAndBackUp } from '../engine/safeguards.js';
+import { pushUndo, forgetChange } from '../engine/saga.js';
+import { awaitWindow, startChange } from '../engine/windows.js';
 
 /*
  * Changes the feature level during a rolling upgrade. The feature level is the cluster-wide protocol or data
@@ -33,7 +33,7 @@ export async function switchLevel(
   view: ClusterView,
   awaitApproval: () => Promise<void>,
   /** The version that each member must report first. The default is the run's target versions. */
-  targets: Readonly<Record<NodeId, string>> = targetsOf(run.state),
+  targets: Readonly<Record<NodeId, string>> = targetVersions(run.state),
 ): Promise<void> {
   const { group, how, to } = step;
   const record = ensureRecord(run, step, view);
@@ -52,16 +52,16 @@ export async function switchLevel(
     },
     settings,
   );
-  if (record.predicates.length === 0) await latch(run, to, record, gates.predicates);
+  if (record.predicates.length === 0) await passPreconditions(run, to, record, gates.predicates);
   // Detect diverged data before requesting approval.
   await compareCopies(run);
   await awaitApproval();
   await burnIn(run, to, gates.burning, run.state.spec.upgrade.switch.burnIn);
   // Compare again, because the approval may have taken a day.
-  await saveAndCompare(run, `${how === 'cancel' ? 'before-cancelling' : 'before-level'}-${to}`);
+  await compareAndBackUp(run, `${how === 'cancel' ? 'before-cancelling' : 'before-level'}-${to}`);
   if (how === 'lower') {
-    await begin(run, undefined, (limit) => {
-      push(run, { id: levelId(group), kind: 'cancel-downgrade', group });
+    await startChange(run, undefined, (limit) => {
+      pushUndo(run, { id: levelId(group), kind: 'cancel-downgrade', group });
       return act('startDowngrade', `Downgrade group ${group} to feature level ${to}`, {
         ...run.target,
         ...limit,
@@ -71,10 +71,10 @@ export async function switchLevel(
     addEvent(run, 'switch', `Downgrading group ${group} to feature level ${to}`);
   }
   if (how === 'cancel') {
-    await begin(run, undefined, (limit) =>
+    await startChange(run, undefined, (limit) =>
       act('cancelDowngrade', `Cancel the downgrade of group ${group}`, { ...run.target, ...limit }),
     );
-    settle(run, levelId(group));
+    forgetChange(run, levelId(group));
     addEvent(run, 'switch', `Canceled the downgrade of group ${group}`);
   }
   record.clearedAt = now();
@@ -84,7 +84,7 @@ export async function switchLevel(
  * Drops the undo action that cancels a downgrade. Once a node has been downgraded, only the control loop can
  * reverse it.
  */
-export const settleDowngrade = (run: Run, group: string): void => settle(run, levelId(group));
+export const commitDowngrade = (run: Run, group: string): void => forgetChange(run, levelId(group));
 
 const levelId = (group: string): string => `feature-level/${group}`;
 
@@ -104,11 +104,11 @@ function ensureRecord(run: Run, { group, how, to }: Switch, view: ClusterView): 
 }
 
 /** Returns the version that each node must reach in the run's current direction. */
-export const targetsOf = ({ nodes, direction }: Run['state']): Record<NodeId, string> =>
+export const targetVersions = ({ nodes, direction }: Run['state']): Record<NodeId, string> =>
   Object.fromEntries(nodes.map((n) => [n.id, direction === 'forward' ? n.to : n.from]));
 
 /** Waits for the preconditions of a level change, and records the observation that satisfied each one. */
-export async function latch(
+export async function passPreconditions(
   run: Run,
   to: string,
   record: SwitchRecord,
@@ -169,11 +169,11 @@ export async function awaitLevel(
     what: `all nodes in group ${group} reach feature level ${level}`,
     gates: activeGates(group, level),
   });
-  levelReached(run, level, members);
+  recordLevelReached(run, level, members);
 }
 
 /** Records that all members were observed at the feature level. */
-export function levelReached(
+export function recordLevelReached(
   run: Run,
   level: string,
   members: readonly NodeId[] = run.state.nodes.map((n) => n.id),

@@ -1,4 +1,4 @@
-import { fittingGates, joinGates, leaveGates, switchoverGates } from '../../core/gates/of-step.js';
+import { levelSupportGates, joinGates, leaveGates, switchoverGates } from '../../core/gates/of-step.js';
 import { routersOf } from '../../core/plan/input.js';
 import type { MembersView } from '../../core/run/activities.js';
 import { membersOf } from '../../core/run/members.js';
@@ -7,12 +7,12 @@ import { act } from '../engine/activities.js';
 import { requireCanary, sendCanary } from '../engine/canary.js';
 import { failStep } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { focus } from '../engine/loop.js';
-import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { targetNodes } from '../engine/loop.js';
+import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
-import { hasCompensation, push, routingId, settle } from '../engine/saga.js';
-import { begin } from '../engine/windows.js';
-import { borrowRouting } from './replace.js';
+import { hasCompensation, pushUndo, routingId, forgetChange } from '../engine/saga.js';
+import { startChange } from '../engine/windows.js';
+import { trackDrain } from './replace.js';
 import { switchOver } from './switchover.js';
 
 /**
@@ -39,23 +39,23 @@ export async function addMember(
     { node, group, version, learnerLag, level, joined: members.includes(node), members },
     run.settings,
   );
-  focus(run, others);
+  targetNodes(run, others);
   await passGates(run, {
     what: `the cluster is ready for ${node} to join`,
     node,
-    gates: [...gates.before, ...fittingGates(group, version, run.state.plan?.understands)],
+    gates: [...gates.before, ...levelSupportGates(group, version, run.state.plan?.understands)],
   });
-  focus(run, [...others, node]);
+  targetNodes(run, [...others, node]);
   const learner = learnerId(node);
-  push(run, { id: learner, kind: 'remove-learner', node });
+  pushUndo(run, { id: learner, kind: 'remove-learner', node });
   addEvent(run, 'step', `Installing version ${version} on ${node}`, node);
   await act('installArtifact', `Install ${version} on ${node}`, { ...run.target, node, version });
-  await begin(run, node, (limit) => {
-    setStatus(run, node, 'upgrading');
+  await startChange(run, node, (limit) => {
+    setNodeStatus(run, node, 'upgrading');
     return act('addLearner', `Add ${node} as a learner`, { ...run.target, ...limit, node });
   });
   await act('startMember', `Start ${node} with an empty data directory`, { ...run.target, node });
-  setStatus(run, node, 'rejoining');
+  setNodeStatus(run, node, 'rejoining');
   await passGates(run, {
     what: `learner ${node} catches up`,
     timeoutMs: timeouts.start + timeouts.rejoin,
@@ -63,8 +63,8 @@ export async function addMember(
     gates: gates.learning,
   });
   await act('promoteLearner', `Promote ${node} to a voting member`, { ...run.target, node });
-  settle(run, learner);
-  if (isRouted(run)) push(run, { id: routingId(node), kind: 'restore-routing', node });
+  forgetChange(run, learner);
+  if (isRouted(run)) pushUndo(run, { id: routingId(node), kind: 'restore-routing', node });
   await passGates(run, {
     what: `${node} is a healthy voting member`,
     timeoutMs: timeouts.rejoin,
@@ -72,9 +72,9 @@ export async function addMember(
     gates: gates.member,
   });
   if (upstream !== undefined) await verifyReplication(run, upstream, node);
-  await giveClients(run, node);
+  await enableTraffic(run, node);
   progressOf(run, node).roleAfter = 'replica';
-  setStatus(run, node, 'complete');
+  setNodeStatus(run, node, 'complete');
 }
 
 async function verifyReplication(run: Run, from: NodeId, node: NodeId): Promise<void> {
@@ -86,10 +86,10 @@ const learnerId = (node: NodeId): string => `learner/${node}`;
 const isRouted = ({ state }: Run): boolean => routersOf(state.spec.cluster).length > 0;
 
 /** Enables client traffic to a new member, unless that has already been done. */
-export async function giveClients(run: Run, node: NodeId): Promise<void> {
+export async function enableTraffic(run: Run, node: NodeId): Promise<void> {
   if (!hasCompensation(run, routingId(node))) return;
   await act('restoreNode', `Enable client traffic to ${node}`, { ...run.target, node });
-  settle(run, routingId(node));
+  forgetChange(run, routingId(node));
 }
 
 /**
@@ -102,7 +102,7 @@ export async function moveLeader(
   membership: MembersView,
 ): Promise<void> {
   const view = requireView(membership);
-  focus(run, membersOf(membership));
+  targetNodes(run, membersOf(membership));
   const group = progressOf(run, from).group;
   const step = { group, from, candidates };
   const gates = switchoverGates({ ...step, version }, run.settings);
@@ -119,22 +119,22 @@ export const requireView = ({ view }: MembersView): ClusterView =>
   );
 
 /** Drains and removes a member, even if it is unreachable. */
-export async function takeOutMember(run: Run, node: NodeId, membership: MembersView): Promise<void> {
+export async function removeMember(run: Run, node: NodeId, membership: MembersView): Promise<void> {
   const { timeouts, poll } = run.settings;
   const members = membersOf(membership);
-  focus(run, members);
+  targetNodes(run, members);
   await passGates(run, {
     what: `${node} can be removed safely`,
     node,
     gates: leaveGates(node, run.settings),
   });
   if (isRouted(run)) {
-    await begin(run, node, (limit) => {
-      borrowRouting(run, node);
+    await startChange(run, node, (limit) => {
+      trackDrain(run, node);
       return act('drainNode', `Drain ${node}`, { ...run.target, ...limit, node });
     });
   }
-  await begin(run, node, (limit) =>
+  await startChange(run, node, (limit) =>
     act('removeMember', `Remove ${node} from the cluster`, {
       ...run.target,
       ...limit,
@@ -143,15 +143,15 @@ export async function takeOutMember(run: Run, node: NodeId, membership: MembersV
       pollMs: poll,
     }),
   );
-  focus(
+  targetNodes(
     run,
     members.filter((id) => id !== node),
   );
   // If a rollback removed a learner, its undo action is no longer needed.
-  settle(run, learnerId(node));
+  forgetChange(run, learnerId(node));
   // A removed member is not put back into client routing.
-  settle(run, routingId(node));
+  forgetChange(run, routingId(node));
   progressOf(run, node).roleAfter = 'removed';
-  setStatus(run, node, 'complete');
+  setNodeStatus(run, node, 'complete');
   addEvent(run, 'step', `Removed ${node} from the cluster`, node);
 }

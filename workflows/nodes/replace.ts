@@ -1,28 +1,28 @@
-import { type Asides, asidesOf } from '../../core/aside.js';
+import { type SpecialReplicas, specialReplicasOf } from '../../core/aside.js';
 import { reportedVersion } from '../../core/gates/facts.js';
-import { fittingGates, levelGates, replaceGates } from '../../core/gates/of-step.js';
+import { levelSupportGates, levelGates, replaceGates } from '../../core/gates/of-step.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { runsLater } from '../../core/plan/version-path.js';
-import type { Drained, NotAfter } from '../../core/run/activities.js';
+import { mayBeLaterSeries } from '../../core/plan/version-path.js';
+import type { DrainResult, NotAfter } from '../../core/run/activities.js';
 import { duration } from '../../core/format.js';
 import type { RunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, unknown, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
 import { requireCanary, sendCanary } from '../engine/canary.js';
-import { failStep, now, Overtaken } from '../engine/failure.js';
+import { failStep, now, StepObsolete } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { addEvent, progressOf, recordChanges, setStatus } from '../engine/record.js';
+import { addEvent, progressOf, recordChanges, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import {
-  borrow,
-  borrowSettings,
-  giveBackSettings,
+  trackChange,
+  overrideSettings,
+  restoreSettings,
   type LedgerEntry,
   routingId,
-  settle,
+  forgetChange,
 } from '../engine/saga.js';
-import { begin } from '../engine/windows.js';
-import { settleDowngrade } from './levels.js';
+import { startChange } from '../engine/windows.js';
+import { commitDowngrade } from './levels.js';
 
 /*
  * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
@@ -30,28 +30,28 @@ import { settleDowngrade } from './levels.js';
  * and storage changes reuse the individual parts.
  */
 
-export type Replace = Extract<NextStep, { kind: 'replace' }>;
+export type NodeStep = Extract<NextStep, { kind: 'replace' }>;
 
 /**
  * Brings a node to `step.to`, which is the previous version in a rollback. Resumes a partial upgrade if
  * `step.resume` is set. See R-ROLL 2 to 6 in test/RULES.md.
  */
-export async function replaceNode(run: Run, step: Replace, view: ClusterView): Promise<void> {
+export async function upgradeNode(run: Run, step: NodeStep, view: ClusterView): Promise<void> {
   const { node } = step;
   progressOf(run, node).startedAt ??= now();
   // A resumed step must drain again if the node serves clients and still needs a version change.
   const skipsDrain =
     step.resume && (isDrained(run, node) || !isReachable(view, node) || runsVersion(view, node, step.to));
-  const latest = skipsDrain ? view : await takeOut(run, step, view);
+  const latest = skipsDrain ? view : await takeOutOfService(run, step, view);
 
   const onTarget = isReachable(latest, node) && runsVersion(latest, node, step.to);
   if (!onTarget && step.resume) await requireCompatibleLevel(run, step, isReachable(latest, node));
-  await (onTarget ? attach(run, step, run.settings.timeouts.start) : reinstall(run, step));
+  await (onTarget ? attachToPrimary(run, step, run.settings.timeouts.start) : reinstall(run, step));
   await rejoin(run, step);
 }
 
 /** Returns the replicas that the plan excludes from promotion, such as delayed replicas. */
-export const asidesIn = ({ state }: Run): Asides => asidesOf(state.plan?.nodes);
+export const plannedSpecialReplicas = ({ state }: Run): SpecialReplicas => specialReplicasOf(state.plan?.nodes);
 
 /** Returns whether an operator or external tool performs the maintenance on drained nodes. */
 export const isByCaller = (run: Run): boolean => run.procedure.isByCaller?.(run) === true;
@@ -70,9 +70,9 @@ const runsVersion = (view: ClusterView, node: NodeId, version: string): boolean 
  * latest observation.
  * @param preflight Replaces the default preflight check, which verifies the packages to install.
  */
-export async function takeOut(
+export async function takeOutOfService(
   run: Run,
-  step: Replace,
+  step: NodeStep,
   view: ClusterView,
   preflight?: () => Promise<void>,
 ): Promise<ClusterView> {
@@ -81,39 +81,39 @@ export async function takeOut(
   const latest = await passGates(run, {
     what: `${node} can be taken out of service safely`,
     node,
-    gates: gatesOf(run, step).before,
+    gates: nodeGates(run, step).before,
   });
   if (latest?.groups.some((g) => g.primaries.includes(node))) {
-    throw new Overtaken(`${node} is now the primary`);
+    throw new StepObsolete(`${node} is now the primary`);
   }
   if (preflight) await preflight();
   else if (!isByCaller(run)) await verifyArtifact(run, node, to);
 
   const stopCheck = findNode(latest ?? view, node)?.stop;
-  if (stopCheck?.verdict === 'hold' && stopCheck.window) await borrowSettings(run, stopCheck.window.borrow);
+  if (stopCheck?.verdict === 'hold' && stopCheck.window) await overrideSettings(run, stopCheck.window.borrow);
 
   const { deferrable } = run;
-  const result = await begin(run, node, (limit) => drain(run, node, limit));
+  const result = await startChange(run, node, (limit) => drain(run, node, limit));
   // The drain did not affect clients, so the stop must check the maintenance window again.
   if (result === 'unnoticed' && deferrable !== undefined) run.deferrable = 'drained';
-  const { draining } = gatesOf(run, step, now());
+  const { draining } = nodeGates(run, step, now());
   const drained = await passGates(run, {
     what: `${node} is drained`,
     timeoutMs: settings.timeouts.drain,
     node,
     gates: draining,
   });
-  setStatus(run, node, 'drained');
+  setNodeStatus(run, node, 'drained');
   return drained ?? view;
 }
 
-async function drain(run: Run, node: NodeId, limit: NotAfter): Promise<Drained> {
-  setStatus(run, node, 'draining');
+async function drain(run: Run, node: NodeId, limit: NotAfter): Promise<DrainResult> {
+  setNodeStatus(run, node, 'draining');
   const routing = isByCaller(run) ? await readRouting(run, node) : 'routed';
   // A node that was drained externally stays drained afterward, but must become eligible for leadership
   // again.
   if (routing === 'routed' || run.state.plan?.means?.handsOver === true)
-    borrowRouting(run, node, routing === 'drained');
+    trackDrain(run, node, routing === 'drained');
   return act('drainNode', `Drain ${node}`, {
     ...run.target,
     ...limit,
@@ -155,7 +155,7 @@ async function readRouting(run: Run, node: NodeId): Promise<'routed' | 'drained'
  * @param staysOut The node was already drained, so the undo action restores only its eligibility for
  * leadership.
  */
-export function borrowRouting(run: Run, node: NodeId, staysOut = false): void {
+export function trackDrain(run: Run, node: NodeId, staysOut = false): void {
   const entry: LedgerEntry = {
     id: routingId(node),
     kind: 'routing',
@@ -165,10 +165,10 @@ export function borrowRouting(run: Run, node: NodeId, staysOut = false): void {
     value: 'drained',
     giveBack: staysOut ? `make ${node} eligible for leadership again` : `re-enable client traffic to ${node}`,
   };
-  borrow(run, entry, { kind: 'restore-routing', node, ...(staysOut && { staysOut }) });
+  trackChange(run, entry, { kind: 'restore-routing', node, ...(staysOut && { staysOut }) });
 }
 
-export const gatesOf = (run: Run, step: Replace, since = '') =>
+export const nodeGates = (run: Run, step: NodeStep, since = '') =>
   replaceGates(
     {
       ...step,
@@ -193,7 +193,7 @@ export const targetLevel = (state: RunState): string | undefined =>
  */
 function downgradeLevel(run: Run, node: NodeId): string | undefined {
   const level = targetLevel(run.state);
-  return level !== undefined && runsLater(progressOf(run, node).version, level) ? level : undefined;
+  return level !== undefined && mayBeLaterSeries(progressOf(run, node).version, level) ? level : undefined;
 }
 
 /**
@@ -202,12 +202,12 @@ function downgradeLevel(run: Run, node: NodeId): string | undefined {
  */
 async function requireCompatibleLevel(
   run: Run,
-  { node, group, to }: Replace,
+  { node, group, to }: NodeStep,
   reachable: boolean,
 ): Promise<void> {
   const gates = [
     ...(reachable ? levelGates([node], downgradeLevel(run, node)) : []),
-    ...fittingGates(group, to, run.state.plan?.understands),
+    ...levelSupportGates(group, to, run.state.plan?.understands),
   ];
   if (gates.length === 0) return;
   await passGates(run, { what: `the feature level allows ${node} to run version ${to}`, node, gates });
@@ -218,19 +218,19 @@ export const allowedVersions = (run: Run): string[] => [
   ...new Set(run.state.nodes.flatMap((n) => [n.from, n.to])),
 ];
 
-async function reinstall(run: Run, step: Replace): Promise<void> {
+async function reinstall(run: Run, step: NodeStep): Promise<void> {
   const { node, to } = step;
-  await stop(run, node, 'upgrading');
+  await stopNode(run, node, 'upgrading');
   addEvent(run, 'step', `Stopped ${node}; installing version ${to}`, node);
   await act('installArtifact', `Install ${to} on ${node}`, { ...run.target, node, version: to });
-  await startAgain(run, step);
+  await startReplica(run, step);
 }
 
 /** Stops a node and sets its progress to `status`. */
-export function stop(run: Run, node: NodeId, status: 'upgrading' | 'restarting'): Promise<void> {
+export function stopNode(run: Run, node: NodeId, status: 'upgrading' | 'restarting'): Promise<void> {
   const { accept, timeouts, poll } = run.settings;
-  return begin(run, node, (limit) => {
-    setStatus(run, node, status);
+  return startChange(run, node, (limit) => {
+    setNodeStatus(run, node, status);
     return act('stopNode', `Stop ${node}`, {
       ...run.target,
       ...limit,
@@ -243,10 +243,10 @@ export function stop(run: Run, node: NodeId, status: 'upgrading' | 'restarting')
 }
 
 /** Starts a node as a replica unless it is running, and waits until it serves the expected version. */
-export async function startAgain(run: Run, step: Replace): Promise<void> {
+export async function startReplica(run: Run, step: NodeStep): Promise<void> {
   const { settings } = run;
   const { node, to } = step;
-  const upstream = asidesIn(run)[node]?.follows;
+  const upstream = plannedSpecialReplicas(run)[node]?.follows;
   addEvent(run, 'step', `Starting ${node}`, node);
   await act('startNode', `Start ${node} on version ${to}`, {
     ...run.target,
@@ -254,12 +254,12 @@ export async function startAgain(run: Run, step: Replace): Promise<void> {
     replica: true,
     ...(upstream !== undefined && { upstream }),
   });
-  await attach(run, step, settings.timeouts.start);
+  await attachToPrimary(run, step, settings.timeouts.start);
   await passGates(run, {
     what: `${node} is running version ${to}`,
     timeoutMs: settings.timeouts.start,
     node,
-    gates: gatesOf(run, step).started,
+    gates: nodeGates(run, step).started,
   });
 }
 
@@ -267,7 +267,7 @@ export async function startAgain(run: Run, step: Replace): Promise<void> {
  * Points a started node at the primary, if the system's replicas do not find it automatically. Any version is
  * accepted, because the software may have been installed externally.
  */
-export async function attach(run: Run, { node, group }: Replace, timeoutMs: number): Promise<void> {
+export async function attachToPrimary(run: Run, { node, group }: NodeStep, timeoutMs: number): Promise<void> {
   const { settings, state, target } = run;
   if (state.plan?.means?.attaches !== true) return;
   const gates = [{ gate: 'version-reported', node } as const];
@@ -292,10 +292,10 @@ export async function attach(run: Run, { node, group }: Replace, timeoutMs: numb
  * Waits for a node to catch up, restores its client traffic, monitors it for the soak period, and restores
  * overridden settings.
  */
-export async function rejoin(run: Run, step: Replace): Promise<void> {
+export async function rejoin(run: Run, step: NodeStep): Promise<void> {
   const { settings } = run;
   const { node } = step;
-  setStatus(run, node, 'rejoining');
+  setNodeStatus(run, node, 'rejoining');
   await catchUp(run, step);
   if (!isByCaller(run) || isDrained(run, node)) {
     const staysOut = run.state.borrowed.some((b) => b.id === routingId(node) && b.formerValue === 'drained');
@@ -304,7 +304,7 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
       node,
       ...(staysOut && { staysOut }),
     });
-    settle(run, routingId(node));
+    forgetChange(run, routingId(node));
   }
   if (settings.soak > 0)
     addEvent(run, 'step', `Monitoring ${node} for ${duration(settings.soak)} (soak period)`, node);
@@ -312,11 +312,11 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
     what: `${node} has been healthy for ${settings.soak} ms`,
     timeoutMs: settings.timeouts.gate + settings.soak,
     node,
-    gates: gatesOf(run, step).soak,
+    gates: nodeGates(run, step).soak,
   });
-  await giveBackSettings(run);
-  settleDowngrade(run, step.group);
-  setStatus(run, node, 'complete');
+  await restoreSettings(run);
+  commitDowngrade(run, step.group);
+  setNodeStatus(run, node, 'complete');
   addEvent(run, 'step', `${node} is running version ${progressOf(run, node).version ?? step.to}`, node);
 }
 
@@ -324,7 +324,7 @@ export async function rejoin(run: Run, step: Replace): Promise<void> {
  * Waits until the node has caught up with the current primary and received a test write (canary). The canary
  * is skipped for a delayed replica and for a node that has become the primary.
  */
-export async function catchUp(run: Run, step: Replace): Promise<void> {
+export async function catchUp(run: Run, step: NodeStep): Promise<void> {
   const { node, group } = step;
   const { timeouts } = run.settings;
   for (;;) {
@@ -332,10 +332,10 @@ export async function catchUp(run: Run, step: Replace): Promise<void> {
       what: `${node} catches up`,
       timeoutMs: timeouts.rejoin,
       node,
-      gates: gatesOf(run, step).caughtUp,
+      gates: nodeGates(run, step).caughtUp,
     });
     const primary = latest && primaryOf(latest, group);
-    if (primary === undefined || primary === node || asidesIn(run)[node]?.late) return;
+    if (primary === undefined || primary === node || plannedSpecialReplicas(run)[node]?.late) return;
     const canary = await sendCanary(run, `rejoin/${node}`, primary, [node]);
     if (canary.verdict !== 'pass') {
       // If the primary changed, the missing canary says nothing about this node, so try again.

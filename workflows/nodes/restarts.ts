@@ -1,25 +1,25 @@
-import { stillAside } from '../../core/aside.js';
+import { markSpecialReplicas } from '../../core/aside.js';
 import { whyUnreachable } from '../../core/gates/facts.js';
 import { switchoverGates } from '../../core/gates/of-step.js';
-import { successorsOf } from '../../core/kinds/node-drain/plan.js';
+import { drainCandidates } from '../../core/kinds/node-drain/plan.js';
 import type { UpgradeRunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, nodesOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type Answer, attempt, attemptDisturbing } from '../engine/attempt.js';
+import { type StepResult, attempt, attemptInWindow } from '../engine/attempt.js';
 import { now } from '../engine/failure.js';
-import { addEvent, progressOf, setStatus } from '../engine/record.js';
+import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import {
   allowedVersions,
-  asidesIn,
-  attach,
+  plannedSpecialReplicas,
+  attachToPrimary,
   rejoin,
-  type Replace,
-  startAgain,
-  stop,
-  takeOut,
+  type NodeStep,
+  startReplica,
+  stopNode,
+  takeOutOfService,
 } from './replace.js';
-import { outOfService } from './settle.js';
+import { nodesOutOfService } from './settle.js';
 import { switchOver } from './switchover.js';
 
 /*
@@ -31,8 +31,8 @@ import { switchOver } from './switchover.js';
  * Executes the next step of the restart test. Returns `undefined` if all nodes have restarted and no
  * switchover remains.
  */
-export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | undefined {
-  const recovery = bringUp(run, view);
+export function testRestarts(run: Run, view: ClusterView): Promise<StepResult> | undefined {
+  const recovery = recoverNode(run, view);
   if (recovery) return recovery;
   for (const { id, nodes, primaries } of view.groups) {
     const remaining = nodes
@@ -42,55 +42,55 @@ export function proveRestarts(run: Run, view: ClusterView): Promise<Answer> | un
     if (replica !== undefined) return restartReplica(run, replica, view);
     const [primary] = remaining;
     if (primary === undefined) continue;
-    return attemptDisturbing(
+    return attemptInWindow(
       run,
       `restart-primary/${id}`,
       `Switch over from ${primary}`,
       primary,
       async () => {
         progressOf(run, primary).startedAt ??= now();
-        await rehearseRestart(run, primary);
+        await preflightRestart(run, primary);
         await movePrimary(run, primary, view);
         // A fencing switchover has already restarted the previous primary as a replica.
         if (run.state.plan?.means?.switchover !== 'fence') return;
         recordRestart(run, primary);
-        setStatus(run, primary, 'complete');
+        setNodeStatus(run, primary, 'complete');
       },
     );
   }
-  return returnPrimary(run, view);
+  return switchBack(run, view);
 }
 
-const restartReplica = (run: Run, node: NodeId, view: ClusterView): Promise<Answer> =>
-  attemptDisturbing(run, `restart/${node}`, `Restart ${node}`, node, () => restart(run, node, view));
+const restartReplica = (run: Run, node: NodeId, view: ClusterView): Promise<StepResult> =>
+  attemptInWindow(run, `restart/${node}`, `Restart ${node}`, node, () => restart(run, node, view));
 
 /** Executes the next planned replica restart, if any. A node that has become the primary is left running. */
-export function proveReplicaRestarts(run: Run, view: ClusterView): Promise<Answer> | undefined {
+export function testReplicaRestarts(run: Run, view: ClusterView): Promise<StepResult> | undefined {
   const primaries = view.groups.flatMap((group) => group.primaries);
   const next = (run.state.plan?.steps ?? [])
     .flatMap(({ action }) => (action.kind === 'restart' ? [action.node] : []))
     .find((node) => progressOf(run, node).restartedAt === undefined && !primaries.includes(node));
-  return bringUp(run, view) ?? (next === undefined ? undefined : restartReplica(run, next, view));
+  return recoverNode(run, view) ?? (next === undefined ? undefined : restartReplica(run, next, view));
 }
 
 /** Executes the next step of the restart test after a complete upgrade, if `spec.restart` is set. */
-export function restartsOnRequest(run: Run<UpgradeRunState>, view: ClusterView): Promise<Answer> | undefined {
+export function testRestartsIfRequested(run: Run<UpgradeRunState>, view: ClusterView): Promise<StepResult> | undefined {
   const { spec, direction, skipped } = run.state;
   return spec.upgrade.restart === true && direction === 'forward' && skipped.length === 0
-    ? proveRestarts(run, view)
+    ? testRestarts(run, view)
     : undefined;
 }
 
 /** Recovers a node that a failed step left out of service. Returns `undefined` if there is none. */
-export function bringUp(run: Run, view: ClusterView): Promise<Answer> | undefined {
-  const node = outOfService(run.state).find((id) => findNode(view, id));
+export function recoverNode(run: Run, view: ClusterView): Promise<StepResult> | undefined {
+  const node = nodesOutOfService(run.state).find((id) => findNode(view, id));
   if (node === undefined) return undefined;
   return attempt(run, `restart/${node}`, `Return ${node} to service`, node, async () => {
     const nodeView = findNode(view, node);
     // A reachable node may never have stopped, so it does not count as restarted and is tested later.
     if (nodeView && whyUnreachable(nodeView)) await stopAndStart(run, node);
-    else await attach(run, inPlace(run, node), run.settings.timeouts.start);
-    await rejoin(run, inPlace(run, node));
+    else await attachToPrimary(run, sameVersionStep(run, node), run.settings.timeouts.start);
+    await rejoin(run, sameVersionStep(run, node));
   });
 }
 
@@ -98,14 +98,14 @@ export function bringUp(run: Run, view: ClusterView): Promise<Answer> | undefine
  * Switches back to the original primary, because clients may know only its address. A failover after that
  * switchover is not reverted. Returns `undefined` if no switchover is needed.
  */
-export function returnPrimary(run: Run, view: ClusterView): Promise<Answer> | undefined {
+export function switchBack(run: Run, view: ClusterView): Promise<StepResult> | undefined {
   for (const { id, primaries } of view.groups) {
     const original = originalPrimary(run, id, view);
     const [primary] = primaries;
     const last = run.state.switchovers.findLast((s) => s.group === id && s.result === 'done');
     if (original === undefined || primary === undefined || !last || [primary, last.to].includes(original))
       continue;
-    return attemptDisturbing(run, `return/${id}`, `Switch back to ${original}`, primary, () =>
+    return attemptInWindow(run, `return/${id}`, `Switch back to ${original}`, primary, () =>
       movePrimary(run, primary, view),
     );
   }
@@ -115,7 +115,7 @@ export function returnPrimary(run: Run, view: ClusterView): Promise<Answer> | un
 /** Returns the group's primary at the start of the run, if it is still a member and can be promoted. */
 const originalPrimary = (run: Run, group: string, view: ClusterView): NodeId | undefined =>
   nodesOf(view).find(
-    (n) => n.group === group && progressOf(run, n.id).roleBefore === 'primary' && !asidesIn(run)[n.id],
+    (n) => n.group === group && progressOf(run, n.id).roleBefore === 'primary' && !plannedSpecialReplicas(run)[n.id],
   )?.id;
 
 /**
@@ -124,10 +124,10 @@ const originalPrimary = (run: Run, group: string, view: ClusterView): NodeId | u
 export function movePrimary(run: Run, from: NodeId, view: ClusterView): Promise<void> {
   const { group } = progressOf(run, from);
   const original = originalPrimary(run, group, view);
-  const groupView = stillAside(view, asidesIn(run)).groups.find((g) => g.id === group);
+  const groupView = markSpecialReplicas(view, plannedSpecialReplicas(run)).groups.find((g) => g.id === group);
   const { version, candidates } =
     groupView && (original === undefined || original === from)
-      ? successorsOf(groupView, from)
+      ? drainCandidates(groupView, from)
       : { version: progressOf(run, from).to, candidates: original === undefined ? [] : [original] };
   const step = { kind: 'switchover', group, from, candidates } as const;
   // A leadership transfer stops no node, so omit the gates for stopping one. They could not pass with two
@@ -137,12 +137,12 @@ export function movePrimary(run: Run, from: NodeId, view: ClusterView): Promise<
 }
 
 /** Returns a step that takes a node out of service and back without changing its version. */
-export function inPlace(run: Run, node: NodeId): Replace {
+export function sameVersionStep(run: Run, node: NodeId): NodeStep {
   const { group, to } = progressOf(run, node);
   return { kind: 'replace', node, group, to, resume: false };
 }
 
-export const rehearseRestart = (run: Run, node: NodeId): Promise<void> =>
+export const preflightRestart = (run: Run, node: NodeId): Promise<void> =>
   act('rehearseRestart', `Check that ${node} can be restarted`, {
     ...run.target,
     node,
@@ -150,15 +150,15 @@ export const rehearseRestart = (run: Run, node: NodeId): Promise<void> =>
   });
 
 async function restart(run: Run, node: NodeId, view: ClusterView): Promise<void> {
-  const step = inPlace(run, node);
-  await takeOut(run, step, view, () => rehearseRestart(run, node));
+  const step = sameVersionStep(run, node);
+  await takeOutOfService(run, step, view, () => preflightRestart(run, node));
   await stopAndStart(run, node);
   await rejoin(run, step);
 }
 
 async function stopAndStart(run: Run, node: NodeId): Promise<void> {
-  await stop(run, node, 'restarting');
-  await startAgain(run, inPlace(run, node));
+  await stopNode(run, node, 'restarting');
+  await startReplica(run, sameVersionStep(run, node));
   recordRestart(run, node);
 }
 

@@ -1,19 +1,19 @@
 import { ActivityFailure } from '@temporalio/workflow';
-import { wholeGates } from '../../core/gates/of-step.js';
+import { recoveredGates } from '../../core/gates/of-step.js';
 import { outOfService as outOfServiceStatuses } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { seesToPrimary } from '../../core/plan/capabilities.js';
+import { reconcilesPrimary } from '../../core/plan/capabilities.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { RunState } from '../../core/run/state.js';
 import { type ClusterView, type GroupId, type NodeId, type NodeView, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { failureOf } from '../engine/failure.js';
+import { toRunFailure } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { addEvent, progressOf, remember, setStatus } from '../engine/record.js';
+import { addEvent, progressOf, recordView, setNodeStatus } from '../engine/record.js';
 import { type Run, shielded } from '../engine/run.js';
-import { holdData } from '../engine/safeguards.js';
-import { settle } from '../engine/saga.js';
-import { asidesIn } from './replace.js';
-import { confirmSwitchover, settlePrimary } from './switchover.js';
+import { lockNodes } from '../engine/safeguards.js';
+import { forgetChange } from '../engine/saga.js';
+import { plannedSpecialReplicas } from './replace.js';
+import { confirmSwitchover, reconcilePrimary } from './switchover.js';
 
 /*
  * Reconciles replication groups, so that each has one writable primary from which its replicas replicate.
@@ -25,10 +25,10 @@ import { confirmSwitchover, settlePrimary } from './switchover.js';
  * @param leave The stopped nodes that must not be restarted, because a later step or an operator handles
  * them.
  */
-export async function settleGroups(run: Run, leave = outOfService(run.state)): Promise<void> {
+export async function reconcileGroups(run: Run, leave = nodesOutOfService(run.state)): Promise<void> {
   const { nodes, plan } = run.state;
   for (const group of new Set(nodes.map((n) => n.group))) {
-    if (seesToPrimary(plan?.means)) await shielded(run, () => settlePrimary(run, group, undefined, leave));
+    if (reconcilesPrimary(plan?.means)) await shielded(run, () => reconcilePrimary(run, group, undefined, leave));
     else if (plan?.means?.attaches === true) await attachGroup(run, group);
   }
 }
@@ -42,9 +42,9 @@ async function attachGroup(run: Run, group: GroupId): Promise<void> {
   // Attaching a node discards data that only it has, and it may have received writes during external
   // maintenance.
   if (members.some((n) => n.withCaller !== undefined)) return;
-  const started = outOfService(run.state).filter((id) => members.some((n) => n.id === id));
+  const started = nodesOutOfService(run.state).filter((id) => members.some((n) => n.id === id));
   try {
-    await shielded(run, () => settlePrimary(run, group, undefined, started));
+    await shielded(run, () => reconcilePrimary(run, group, undefined, started));
   } catch (error) {
     // Tolerate the failure so that a rollback can proceed. The next step attaches the node again or replaces
     // the faulty version.
@@ -52,7 +52,7 @@ async function attachGroup(run: Run, group: GroupId): Promise<void> {
     addEvent(
       run,
       'failure',
-      `Could not configure replication in group ${group}: ${failureOf(error).message}`,
+      `Could not configure replication in group ${group}: ${toRunFailure(error).message}`,
     );
   }
 }
@@ -61,24 +61,24 @@ async function attachGroup(run: Run, group: GroupId): Promise<void> {
  * Returns the nodes that a step took out of service and that a later step must restore on the correct
  * version.
  */
-export const outOfService = ({ nodes }: RunState): NodeId[] =>
+export const nodesOutOfService = ({ nodes }: RunState): NodeId[] =>
   nodes.filter((n) => outOfServiceStatuses.includes(n.status)).map((n) => n.id);
 
 /**
  * Recovers the groups that a terminated run left in the middle of a change (`plan.cutOff`), so that planning
  * can be repeated.
  */
-export async function goOn(run: Run, plan: Plan, groups: readonly GroupId[]): Promise<void> {
+export async function recoverTerminatedRun(run: Run, plan: Plan, groups: readonly GroupId[]): Promise<void> {
   run.state.plan = plan;
   addEvent(
     run,
     'step',
     `Recovering the cluster before planning: ${plan.refusals.map((r) => r.message).join('; ')}`,
   );
-  await holdData(run);
+  await lockNodes(run);
   const { nodes } = run.target.cluster;
   for (const group of groups) {
-    const { did: changes, primary = '' } = await shielded(run, () => settlePrimary(run, group));
+    const { did: changes, primary = '' } = await shielded(run, () => reconcilePrimary(run, group));
     // The terminated run drained each replica before stopping it.
     for (const node of new Set(changes.map((d) => d.node))) {
       await act('restoreNode', `Restore client routing for ${node}`, { ...run.target, node });
@@ -87,32 +87,32 @@ export async function goOn(run: Run, plan: Plan, groups: readonly GroupId[]): Pr
     await passGates(run, {
       what: `group ${group} recovers from the terminated run`,
       timeoutMs: run.settings.timeouts.gate,
-      gates: wholeGates({ group, primary, replicas }, run.settings),
+      gates: recoveredGates({ group, primary, replicas }, run.settings),
     });
   }
 }
 
 /** Reconciles the groups, resolves any unfinished switchover, and returns a fresh observation. */
-export async function observeSettled(run: Run): Promise<ClusterView> {
-  await settleGroups(run);
+export async function reconcileAndObserve(run: Run): Promise<ClusterView> {
+  await reconcileGroups(run);
   await confirmSwitchover(run);
   const view = await act('observeCluster', 'Check the cluster status', run.target);
-  remember(run, view);
+  recordView(run, view);
   await undrainPromoted(run, view);
   return view;
 }
 
 /** Restores client traffic to nodes that were promoted externally while out of service. */
 async function undrainPromoted(run: Run, view: ClusterView): Promise<void> {
-  for (const node of outOfService(run.state)) {
+  for (const node of nodesOutOfService(run.state)) {
     const isPrimary = view.groups.some((g) => g.primaries.includes(node));
     if (!isPrimary || progressOf(run, node).withCaller !== undefined) continue;
     await act('restoreNode', `Restore client routing for ${node}, which is now the primary`, {
       ...run.target,
       node,
     });
-    settle(run, `routing/${node}`);
-    setStatus(run, node, 'pending');
+    forgetChange(run, `routing/${node}`);
+    setNodeStatus(run, node, 'pending');
   }
 }
 
@@ -121,8 +121,8 @@ async function undrainPromoted(run: Run, view: ClusterView): Promise<void> {
  * own roles.
  */
 export function whyReconcileFirst(run: Run, view: ClusterView | undefined): string | undefined {
-  if (!seesToPrimary(run.state.plan?.means)) return undefined;
-  const specialReplicas = asidesIn(run);
+  if (!reconcilesPrimary(run.state.plan?.means)) return undefined;
+  const specialReplicas = plannedSpecialReplicas(run);
   for (const { id, primaries, nodes } of view?.groups ?? []) {
     const [primary] = primaries;
     if (primary === undefined) return `no node in group ${id} is accepting writes`;

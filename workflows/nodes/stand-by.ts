@@ -1,13 +1,13 @@
 import { ActivityCancellationType, isCancellation, patched, proxyActivities } from '@temporalio/workflow';
 import type {
   Activities,
-  SettledPrimary,
-  Settling,
-  StandByActivities,
-  StoodIn,
+  ReconcileResult,
+  ReconcileInput,
+  BackupWorkerActivities,
+  TakeoverResult,
 } from '../../core/run/activities.js';
-import { beside } from '../engine/beside.js';
-import { failureOf, now } from '../engine/failure.js';
+import { withMonitor } from '../engine/beside.js';
+import { toRunFailure, now } from '../engine/failure.js';
 import { addEvent, notBefore } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 
@@ -23,7 +23,7 @@ const noRetry = {
   retry: { maximumAttempts: 1 },
 } as const;
 const { findStandBys } = proxyActivities<Activities>({ ...noRetry, startToCloseTimeout: '3s' });
-const { standBy } = proxyActivities<StandByActivities>({
+const { standBy } = proxyActivities<BackupWorkerActivities>({
   ...noRetry,
   startToCloseTimeout: '5m',
   heartbeatTimeout: '5m',
@@ -33,11 +33,11 @@ const { standBy } = proxyActivities<StandByActivities>({
  * Runs `switchover` while backup workers monitor it. Returns its result, merged with the changes (`did`) of
  * any worker that took over.
  */
-export async function withStandBy(
+export async function withBackupWorkers(
   run: Run,
-  input: Settling,
-  switchover: () => Promise<SettledPrimary>,
-): Promise<SettledPrimary> {
+  input: ReconcileInput,
+  switchover: () => Promise<ReconcileResult>,
+): Promise<ReconcileResult> {
   // Histories from earlier releases do not contain backup workers.
   if (!patched('workers-stand-by')) return switchover();
   const reportUnavailable = (error: unknown): [] => {
@@ -45,7 +45,7 @@ export async function withStandBy(
       addEvent(
         run,
         'step',
-        `A backup worker is unavailable for this switchover: ${failureOf(error).message}`,
+        `A backup worker is unavailable for this switchover: ${toRunFailure(error).message}`,
       );
     return [];
   };
@@ -53,7 +53,7 @@ export async function withStandBy(
     .executeWithOptions({ summary: 'Find backup workers for the switchover' }, [{ runId: input.runId }])
     .catch(reportUnavailable);
   const scheduledAt = now();
-  const takeovers: StoodIn[] = [];
+  const takeovers: TakeoverResult[] = [];
   const runBackup = async (taskQueue: string): Promise<void> => {
     const summary = 'Take over the switchover if the active worker fails';
     const result = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
@@ -69,7 +69,7 @@ export async function withStandBy(
   };
   // Schedule the switchover first, because backup workers identify it by its lower activity ID.
   const pending = switchover();
-  const last = await beside(
+  const last = await withMonitor(
     () => Promise.all(queues.map((queue) => runBackup(queue).catch(reportUnavailable))),
     () => pending,
   );
@@ -81,5 +81,5 @@ export async function withStandBy(
   return { ...last, fenced, promotedAt, takeover, did: results.flatMap((s) => s.did) };
 }
 
-const describeTakeover = ({ silent, by, waiting }: StoodIn): string =>
+const describeTakeover = ({ silent, by, waiting }: TakeoverResult): string =>
   `Backup worker ${by} took over the switchover from unresponsive worker ${silent}${waiting === undefined ? '' : ` but could not finish it: ${waiting}`}`;

@@ -1,24 +1,24 @@
-import { prompt, staying } from '../../core/aside.js';
+import { withoutDelayed, cascadingReplicas } from '../../core/aside.js';
 import type { Gate } from '../../core/gates/gate.js';
 import { promotedGates, switchoverGates } from '../../core/gates/of-step.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
-import { seesToPrimary } from '../../core/plan/capabilities.js';
-import type { NotAfter, SettledPrimary, Settling } from '../../core/run/activities.js';
+import { reconcilesPrimary } from '../../core/plan/capabilities.js';
+import type { NotAfter, ReconcileResult, ReconcileInput } from '../../core/run/activities.js';
 import type { SwitchoverRecord, UpgradeRunState } from '../../core/run/state.js';
-import { failedWith } from '../../core/run/status.js';
+import { currentFailure } from '../../core/run/status.js';
 import type { Move } from '../../core/switchover/next-step.js';
 import { type ClusterView, findNode, type GroupId, type NodeId, valueOf } from '../../core/view.js';
-import { act, actPatiently, actUrgently } from '../engine/activities.js';
-import { Deferred, failStep, Interrupted, now, Overtaken } from '../engine/failure.js';
+import { act, actPersistently, actUrgently } from '../engine/activities.js';
+import { Deferred, failStep, Interrupted, now, StepObsolete } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
 import { addEvent, recordChanges } from '../engine/record.js';
-import { type Run, shielded, unlessAsked, unlessStalled } from '../engine/run.js';
-import { runProbe } from '../engine/safeguards.js';
-import { borrowSettings, giveBackSettings } from '../engine/saga.js';
-import { changeStatus, openOf } from '../engine/status.js';
-import { begin } from '../engine/windows.js';
-import { allowedVersions, asidesIn } from './replace.js';
-import { withStandBy } from './stand-by.js';
+import { type Run, shielded, unlessInterrupted, unlessStalled } from '../engine/run.js';
+import { ensureProbe } from '../engine/safeguards.js';
+import { overrideSettings, restoreSettings } from '../engine/saga.js';
+import { changeStatus, runningStatus } from '../engine/status.js';
+import { startChange } from '../engine/windows.js';
+import { allowedVersions, plannedSpecialReplicas } from './replace.js';
+import { withBackupWorkers } from './stand-by.js';
 
 /*
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
@@ -49,7 +49,7 @@ export async function switchOver(
     })) ?? view;
   const group = latest.groups.find((g) => g.id === id);
   if (group && group.primaries[0] !== from) {
-    throw new Overtaken(
+    throw new StepObsolete(
       `${from} is no longer the primary (current primary: ${group.primaries.join(', ') || 'none'})`,
     );
   }
@@ -75,11 +75,11 @@ export async function switchOver(
     await prepareSwitchover(run, step, latest);
     // Operator requests are deferred from here on. The switchover completes or reverts within its own
     // timeout.
-    await begin(run, from, (limit) =>
+    await startChange(run, from, (limit) =>
       shielded(run, async () => {
         result = 'failed';
         addEvent(run, 'switchover', `Switching over from ${from}`);
-        const outcome = await settlePrimary(run, id, { from, candidates, epoch }, [], limit);
+        const outcome = await reconcilePrimary(run, id, { from, candidates, epoch }, [], limit);
         recordResult(record, outcome);
         if (outcome.refused) {
           result = 'restored';
@@ -104,7 +104,7 @@ export async function switchOver(
 
 function recordResult(
   record: SwitchoverRecord,
-  { primary, epoch, fenced, promotedAt, clientsWaitedMs, takeover }: SettledPrimary,
+  { primary, epoch, fenced, promotedAt, clientsWaitedMs, takeover }: ReconcileResult,
 ): void {
   if (clientsWaitedMs !== undefined) record.clientsWaitedMs = clientsWaitedMs;
   if (takeover) record.takeover = takeover;
@@ -121,7 +121,7 @@ function recordResult(
 }
 
 /** Returns the gates for a switchover during an in-place upgrade. */
-export function gatesBefore(run: Run<UpgradeRunState>, step: Switchover): Gate[] {
+export function upgradeSwitchoverGates(run: Run<UpgradeRunState>, step: Switchover): Gate[] {
   const first = run.state.nodes.find((n) => n.id === step.candidates[0]);
   const version = (run.state.direction === 'forward' ? first?.to : first?.from) ?? run.state.spec.upgrade.to;
   return switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings);
@@ -135,22 +135,22 @@ async function prepareSwitchover(
 ): Promise<void> {
   const { settings, target } = run;
   const stopCheck = findNode(view, from)?.stop;
-  if (stopCheck?.verdict === 'hold' && stopCheck.window) await borrowSettings(run, stopCheck.window.borrow);
+  if (stopCheck?.verdict === 'hold' && stopCheck.window) await overrideSettings(run, stopCheck.window.borrow);
   // Without the probe the switchover would not be measured.
-  if (settings.probe.enabled) await runProbe(run, 'Ensure that the write probe is running');
-  if (seesToPrimary(run.state.plan?.means)) {
+  if (settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
+  if (reconcilesPrimary(run.state.plan?.means)) {
     const prepared = await act('prepareSwitchover', `Prepare the switchover from ${from}`, {
       ...target,
       from,
       candidates,
-      staying: staying(asidesIn(run)),
+      staying: cascadingReplicas(plannedSpecialReplicas(run)),
       // A rollback must remain possible, and a running workflow cannot acknowledge a new risk.
       ...(run.state.direction === 'forward' && { accept: settings.accept }),
     });
     if (prepared?.consumers) run.state.consumers ??= prepared.consumers;
     // Settings are restored in reverse order. These may take seconds, so they must not delay the return of synchronous commits.
     const earlier = run.state.borrowed.length;
-    await borrowSettings(run, prepared?.overrides ?? [], true);
+    await overrideSettings(run, prepared?.overrides ?? [], true);
     run.state.borrowed.unshift(...run.state.borrowed.splice(earlier));
   }
   await verifyReplication(run, `switchover/${from}`, from, candidates);
@@ -161,18 +161,18 @@ async function prepareSwitchover(
  * is given. While the group has no primary, keeps trying until the run is aborted or ends.
  * @param leave The stopped nodes that a later step restarts.
  */
-export async function settlePrimary(
+export async function reconcilePrimary(
   run: Run,
   group: GroupId,
   move?: Move & { readonly epoch: number },
   leave: readonly NodeId[] = [],
   limit: NotAfter = {},
-): Promise<SettledPrimary> {
+): Promise<ReconcileResult> {
   const { state, settings } = run;
   // A run that is ending waits for a primary as long as for a server to start. An aborted run does not wait.
   const waitMs =
     run.ending === undefined ? undefined : run.ending === 'aborted' ? 0 : settings.timeouts.start;
-  const previousFailure = failedWith(state);
+  const previousFailure = currentFailure(state);
   const summary = move
     ? `Switch over from ${move.from} in group ${group}`
     : `Ensure that group ${group} has a primary`;
@@ -185,7 +185,7 @@ export async function settlePrimary(
   for (;;) {
     const scheduledAt = now();
     const isBlocked = request.reported !== undefined;
-    const result = await (isBlocked ? unlessAsked : unlessStalled)(run, () =>
+    const result = await (isBlocked ? unlessInterrupted : unlessStalled)(run, () =>
       scheduleReconcile(run, summary, request, limit),
     );
     if (!result) {
@@ -199,7 +199,7 @@ export async function settlePrimary(
     recordChanges(run, 'switchover', result.did, scheduledAt);
     if (result.primary !== undefined) recordRoles(run, group, result.primary);
     if (result.waiting === undefined) {
-      if (isBlocked) changeStatus(state, { ...openOf(state), failure: previousFailure });
+      if (isBlocked) changeStatus(state, { ...runningStatus(state), failure: previousFailure });
       if (move && !request.move) throw new Interrupted(run.interrupt ?? '');
       return result;
     }
@@ -208,14 +208,14 @@ export async function settlePrimary(
 }
 
 /** The activity arguments that {@link reconcilePrimary} carries from one call to the next. */
-type ReconcileRequest = Pick<Settling, 'group' | 'leave' | 'waitMs' | 'move' | 'reported' | 'refused'>;
+type ReconcileRequest = Pick<ReconcileInput, 'group' | 'leave' | 'waitMs' | 'move' | 'reported' | 'refused'>;
 
 function scheduleReconcile(
   run: Run,
   summary: string,
   request: ReconcileRequest,
   limit: NotAfter,
-): Promise<SettledPrimary> {
+): Promise<ReconcileResult> {
   const { timeouts, poll } = run.settings;
   // Once a switchover has left the group without a primary, the maintenance window no longer applies.
   const startsSwitchover = request.move !== undefined && request.reported === undefined;
@@ -223,19 +223,19 @@ function scheduleReconcile(
     ...run.target,
     ...request,
     ...(startsSwitchover && limit),
-    asides: asidesIn(run),
+    asides: plannedSpecialReplicas(run),
     stopMs: timeouts.stop,
     startMs: timeouts.start,
     pollMs: Math.min(poll, 20),
   };
   // A failed leadership transfer still leaves a primary, so only fencing needs persistent retries.
-  if (!seesToPrimary(run.state.plan?.means)) return actUrgently('settlePrimary', summary, input);
-  const schedule = (): Promise<SettledPrimary> => actPatiently('settlePrimary', summary, input);
-  return startsSwitchover ? withStandBy(run, input, schedule) : schedule();
+  if (!reconcilesPrimary(run.state.plan?.means)) return actUrgently('settlePrimary', summary, input);
+  const schedule = (): Promise<ReconcileResult> => actPersistently('settlePrimary', summary, input);
+  return startsSwitchover ? withBackupWorkers(run, input, schedule) : schedule();
 }
 
 /** Blocks the run and updates `request` for the next call. Fails the step if there is a primary or the run is ending. */
-function reportBlocker(run: Run, request: ReconcileRequest, result: SettledPrimary, message: string): void {
+function reportBlocker(run: Run, request: ReconcileRequest, result: ReconcileResult, message: string): void {
   if (result.refused && !request.refused) {
     request.refused = result.refused;
     addEvent(run, 'switchover', `Reverting the failed switchover: ${result.refused.message}`);
@@ -247,7 +247,7 @@ function reportBlocker(run: Run, request: ReconcileRequest, result: SettledPrima
   const remedy =
     'Fix the problem, and the run will continue automatically. Aborting the run leaves the cluster without a primary.';
   const failure = { code: 'NO_PRIMARY', message, remedy, at: now() };
-  changeStatus(run.state, { ...openOf(run.state), kind: 'blocked', failure });
+  changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
   addEvent(run, 'failure', `Group ${request.group} has no primary: ${message}`);
 }
 
@@ -308,7 +308,7 @@ async function verify(run: Run, record: SwitchoverRecord, members: readonly Node
   });
   await verifyReplication(run, `promoted/${primary}`, primary, replicas);
   // The previous primary has rejoined, so the settings that were relaxed for its downtime can be restored.
-  await giveBackSettings(run);
+  await restoreSettings(run);
   record.result = 'done';
   record.endedAt = now();
   addEvent(
@@ -330,7 +330,7 @@ async function verifyReplication(
   nodes: readonly NodeId[],
 ): Promise<void> {
   const { timeouts, poll } = run.settings;
-  const replicas = prompt(nodes, asidesIn(run));
+  const replicas = withoutDelayed(nodes, plannedSpecialReplicas(run));
   const canary = await actUrgently(
     'proveReplication',
     `Verify replication from ${from} to ${replicas.join(', ')}`,

@@ -11,11 +11,11 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 import { type ControlReply, statusQuery } from '../../core/run/control.js';
-import { ambiguityOf } from '../../core/run/unknown-keys.js';
+import { whyAmbiguous } from '../../core/run/unknown-keys.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
-import { objectionToTrain, recordRequest, takeControl, trainControls } from '../../core/train/controls.js';
+import { whyTrainRejects, recordRequest, applyTrainControl, trainControls } from '../../core/train/controls.js';
 import {
-  perPack,
+  clustersPerPack,
   type Train,
   trainAttribute,
   type TrainDocuments,
@@ -23,7 +23,7 @@ import {
 } from '../../core/train/state.js';
 import { viewOfTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
-import { markdownOf } from '../engine/publish.js';
+import { toMarkdown } from '../engine/publish.js';
 
 /*
  * Connects a release train's workflow to operators: the status query, the display in the Temporal UI, and the
@@ -34,7 +34,7 @@ import { markdownOf } from '../engine/publish.js';
 const replyTimeoutMs = 5000;
 
 /** Returns the state without the bulky compressed Cluster documents. */
-export function shown(state: TrainState): Train {
+export function withoutPacks(state: TrainState): Train {
   const train: Train & { packs?: unknown } = { ...state };
   delete train.packs;
   return train;
@@ -44,11 +44,11 @@ export function shown(state: TrainState): Train {
  * Displays the train in the Temporal UI, below an optional warning. Only the current details are used,
  * because the SDK cannot carry static details across continue-as-new.
  */
-export function showTrain(state: TrainState, warning?: string): void {
+export function publishTrain(state: TrainState, warning?: string): void {
   const header = warning === undefined ? [] : [`**${warning}**`];
   const footer = `To find this train's runs, filter workflows by the search attribute ${trainAttribute}. To see the status in a terminal, run \`rollgate train status ${state.spec.name}\`.`;
   try {
-    setCurrentDetails([...header, ...viewOfTrain(state).map(markdownOf), footer].join('\n\n'));
+    setCurrentDetails([...header, ...viewOfTrain(state).map(toMarkdown), footer].join('\n\n'));
   } catch (error) {
     // A later release may have written the state. A rendering error must not block the train.
     setCurrentDetails(
@@ -58,7 +58,7 @@ export function showTrain(state: TrainState, warning?: string): void {
 }
 
 /** The state that the workflow loop shares with the request handlers. */
-export interface Loop {
+export interface LoopState {
   /** The scope of the pending `watchTrain` activity. Canceling it triggers a new decision. */
   watching?: CancellationScope;
   /** Set before continue-as-new, so that replies stop waiting for a decision. */
@@ -66,9 +66,9 @@ export interface Loop {
 }
 
 /** Registers each control as an update, which can be rejected, and as a signal for the Temporal UI. */
-export function installTrainControls(state: TrainState, loop: Loop): void {
+export function installTrainControls(state: TrainState, loop: LoopState): void {
   const accept = (action: TrainControl, input: TrainControlInput): string => {
-    const effect = takeControl(state, action, input, now());
+    const effect = applyTrainControl(state, action, input, now());
     recordRequest(state, action, input, now(), true, effect);
     loop.watching?.cancel();
     return effect;
@@ -77,17 +77,17 @@ export function installTrainControls(state: TrainState, loop: Loop): void {
     const input = stringFields(payload);
     // A signal without a hash approves the current plan, which the Temporal UI displays to the sender.
     const request = action === 'approve' ? { planHash: state.progress.approval?.hash, ...input } : input;
-    const rejection = ambiguityRejection(action, payload) ?? objectionToTrain(state, action, request);
+    const rejection = ambiguityRejection(action, payload) ?? whyTrainRejects(state, action, request);
     if (rejection === undefined) accept(action, request);
     else recordRequest(state, action, request, now(), false, rejection);
     // Ignored signals also grow the history, so wake the loop if continue-as-new is due.
     if (workflowInfo().continueAsNewSuggested) loop.watching?.cancel();
-    showTrain(state);
+    publishTrain(state);
   };
   CancellationScope.current().cancelRequested.catch(() =>
     handleSignal('abort', { by: 'Temporal workflow cancellation' }),
   );
-  setHandler(defineQuery<Train>(statusQuery), () => shown(state));
+  setHandler(defineQuery<Train>(statusQuery), () => withoutPacks(state));
   for (const action of trainControls) {
     const parse = (payload?: TrainControlInput): TrainControlInput => ({
       ...stringFields(payload),
@@ -100,7 +100,7 @@ export function installTrainControls(state: TrainState, loop: Loop): void {
         if (ambiguity !== undefined) {
           // A validator cannot record anything, so this rejection is made here.
           recordRequest(state, action, parse(payload), now(), false, ambiguity);
-          showTrain(state);
+          publishTrain(state);
           throw ApplicationFailure.nonRetryable(ambiguity, 'CONTROL_REFUSED');
         }
         const effect = accept(action, parse(payload));
@@ -122,7 +122,7 @@ export function installTrainControls(state: TrainState, loop: Loop): void {
           const rejection =
             action === 'update' && input.documents && !areWellFormed(input.documents)
               ? 'the documents are not in the expected format; submit them with rollgate train update -f …'
-              : objectionToTrain(state, action, input);
+              : whyTrainRejects(state, action, input);
           if (rejection !== undefined) throw ApplicationFailure.nonRetryable(rejection, 'CONTROL_REFUSED');
         },
       },
@@ -146,7 +146,7 @@ const textKeys = ['by', 'reason', 'cluster', 'wave', 'planHash'];
 
 /** Only an approval has defaults that widen it. {@link stringFields} drops a value that is not text, so its key counts as unknown. */
 const ambiguityOfRequest = (action: TrainControl, payload: unknown): string | undefined =>
-  ambiguityOf(
+  whyAmbiguous(
     payload,
     (key, value) => textKeys.includes(key) && typeof (value ?? '') === 'string',
     action === 'approve' ? ['wave', 'planHash'] : [],
@@ -160,5 +160,5 @@ function ambiguityRejection(action: TrainControl, payload: unknown): string | un
 /** Checks only the parts of the documents that the workflow itself reads. */
 function areWellFormed({ spec, fleet, packs }: Partial<TrainDocuments>): boolean {
   if (![spec?.waves, fleet?.clusters, packs].every(Array.isArray)) return false;
-  return packs?.length === Math.ceil((fleet?.clusters.length ?? 0) / perPack);
+  return packs?.length === Math.ceil((fleet?.clusters.length ?? 0) / clustersPerPack);
 }

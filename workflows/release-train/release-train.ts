@@ -13,10 +13,10 @@ import {
 import type { TrainActivities } from '../../core/ports/train.js';
 import type { ActionOutcome, Train, TrainAction, TrainDecision } from '../../core/train/state.js';
 import type { TrainInput, TrainState } from '../../core/train/state.js';
-import { newTrain, packFor, takeDecision, takeOutcome } from '../../core/train/state.js';
-import { briefOf } from '../../core/train/view.js';
+import { newTrain, packFor, applyDecision, recordOutcome } from '../../core/train/state.js';
+import { summarizeTrain } from '../../core/train/view.js';
 import { now } from '../engine/failure.js';
-import { installTrainControls, type Loop, shown, showTrain } from './controls.js';
+import { installTrainControls, type LoopState, withoutPacks, publishTrain } from './controls.js';
 
 /*
  * A train runs for weeks and across rollgate releases, so its decisions are made in an activity instead of in
@@ -60,15 +60,15 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
   const state: TrainState = carried
     ? { ...carried, ...documents }
     : newTrain(documents, workflowInfo().firstExecutionRunId, now());
-  const loop: Loop = { isContinuingAsNew: false };
+  const loop: LoopState = { isContinuingAsNew: false };
   const startAction = (action: TrainAction): void =>
     void executeAction(state, action).then((outcome) => {
-      takeOutcome(state, action, outcome);
+      recordOutcome(state, action, outcome);
       loop.watching?.cancel();
     });
   const isIdle = (): boolean => state.underway.length === 0 && allHandlersFinished();
   installTrainControls(state, loop);
-  showTrain(state);
+  publishTrain(state);
   // Restart the actions that were in flight at continue-as-new.
   state.underway.forEach(startAction);
   const startedAt = Date.now();
@@ -85,32 +85,32 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
     if (iterations > 0 && (isOverdue || (isDue && isIdle()))) await continueTrainAsNew(state, loop);
     const decision = await nextDecision(state, loop);
     if (!decision) continue;
-    takeDecision(state, decision);
+    applyDecision(state, decision);
     const { memo = {} } = decision;
     if (Object.keys(memo).some((key) => workflowInfo().memo?.[key] !== memo[key])) upsertMemo(memo);
-    showTrain(state);
+    publishTrain(state);
     decision.actions.forEach(startAction);
   }
   await condition(allHandlersFinished);
   const { status, events } = state.progress;
-  if (status === 'completed') return shown(state);
+  if (status === 'completed') return withoutPacks(state);
   // Fail the workflow, so that Temporal's workflow list shows that the train did not complete.
   const message = events.at(-1)?.text ?? `the train ended with status ${status}`;
-  throw ApplicationFailure.create({ type: status, message, nonRetryable: true, details: [shown(state)] });
+  throw ApplicationFailure.create({ type: status, message, nonRetryable: true, details: [withoutPacks(state)] });
 }
 
 /**
  * Waits for a decision. Returns `undefined` if the activity failed, or if a request or action outcome
  * superseded it.
  */
-async function nextDecision(state: TrainState, loop: Loop): Promise<TrainDecision | undefined> {
+async function nextDecision(state: TrainState, loop: LoopState): Promise<TrainDecision | undefined> {
   const [revision, outcomes] = [state.wanted.revision, state.outcomes.length];
   const isCurrent = (): boolean => state.wanted.revision === revision && state.outcomes.length === outcomes;
-  const input = { runId: state.id, train: { ...shown(state), requests: undefined } };
+  const input = { runId: state.id, train: { ...withoutPacks(state), requests: undefined } };
   loop.watching = new CancellationScope();
   try {
     const decision = await loop.watching.run(() =>
-      watchTrain.executeWithOptions({ summary: briefOf(state) }, [input]),
+      watchTrain.executeWithOptions({ summary: summarizeTrain(state) }, [input]),
     );
     return isCurrent() ? decision : undefined;
   } catch (error) {
@@ -118,7 +118,7 @@ async function nextDecision(state: TrainState, loop: Loop): Promise<TrainDecisio
     if (!(error instanceof ActivityFailure)) throw error;
     // Keep retrying instead of losing weeks of progress. Updated documents or a new release may fix the
     // error.
-    showTrain(
+    publishTrain(
       state,
       `Could not determine the train's next action (retrying every minute): ${failureMessage(error)}`,
     );
@@ -132,7 +132,7 @@ async function nextDecision(state: TrainState, loop: Loop): Promise<TrainDecisio
 /**
  * Continues as new. Actions that are still in flight are repeated, which is safe because they are idempotent.
  */
-async function continueTrainAsNew(state: TrainState, loop: Loop): Promise<never> {
+async function continueTrainAsNew(state: TrainState, loop: LoopState): Promise<never> {
   // Do not wait for plans, which are read-only and can take minutes.
   await condition(() => state.underway.every(({ kind }) => kind === 'plan'), drainMs);
   loop.isContinuingAsNew = true;

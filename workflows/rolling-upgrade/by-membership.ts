@@ -8,17 +8,17 @@ import type { UpgradeRunState } from '../../core/run/state.js';
 import type { Ending } from '../../core/run/status.js';
 import { type ClusterView, type NodeId, nodesOf, valueOf } from '../../core/view.js';
 import { act } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
+import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
 import { failStep } from '../engine/failure.js';
-import { verifyEnd } from '../engine/finish.js';
-import { focus, loop, patienceMs } from '../engine/loop.js';
-import { needsPrepare, prepareOnce } from '../engine/prepare.js';
-import { progressOf, remember } from '../engine/record.js';
+import { verifyFinalState } from '../engine/finish.js';
+import { targetNodes, loop, memberTimeoutMs } from '../engine/loop.js';
+import { needsPrepare, attemptPrepare } from '../engine/prepare.js';
+import { progressOf, recordView } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
-import { awaitLevel, clearedGroups, levelReached, switchLevel } from '../nodes/levels.js';
-import { addMember, giveClients, moveLeader, requireView, takeOutMember } from '../nodes/membership.js';
+import { awaitLevel, clearedGroups, recordLevelReached, switchLevel } from '../nodes/levels.js';
+import { addMember, enableTraffic, moveLeader, requireView, removeMember } from '../nodes/membership.js';
 import { targetLevel } from '../nodes/replace.js';
-import { restartsOnRequest } from '../nodes/restarts.js';
+import { testRestartsIfRequested } from '../nodes/restarts.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 
 type Step = Exclude<NextReplacement, { kind: 'stuck' | 'complete' }>;
@@ -30,23 +30,23 @@ type Step = Exclude<NextReplacement, { kind: 'stuck' | 'complete' }>;
  */
 export const rollByMembership = (run: Run<UpgradeRunState>): Promise<Ending> => loop(run, 'rolling', iterate);
 
-async function iterate(run: Run<UpgradeRunState>): Promise<Answer | 'complete'> {
+async function iterate(run: Run<UpgradeRunState>): Promise<StepResult | 'complete'> {
   const { state } = run;
   const pairs = replacementPairs(run);
   const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
     const observe = async (): Promise<MembersView> => {
-      focus(run, undefined);
+      targetNodes(run, undefined);
       const joining = pairs.map((p) => p.fresh);
-      const input = { ...run.target, joining, patienceMs };
+      const input = { ...run.target, joining, patienceMs: memberTimeoutMs };
       const membership = await interruptible(run, () =>
         act('observeMembers', 'Check the member list', input),
       );
-      focus(run, membersOf(membership));
+      targetNodes(run, membersOf(membership));
       return membership;
     };
     let membership = await observe();
     if (await confirmSwitchover(run)) membership = await observe();
-    if (membership.view) remember(run, membership.view);
+    if (membership.view) recordView(run, membership.view);
     const level = targetLevel(state);
     const next = nextReplacement({ seen: membership, pairs, level, cleared: clearedGroups(state, level) });
     if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
@@ -54,9 +54,9 @@ async function iterate(run: Run<UpgradeRunState>): Promise<Answer | 'complete'> 
   });
   if (typeof decision === 'string') return decision;
   const { next, seen: membership } = decision;
-  if (needsPrepare(run)) return prepareOnce(run);
+  if (needsPrepare(run)) return attemptPrepare(run);
   if (next.kind === 'complete')
-    return (membership.view && restartsOnRequest(run, membership.view)) ?? verify(run, membership);
+    return (membership.view && testRestartsIfRequested(run, membership.view)) ?? verify(run, membership);
   return executeStep(run, next, membership);
 }
 
@@ -73,11 +73,11 @@ function versionFor(run: Run<UpgradeRunState>, node: NodeId): string {
   return run.state.direction === 'forward' ? run.state.spec.upgrade.to : progressOf(run, node).from;
 }
 
-function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersView): Promise<Answer> {
+function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersView): Promise<StepResult> {
   const learnerLag = run.state.spec.upgrade.learnerLag;
   switch (next.kind) {
     case 'add':
-      return attemptDisturbing(run, `add/${next.node}`, `Add ${next.node}`, next.node, () =>
+      return attemptInWindow(run, `add/${next.node}`, `Add ${next.node}`, next.node, () =>
         addMember(run, next.node, membership, {
           version: versionFor(run, next.node),
           learnerLag,
@@ -85,9 +85,9 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
         }),
       );
     case 'remove':
-      return attemptDisturbing(run, `remove/${next.node}`, `Remove ${next.node}`, next.node, async () => {
+      return attemptInWindow(run, `remove/${next.node}`, `Remove ${next.node}`, next.node, async () => {
         await routeToNewMembers(run);
-        await takeOutMember(run, next.node, membership);
+        await removeMember(run, next.node, membership);
         const remaining = membersOf(membership).filter((id) => id !== next.node);
         // The feature level (cluster-wide protocol version) may not change until the last old member is gone.
         if (replacementPairs(run).some((p) => remaining.includes(p.old))) return;
@@ -96,7 +96,7 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
     case 'switchover': {
       const [first] = next.candidates;
       const version = first === undefined ? '' : versionFor(run, first);
-      return attemptDisturbing(
+      return attemptInWindow(
         run,
         `switchover/${next.group}`,
         `Switch over from ${next.from}`,
@@ -113,7 +113,7 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
       const { view } = membership;
       if (!view) return Promise.resolve('done');
       return attempt(run, id, title, undefined, () =>
-        switchLevel(run, next, view, () => approvalFor(run, id, title), expectedVersions(run, view)),
+        switchLevel(run, next, view, () => awaitStepApproval(run, id, title), expectedVersions(run, view)),
       );
     }
   }
@@ -124,7 +124,7 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
  * leave clients without a node.
  */
 async function routeToNewMembers(run: Run<UpgradeRunState>): Promise<void> {
-  for (const { fresh } of replacementPairs(run)) await giveClients(run, fresh);
+  for (const { fresh } of replacementPairs(run)) await enableTraffic(run, fresh);
 }
 
 /**
@@ -151,14 +151,14 @@ function expectedVersions(run: Run<UpgradeRunState>, view: ClusterView): Record<
   );
 }
 
-const verify = (run: Run<UpgradeRunState>, membership: MembersView): Promise<Answer | 'complete'> =>
+const verify = (run: Run<UpgradeRunState>, membership: MembersView): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
-    await approvalFor(run, 'finish', 'Finish');
+    await awaitStepApproval(run, 'finish', 'Finish');
     const members = membersOf(membership);
-    focus(run, members);
+    targetNodes(run, members);
     const view = requireView(membership);
     const level = targetLevel(run.state);
-    await verifyEnd(run, expectedVersions(run, view), level, members);
-    if (level !== undefined) levelReached(run, level, members);
+    await verifyFinalState(run, expectedVersions(run, view), level, members);
+    if (level !== undefined) recordLevelReached(run, level, members);
     return 'complete';
   });

@@ -1,34 +1,34 @@
-import { stillAside } from '../../core/aside.js';
+import { markSpecialReplicas } from '../../core/aside.js';
 import { nextStep, type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
-import { isByCaller as isInstalledByCaller } from '../../core/plan/input.js';
+import { usesExternalUpdater as isInstalledByCaller } from '../../core/plan/input.js';
 import { isPastNoReturn } from '../../core/kinds/rolling-upgrade/undo.js';
 import type { Plan } from '../../core/plan/plan.js';
 import { isOfSeries } from '../../core/plan/version-path.js';
 import type { FollowUp } from '../../core/ports/consumers.js';
 import type { RunInput } from '../../core/run/input.js';
 import type { RunState, UpgradeRunState } from '../../core/run/state.js';
-import { type Ending, failedWith } from '../../core/run/status.js';
+import { type Ending, currentFailure } from '../../core/run/status.js';
 import type { ClusterView, NodeId } from '../../core/view.js';
 import { actToPlan } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptDisturbing } from '../engine/attempt.js';
+import { type StepResult, awaitStepApproval, attempt, attemptInWindow } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
-import { finish, verifyEnd } from '../engine/finish.js';
+import { finish, verifyFinalState } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
-import { outcome } from '../engine/outcome.js';
-import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
+import { workflowResult } from '../engine/outcome.js';
+import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
 import { progressOf, startRollback } from '../engine/record.js';
-import { newState, type Procedure, type Run, runOf } from '../engine/run.js';
+import { newState, type Procedure, type Run, createRun } from '../engine/run.js';
 import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
-import { whileWritersAreWatched } from '../engine/writers.js';
-import { leaveToCallers, replaceByCaller } from '../nodes/by-caller.js';
-import { awaitLevel, clearedGroups, levelReached, switchLevel, targetsOf } from '../nodes/levels.js';
-import { asidesIn, isByCaller, replaceNode, targetLevel } from '../nodes/replace.js';
-import { restartsOnRequest } from '../nodes/restarts.js';
-import { whyReconcileFirst, goOn, observeSettled, settleGroups } from '../nodes/settle.js';
-import { gatesBefore, switchOver } from '../nodes/switchover.js';
+import { withWriteMonitor } from '../engine/writers.js';
+import { reportNodesInMaintenance, upgradeExternally } from '../nodes/by-caller.js';
+import { awaitLevel, clearedGroups, recordLevelReached, switchLevel, targetVersions } from '../nodes/levels.js';
+import { plannedSpecialReplicas, isByCaller, upgradeNode, targetLevel } from '../nodes/replace.js';
+import { testRestartsIfRequested } from '../nodes/restarts.js';
+import { whyReconcileFirst, recoverTerminatedRun, reconcileAndObserve, reconcileGroups } from '../nodes/settle.js';
+import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 
 type UpgradeRun = Run<UpgradeRunState>;
@@ -41,26 +41,26 @@ type UpgradeRun = Run<UpgradeRunState>;
 export async function rollingUpgrade(input: RunInput): Promise<RunState> {
   const { cluster, upgrade } = input;
   const state = input.state ?? newState<UpgradeRunState>({ cluster, upgrade });
-  const run = runOf(state, upgradeProcedure, (next) => ({ cluster, upgrade, state: next }));
+  const run = createRun(state, upgradeProcedure, (next) => ({ cluster, upgrade, state: next }));
   await runUpgrade(run, input.expectPlan);
-  return outcome(run.state);
+  return workflowResult(run.state);
 }
 
 /** Executes an upgrade, either as its own workflow or as a pipeline stage. */
 async function runUpgrade(run: UpgradeRun, expectedHash?: string): Promise<void> {
   installControls(run);
-  const ending = await planned(run, () => planRun(run, expectedHash));
+  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
   if (ending !== undefined) return finish(run, ending);
-  await whileWritersAreWatched(run, async () => finish(run, await runStrategy(run)));
+  await withWriteMonitor(run, async () => finish(run, await runStrategy(run)));
 }
 
 /** Rolls back a completed upgrade after a later pipeline stage has failed. */
 async function undoUpgrade(run: UpgradeRun): Promise<void> {
   installControls(run);
-  const result = await prepareOnce(run);
+  const result = await attemptPrepare(run);
   if (result !== 'done') return finish(run, result === 'abort' ? 'aborted' : 'failed');
   rollBack(run);
-  await whileWritersAreWatched(run, async () => finish(run, await runStrategy(run)));
+  await withWriteMonitor(run, async () => finish(run, await runStrategy(run)));
 }
 
 const runStrategy = (run: UpgradeRun): Promise<Ending> =>
@@ -72,7 +72,7 @@ async function planRun(run: UpgradeRun, expectedHash: string | undefined): Promi
     actToPlan('makePlan', `Plan the upgrade of ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade });
   let result = await makePlan();
   if (result.cutOff) {
-    await goOn(run, result, result.cutOff);
+    await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
   }
   run.state.nodes = result.nodes.map((n) => ({ ...initialProgress(n, n.from === n.to), version: n.from }));
@@ -92,21 +92,21 @@ function failAsIncomplete(run: Run): Ending {
       'Fix the problem, then start the upgrade again. Nodes that already run the target version are not upgraded again.',
     at: now(),
   };
-  if (!failedWith(run.state)) setFailure(run.state, failure);
+  if (!currentFailure(run.state)) setFailure(run.state, failure);
   return 'failed';
 }
 
 /** Observes the cluster, then selects and executes one step. */
-async function iterate(run: UpgradeRun): Promise<Answer | 'complete'> {
+async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
   const { state } = run;
-  if (needsPrepare(run)) return prepareOnce(run);
+  if (needsPrepare(run)) return attemptPrepare(run);
   const decision = await attempt(run, 'observe', 'Observe', undefined, async () => {
-    const view = await observeSettled(run);
+    const view = await reconcileAndObserve(run);
     return { view, next: selectStep(run, view) };
   });
   if (typeof decision === 'string') return decision;
   const { next, view } = decision;
-  if (next.kind === 'complete') return restartsOnRequest(run, view) ?? verify(run);
+  if (next.kind === 'complete') return testRestartsIfRequested(run, view) ?? verify(run);
   state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
   return executeStep(run, next, view);
 }
@@ -114,8 +114,8 @@ async function iterate(run: UpgradeRun): Promise<Answer | 'complete'> {
 function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' }> {
   const { state } = run;
   const next = nextStep({
-    view: stillAside(view, asidesIn(run)),
-    targets: targetsOf(state),
+    view: markSpecialReplicas(view, plannedSpecialReplicas(run)),
+    targets: targetVersions(state),
     progress: state.nodes,
     skipped: state.skipped,
     preferredPrimaries: state.nodes.filter((n) => n.roleBefore === 'primary').map((n) => n.id),
@@ -127,13 +127,13 @@ function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stu
 }
 
 /** Runs the final approval and health checks. */
-const verify = (run: Run): Promise<Answer | 'complete'> =>
+const verify = (run: Run): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
-    await approvalFor(run, 'finish', 'Finish');
+    await awaitStepApproval(run, 'finish', 'Finish');
     const { state } = run;
     const level = levelAtEnd(state);
-    await verifyEnd(run, { ...targetsOf(state), ...originalVersions(run, state.skipped) }, level);
-    if (level !== undefined) levelReached(run, level);
+    await verifyFinalState(run, { ...targetVersions(state), ...originalVersions(run, state.skipped) }, level);
+    if (level !== undefined) recordLevelReached(run, level);
     return 'complete';
   });
 
@@ -144,20 +144,20 @@ const verify = (run: Run): Promise<Answer | 'complete'> =>
 function levelAtEnd(state: RunState): string | undefined {
   const level = targetLevel(state);
   if (level === undefined || state.skipped.length > 0) return undefined;
-  return Object.values(targetsOf(state)).every((to) => isOfSeries(to, level)) ? level : undefined;
+  return Object.values(targetVersions(state)).every((to) => isOfSeries(to, level)) ? level : undefined;
 }
 
 async function executeStep(
   run: UpgradeRun,
   next: Extract<NextStep, { kind: 'replace' | 'switchover' | 'switch' }>,
   view: ClusterView,
-): Promise<Answer> {
+): Promise<StepResult> {
   const { state } = run;
   if (next.kind === 'replace') {
     const id = `replace/${next.node}`;
     const title = state.direction === 'forward' ? `Upgrade ${next.node}` : `Roll back ${next.node}`;
-    return attemptDisturbing(run, id, title, next.node, async () => {
-      await (isByCaller(run) ? replaceByCaller : replaceNode)(run, next, view);
+    return attemptInWindow(run, id, title, next.node, async () => {
+      await (isByCaller(run) ? upgradeExternally : upgradeNode)(run, next, view);
       const hasRemaining = state.nodes.some((n) => n.group === next.group && n.status !== 'complete');
       if (!hasRemaining) await awaitLevel(run, next.group, levelAtEnd(state));
     });
@@ -166,13 +166,13 @@ async function executeStep(
     const id = switchStepId(next.how, next.group);
     const title = switchTitles[next.how](next.to);
     return attempt(run, id, title, undefined, () =>
-      switchLevel(run, next, view, () => approvalFor(run, id, title)),
+      switchLevel(run, next, view, () => awaitStepApproval(run, id, title)),
     );
   }
   const id = `switchover/${next.group}`;
   const title = `Switch over from ${next.from}`;
-  return attemptDisturbing(run, id, title, next.from, () =>
-    switchOver(run, next, view, gatesBefore(run, next)),
+  return attemptInWindow(run, id, title, next.from, () =>
+    switchOver(run, next, view, upgradeSwitchoverGates(run, next)),
   );
 }
 
@@ -205,8 +205,8 @@ const upgradeProcedure: Procedure<UpgradeRunState> = {
     request === 'rollback' && isPastNoReturn(state)
       ? 'the previous version cannot run on the upgraded data; retry or abort instead'
       : undefined,
-  reconcile: (run) => settleGroups(run),
-  restoreNodes: (run) => settleGroups(run, leaveToCallers(run)),
+  reconcile: (run) => reconcileGroups(run),
+  restoreNodes: (run) => reconcileGroups(run, reportNodesInMaintenance(run)),
   requiredVersions: ({ state }) =>
     isInstalledByCaller(state.spec.upgrade)
       ? {}

@@ -1,6 +1,6 @@
 import { whyUnreachable } from '../../core/gates/facts.js';
 import { storageGates } from '../../core/gates/of-step.js';
-import type { OpenNode } from '../../core/kinds/storage-change/next-node.js';
+import type { PendingNode } from '../../core/kinds/storage-change/next-node.js';
 import { changingNode, type OtherStorage } from '../../core/kinds/storage-change/run.js';
 import type { WhichStorage } from '../../core/ports/storage.js';
 import type { StorageRunState } from '../../core/run/state.js';
@@ -8,13 +8,13 @@ import type { ClusterView, NodeId, Position } from '../../core/view.js';
 import { act, actLong } from '../engine/activities.js';
 import { Deferred, now } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
-import { addEvent, setStatus } from '../engine/record.js';
+import { addEvent, setNodeStatus } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
-import { borrow, push, settle } from '../engine/saga.js';
-import { begin, stayForWindow } from '../engine/windows.js';
-import { borrowRouting, catchUp, rejoin, startAgain, stop, takeOut } from '../nodes/replace.js';
-import { inPlace, rehearseRestart } from '../nodes/restarts.js';
-import { outOfService } from '../nodes/settle.js';
+import { trackChange, pushUndo, forgetChange } from '../engine/saga.js';
+import { startChange, awaitWindowInStep } from '../engine/windows.js';
+import { trackDrain, catchUp, rejoin, startReplica, stopNode, takeOutOfService } from '../nodes/replace.js';
+import { sameVersionStep, preflightRestart } from '../nodes/restarts.js';
+import { nodesOutOfService } from '../nodes/settle.js';
 
 /*
  * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
@@ -24,7 +24,7 @@ import { outOfService } from '../nodes/settle.js';
 
 export type StorageRun = Run<StorageRunState>;
 
-export const about = (run: StorageRun, node: NodeId) => ({
+export const storageInput = (run: StorageRun, node: NodeId) => ({
   ...run.target,
   of: changingNode(run.state.spec, node),
 });
@@ -36,21 +36,21 @@ export const about = (run: StorageRun, node: NodeId) => ({
  */
 export async function changeNode(
   run: StorageRun,
-  { node: { id: node }, storage, cutsOver }: OpenNode,
+  { node: { id: node }, storage, cutsOver }: PendingNode,
   view: ClusterView,
 ): Promise<void> {
-  const step = inPlace(run, node);
+  const step = sameVersionStep(run, node);
   // A node that is already out of service passed both comparisons in an earlier attempt.
-  if (cutsOver && !outOfService(run.state).includes(node)) {
-    await takeOut(run, step, view, async () => {
-      await rehearseRestart(run, node);
-      await act('rehearseStorage', 'Repeat the preflight checks', about(run, node));
+  if (cutsOver && !nodesOutOfService(run.state).includes(node)) {
+    await takeOutOfService(run, step, view, async () => {
+      await preflightRestart(run, node);
+      await act('rehearseStorage', 'Repeat the preflight checks', storageInput(run, node));
     });
     await buildAndCompare(run, node);
   }
   if (cutsOver) await cutOver(run, node, 'new');
-  noteBoth(run, node);
-  await startAgain(run, step);
+  trackSecondCopy(run, node);
+  await startReplica(run, step);
   if (!storage.isOldPartial) await feed(run, node, 'old');
   await requireSameWire(run, node);
   await rejoin(run, step);
@@ -61,33 +61,33 @@ export async function changeNode(
  * Returns a node to its old storage. The copies are not compared, because faulty new storage may be the
  * reason for the rollback.
  */
-export async function changeBack(run: StorageRun, pending: OpenNode, view: ClusterView): Promise<void> {
+export async function revertNode(run: StorageRun, pending: PendingNode, view: ClusterView): Promise<void> {
   const node = pending.node.id;
-  const step = inPlace(run, node);
+  const step = sameVersionStep(run, node);
   if (pending.cutsOver) {
     const isUp = whyUnreachable(pending.node) === undefined;
     if (isUp) await feed(run, node, 'old');
     // Skip the restart preflight check, which would test the storage that is being abandoned.
-    if (isUp && !outOfService(run.state).includes(node))
-      await takeOut(run, step, view, () => Promise.resolve());
-    else borrowRouting(run, node);
+    if (isUp && !nodesOutOfService(run.state).includes(node))
+      await takeOutOfService(run, step, view, () => Promise.resolve());
+    else trackDrain(run, node);
     await cutOver(run, node, 'old');
   }
-  await startAgain(run, step);
+  await startReplica(run, step);
   // Remove the new storage only after the node has caught up on the old storage.
-  if (outOfService(run.state).includes(node)) await catchUp(run, step);
-  await drop(run, node, 'new');
+  if (nodesOutOfService(run.state).includes(node)) await catchUp(run, step);
+  await dropStorage(run, node, 'new');
   await rejoin(run, step);
 }
 
 async function buildAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   const { storageChange } = run.state.spec;
   const { feedFor, timeouts } = storageChange;
-  const step = inPlace(run, node);
-  const input = about(run, node);
-  setStatus(run, node, 'copying');
+  const step = sameVersionStep(run, node);
+  const input = storageInput(run, node);
+  setNodeStatus(run, node, 'copying');
   run.state.wires[node] = await readWire(run, node);
-  push(run, { id: `new-storage/${node}`, kind: 'drop-storage', node });
+  pushUndo(run, { id: `new-storage/${node}`, kind: 'drop-storage', node });
   const position = await interruptible(run, () =>
     actLong('exportStorage', `Export the data on ${node}`, input),
   );
@@ -108,11 +108,11 @@ async function buildAndCompare(run: StorageRun, node: NodeId): Promise<void> {
   });
   // Without a proxy, the drain has not affected clients, and the maintenance window may have closed during
   // the copy.
-  await stayForWindow(run);
+  await awaitWindowInStep(run);
   // The test write in `catchUp` advances the position even if no client is writing.
   await catchUp(run, step);
   await compare(run, node, position, 'after');
-  await stayForWindow(run);
+  await awaitWindowInStep(run);
   // Check the gates again, because they may have passed hours ago.
   await passGates(run, { what: `${node} is ready for the storage cutover`, node, gates: cutoverGates });
 }
@@ -124,7 +124,7 @@ async function compare(
   exported: Position,
   when: 'at' | 'after',
 ): Promise<void> {
-  const input = { ...about(run, node), ...(when === 'at' && { at: exported }) };
+  const input = { ...storageInput(run, node), ...(when === 'at' && { at: exported }) };
   addEvent(run, 'step', `Comparing the old and new storage on ${node}`, node);
   const { position, ...comparison } = await interruptible(run, () =>
     actLong(
@@ -149,21 +149,21 @@ async function compare(
 
 const feed = (run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> =>
   interruptible(run, () =>
-    actLong('feedStorage', `Keep the ${which} storage on ${node} up to date`, about(run, node)),
+    actLong('feedStorage', `Keep the ${which} storage on ${node} up to date`, storageInput(run, node)),
   );
 
 async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promise<void> {
   const needsStop = run.state.plan?.storage?.stopsNode === true;
-  if (needsStop) await stop(run, node, 'restarting');
+  if (needsStop) await stopNode(run, node, 'restarting');
   const { compensations } = run.state;
   try {
-    await begin(run, node, (limit) => {
-      if (!needsStop) setStatus(run, node, 'rejoining');
+    await startChange(run, node, (limit) => {
+      if (!needsStop) setNodeStatus(run, node, 'rejoining');
       // Either copy may have the latest writes from here on, so neither can be removed automatically.
-      settle(run, `new-storage/${node}`);
-      noteBoth(run, node);
+      forgetChange(run, `new-storage/${node}`);
+      trackSecondCopy(run, node);
       return actLong('cutOverStorage', `Switch ${node} to the ${use} storage`, {
-        ...about(run, node),
+        ...storageInput(run, node),
         ...limit,
         use,
       });
@@ -178,8 +178,8 @@ async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promis
 /**
  * Records that a node has two copies. The entry has no undo action, so a run that ends early only reports it.
  */
-export const noteBoth = (run: StorageRun, node: NodeId, value: OtherStorage = 'kept'): void =>
-  borrow(run, {
+export const trackSecondCopy = (run: StorageRun, node: NodeId, value: OtherStorage = 'kept'): void =>
+  trackChange(run, {
     id: `second-storage/${node}`,
     kind: 'storage',
     node,
@@ -188,10 +188,10 @@ export const noteBoth = (run: StorageRun, node: NodeId, value: OtherStorage = 'k
     giveBack: `if the run has ended, start the same storage change again; then approve the finalize step${value === 'kept' ? ' or roll back' : ''}`,
   });
 
-export async function drop(run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> {
-  await actLong('dropStorage', `Remove the ${which} storage on ${node}`, { ...about(run, node), which });
-  settle(run, `new-storage/${node}`);
-  settle(run, `second-storage/${node}`);
+export async function dropStorage(run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> {
+  await actLong('dropStorage', `Remove the ${which} storage on ${node}`, { ...storageInput(run, node), which });
+  forgetChange(run, `new-storage/${node}`);
+  forgetChange(run, `second-storage/${node}`);
   addEvent(run, 'step', `Removed the ${which} storage on ${node}`, node);
 }
 

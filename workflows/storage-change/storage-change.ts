@@ -1,28 +1,28 @@
-import { type OpenNode, openNodes } from '../../core/kinds/storage-change/next-node.js';
+import { type PendingNode, pendingStorageNodes } from '../../core/kinds/storage-change/next-node.js';
 import { changingNodes, type StorageViews } from '../../core/kinds/storage-change/run.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { StorageInput } from '../../core/run/input.js';
 import type { RunState, StorageRunState } from '../../core/run/state.js';
-import { type Ending, failedWith } from '../../core/run/status.js';
+import { type Ending, currentFailure } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
 import { act, actLong, actToPlan } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt, attemptApproved, attemptDisturbing } from '../engine/attempt.js';
+import { type StepResult, awaitStepApproval, attempt, attemptApproved, attemptInWindow } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
-import { finish, verifyEnd } from '../engine/finish.js';
+import { finish, verifyFinalState } from '../engine/finish.js';
 import { loop } from '../engine/loop.js';
-import { outcome } from '../engine/outcome.js';
-import { acceptPlan, initialProgress, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { progressOf, setStatus, startRollback } from '../engine/record.js';
-import { checkInterrupt, newState, type Procedure, runOf } from '../engine/run.js';
-import { holdData } from '../engine/safeguards.js';
-import { settle } from '../engine/saga.js';
+import { workflowResult } from '../engine/outcome.js';
+import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
+import { progressOf, setNodeStatus, startRollback } from '../engine/record.js';
+import { checkInterrupt, newState, type Procedure, createRun } from '../engine/run.js';
+import { lockNodes } from '../engine/safeguards.js';
+import { forgetChange } from '../engine/saga.js';
 import { setFailure } from '../engine/status.js';
-import { whileWritersAreWatched } from '../engine/writers.js';
+import { withWriteMonitor } from '../engine/writers.js';
 import { rejoin } from '../nodes/replace.js';
-import { bringUp, inPlace, movePrimary, proveRestarts, returnPrimary } from '../nodes/restarts.js';
-import { whyReconcileFirst, goOn, observeSettled, outOfService, settleGroups } from '../nodes/settle.js';
-import { about, changeBack, changeNode, drop, noteBoth, type StorageRun } from './change-node.js';
+import { recoverNode, sameVersionStep, movePrimary, testRestarts, switchBack } from '../nodes/restarts.js';
+import { whyReconcileFirst, recoverTerminatedRun, reconcileAndObserve, nodesOutOfService, reconcileGroups } from '../nodes/settle.js';
+import { storageInput, revertNode, changeNode, dropStorage, trackSecondCopy, type StorageRun } from './change-node.js';
 
 /**
  * Moves each node to new storage, the primary last after a switchover, and then restarts every node as a
@@ -31,12 +31,12 @@ import { about, changeBack, changeNode, drop, noteBoth, type StorageRun } from '
 export async function storageChange(input: StorageInput): Promise<RunState> {
   const spec = { cluster: input.cluster, storageChange: input.storageChange };
   const state = input.state ?? { ...newState<StorageRunState>(spec), wires: {}, changed: [] };
-  const run = runOf(state, storageProcedure, (next) => ({ ...spec, state: next }));
+  const run = createRun(state, storageProcedure, (next) => ({ ...spec, state: next }));
   installControls(run);
-  const ending = await planned(run, () => planRun(run, input.expectPlan));
+  const ending = await ensurePlan(run, () => planRun(run, input.expectPlan));
   if (ending !== undefined) await finish(run, ending);
-  else await whileWritersAreWatched(run, async () => finish(run, await changeAllNodes(run)));
-  return outcome(run.state);
+  else await withWriteMonitor(run, async () => finish(run, await changeAllNodes(run)));
+  return workflowResult(run.state);
 }
 
 async function planRun(run: StorageRun, expectedHash: string | undefined): Promise<void> {
@@ -49,16 +49,16 @@ async function planRun(run: StorageRun, expectedHash: string | undefined): Promi
   let result = await makePlan();
   if (result.cutOff) {
     for (const node of result.storage?.halfway ?? []) {
-      await holdData(run);
+      await lockNodes(run);
       // A run was terminated during this node's cutover. Its direction is unknown, but the old storage is
       // valid in either case.
       await actLong('cutOverStorage', `Switch ${node} back to the old storage`, {
-        ...about(run, node),
+        ...storageInput(run, node),
         use: 'old',
       });
       await act('startNode', `Start ${node}`, { ...run.target, node, replica: true });
     }
-    await goOn(run, result, result.cutOff);
+    await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
   }
   state.nodes = result.nodes.map((n) => ({
@@ -82,19 +82,19 @@ async function changeAllNodes(run: StorageRun): Promise<Ending> {
   return 'failed';
 }
 
-async function iterate(run: StorageRun): Promise<Answer | 'complete'> {
+async function iterate(run: StorageRun): Promise<StepResult | 'complete'> {
   const { state } = run;
-  if (needsPrepare(run)) return prepareOnce(run);
+  if (needsPrepare(run)) return attemptPrepare(run);
   const observed = await attempt(run, 'observe', 'Observe', undefined, async () => ({
-    view: await observeSettled(run),
+    view: await reconcileAndObserve(run),
     storages: await observeStorage(run),
   }));
   if (typeof observed === 'string') return observed;
   const { view, storages } = observed;
-  const pending = openNodes(view, storages, state.direction, state.changed).filter(
+  const pending = pendingStorageNodes(view, storages, state.direction, state.changed).filter(
     (o) => !state.skipped.includes(o.node.id),
   );
-  const [downNode] = outOfService(state);
+  const [downNode] = nodesOutOfService(state);
   // A node that is out of service has priority. If it has no storage to switch to, the steps below only
   // restart it.
   const next = pending.find(
@@ -104,8 +104,8 @@ async function iterate(run: StorageRun): Promise<Answer | 'complete'> {
   if (next) return executeStep(run, next, view);
   const step =
     state.direction === 'forward'
-      ? (proveRestarts(run, view) ?? finalize(run, storages))
-      : (bringUp(run, view) ?? returnPrimary(run, view));
+      ? (testRestarts(run, view) ?? finalize(run, storages))
+      : (recoverNode(run, view) ?? switchBack(run, view));
   return step ?? verify(run);
 }
 
@@ -123,9 +123,9 @@ async function observeStorage(run: StorageRun): Promise<StorageViews> {
     if (observed.kind === 'known') {
       const { name, serves, hasOther, isOldPartial } = observed.value;
       progressOf(run, node).storage = name;
-      if (serves === 'new' && hasOther) noteBoth(run, node, isOldPartial ? 'half removed' : 'kept');
-      if (serves !== 'neither' && !hasOther) settle(run, `second-storage/${node}`);
-    } else if (!outOfService(run.state).includes(node)) {
+      if (serves === 'new' && hasOther) trackSecondCopy(run, node, isOldPartial ? 'half removed' : 'kept');
+      if (serves !== 'neither' && !hasOther) forgetChange(run, `second-storage/${node}`);
+    } else if (!nodesOutOfService(run.state).includes(node)) {
       failStep(
         'HOST_UNKNOWN',
         `could not determine which storage ${node} uses: ${observed.reason}`,
@@ -137,23 +137,23 @@ async function observeStorage(run: StorageRun): Promise<StorageViews> {
   return storages;
 }
 
-function executeStep(run: StorageRun, next: OpenNode, view: ClusterView): Promise<Answer> {
+function executeStep(run: StorageRun, next: PendingNode, view: ClusterView): Promise<StepResult> {
   const { id, group, role } = next.node;
   const { serves, hasOther } = next.storage;
   const isForward = run.state.direction === 'forward';
   // Discard a leftover partial copy. It is unverified and may keep the node paused at the export position.
-  if (isForward && serves === 'old' && hasOther && !outOfService(run.state).includes(id))
+  if (isForward && serves === 'old' && hasOther && !nodesOutOfService(run.state).includes(id))
     return attempt(run, `discard/${id}`, `Discard the incomplete new storage on ${id}`, id, async () => {
-      await drop(run, id, 'new');
-      await rejoin(run, inPlace(run, id));
-      setStatus(run, id, 'pending');
+      await dropStorage(run, id, 'new');
+      await rejoin(run, sameVersionStep(run, id));
+      setNodeStatus(run, id, 'pending');
     });
   if (next.cutsOver && valueOf(role) === 'primary')
-    return attemptDisturbing(run, `switchover/${group}`, `Switch over from ${id}`, id, () =>
+    return attemptInWindow(run, `switchover/${group}`, `Switch over from ${id}`, id, () =>
       movePrimary(run, id, view),
     );
   return isForward
-    ? (next.cutsOver ? attemptDisturbing : attemptApproved)(
+    ? (next.cutsOver ? attemptInWindow : attemptApproved)(
         run,
         `change/${id}`,
         `Change the storage on ${id}`,
@@ -161,12 +161,12 @@ function executeStep(run: StorageRun, next: OpenNode, view: ClusterView): Promis
         () => changeNode(run, next, view),
       )
     : attempt(run, `change/${id}`, `Switch ${id} back to the old storage`, id, () =>
-        changeBack(run, next, view),
+        revertNode(run, next, view),
       );
 }
 
 /** Executes the finalize step, which removes the old storage. Returns `undefined` if none remains. */
-function finalize(run: StorageRun, storages: StorageViews): Promise<Answer> | undefined {
+function finalize(run: StorageRun, storages: StorageViews): Promise<StepResult> | undefined {
   const { state } = run;
   const nodes = state.changed.filter((id) => storages[id] && valueOf(storages[id])?.hasOther);
   // Repeat a failed removal, because the observation may not show its leftovers.
@@ -174,17 +174,17 @@ function finalize(run: StorageRun, storages: StorageViews): Promise<Answer> | un
     state.acceptedAt !== undefined && state.steps.findLast((s) => s.id === 'accept')?.result !== 'done';
   if (nodes.length === 0 && !hasFailed) return undefined;
   return attemptApproved(run, 'accept', 'Remove the old storage', undefined, async () => {
-    await verifyEnd(run, {}, undefined);
+    await verifyFinalState(run, {}, undefined);
     checkInterrupt(run);
     state.acceptedAt ??= now();
-    for (const node of state.changed) await drop(run, node, 'old');
+    for (const node of state.changed) await dropStorage(run, node, 'old');
   });
 }
 
-const verify = (run: StorageRun): Promise<Answer | 'complete'> =>
+const verify = (run: StorageRun): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
-    await approvalFor(run, 'finish', 'Finish');
-    await verifyEnd(run, {}, undefined);
+    await awaitStepApproval(run, 'finish', 'Finish');
+    await verifyFinalState(run, {}, undefined);
     return 'complete';
   });
 
@@ -200,7 +200,7 @@ const storageProcedure: Procedure<StorageRunState> = {
       : undefined,
   skip: {
     whyRejected({ state }) {
-      const node = state.nodes.find((n) => failedWith(state)?.step === `change/${n.id}`);
+      const node = state.nodes.find((n) => currentFailure(state)?.step === `change/${n.id}`);
       const isUntouched =
         node?.status === 'pending' && !state.borrowed.some((b) => b.kind === 'storage' && b.node === node.id);
       return isUntouched && state.direction === 'forward'
@@ -209,10 +209,10 @@ const storageProcedure: Procedure<StorageRunState> = {
     },
   },
   undo: async (run, compensation) => {
-    if (compensation.kind === 'drop-storage') await drop(run, compensation.node, 'new');
+    if (compensation.kind === 'drop-storage') await dropStorage(run, compensation.node, 'new');
   },
-  reconcile: (run) => settleGroups(run),
-  restoreNodes: (run) => settleGroups(run, []),
+  reconcile: (run) => reconcileGroups(run),
+  restoreNodes: (run) => reconcileGroups(run, []),
   whyReconcileFirst,
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
 };

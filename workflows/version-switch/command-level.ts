@@ -4,15 +4,15 @@ import { commandGates } from '../../core/gates/of-step.js';
 import type { NotAfter } from '../../core/run/activities.js';
 import type { SwitchRecord, SwitchRunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';
-import { act, actPatiently } from '../engine/activities.js';
-import { now, Overtaken } from '../engine/failure.js';
+import { act, actPersistently } from '../engine/activities.js';
+import { now, StepObsolete } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
-import { addEvent, remember } from '../engine/record.js';
+import { addEvent, recordView } from '../engine/record.js';
 import { checkInterrupt, type Run } from '../engine/run.js';
-import { compareCopies, runProbe, saveAndCompare } from '../engine/safeguards.js';
-import { push, settle } from '../engine/saga.js';
-import { begin } from '../engine/windows.js';
-import { burnIn, latch, levelReached } from '../nodes/levels.js';
+import { compareCopies, ensureProbe, compareAndBackUp } from '../engine/safeguards.js';
+import { pushUndo, forgetChange } from '../engine/saga.js';
+import { startChange } from '../engine/windows.js';
+import { burnIn, passPreconditions, recordLevelReached } from '../nodes/levels.js';
 
 /*
  * The main step of a version switch, which changes a cluster's feature level (its cluster-wide protocol or
@@ -23,7 +23,7 @@ export type SwitchRun = Run<SwitchRunState>;
 type LevelChange = Pick<SwitchRecord, 'from' | 'to'>;
 
 /** Returns whether every group has committed the level. Individual nodes may not have applied it yet. */
-export const isOn = ({ groups }: ClusterView, level: string): boolean =>
+export const isAtLevel = ({ groups }: ClusterView, level: string): boolean =>
   groups.every((g) => activeLevel(g) === level);
 
 /**
@@ -42,7 +42,7 @@ export const whyLevelUnexpected = (
  * then issues one command for the whole cluster and waits for every node to reach the level. See R-SWITCH 1
  * and 2 in test/RULES.md.
  */
-export async function commandLevel(
+export async function switchByCommand(
   run: SwitchRun,
   { from, to }: LevelChange,
   view: ClusterView,
@@ -71,34 +71,34 @@ export async function commandLevel(
   const allGates = (phase: 'predicates' | 'burning' | 'reached'): Gate[] =>
     steps.flatMap((step): Gate[] => step.gates[phase]);
   for (const { record, gates } of steps) {
-    if (record.predicates.length === 0) await latch(run, to, record, gates.predicates);
+    if (record.predicates.length === 0) await passPreconditions(run, to, record, gates.predicates);
   }
   // Detect diverged data before requesting approval.
   await compareCopies(run);
   await awaitApproval();
   await burnIn(run, to, allGates('burning'), burnInMs);
-  await saveAndCompare(run, `before-level-${to}`);
+  await compareAndBackUp(run, `before-level-${to}`);
   // The write probe measures how the change affects clients.
-  if (forward && settings.probe.enabled) await runProbe(run, 'Ensure that the write probe is running');
+  if (forward && settings.probe.enabled) await ensureProbe(run, 'Ensure that the write probe is running');
   await recheck(run, { from, to }, allGates('predicates'));
 
   // Apply a pending request now. Once `clearedAt` is set, a rollback must assume that the level has changed.
   checkInterrupt(run);
-  await begin(run, undefined, (limit) => {
+  await startChange(run, undefined, (limit) => {
     if (forward && plan?.pointOfNoReturn === undefined)
-      push(run, { id: levelId, kind: 'restore-level', level: from });
+      pushUndo(run, { id: levelId, kind: 'restore-level', level: from });
     for (const { record } of steps) record.clearedAt = now();
     return issueCommand(run, { from, to }, limit);
   });
   // The change is committed atomically, so drop the undo action. A rollback now goes through the control
   // loop.
-  settle(run, levelId);
+  forgetChange(run, levelId);
   addEvent(run, 'switch', `Committed the switch to feature level ${to}`);
   const latest = await passGates(run, {
     what: `all nodes reach feature level ${to}`,
     gates: allGates('reached'),
   });
-  if (latest) reached(run, to, latest);
+  if (latest) recordSwitchComplete(run, to, latest);
 }
 
 const levelId = 'feature-level';
@@ -119,11 +119,11 @@ function ensureRecord(
 /** Repeats the checks, because the level may have been changed externally during the wait for approval. */
 async function recheck(run: SwitchRun, { from, to }: LevelChange, gates: readonly Gate[]): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status before the version switch', run.target);
-  remember(run, view);
-  const reason = isOn(view, to)
+  recordView(run, view);
+  const reason = isAtLevel(view, to)
     ? `the cluster is already at feature level ${to}`
     : whyLevelUnexpected(view, [from, to]);
-  if (reason !== undefined) throw new Overtaken(`${reason} because of a change made outside this run`);
+  if (reason !== undefined) throw new StepObsolete(`${reason} because of a change made outside this run`);
   const what = `the cluster passes the final checks before switching to feature level ${to}`;
   await passGates(run, { what, gates });
 }
@@ -133,16 +133,16 @@ async function recheck(run: SwitchRun, { from, to }: LevelChange, gates: readonl
  */
 async function issueCommand(run: SwitchRun, { from, to }: LevelChange, limit: NotAfter): Promise<void> {
   try {
-    await actPatiently('changeLevel', `Switch the feature level from ${from} to ${to}`, {
+    await actPersistently('changeLevel', `Switch the feature level from ${from} to ${to}`, {
       ...run.target,
       ...limit,
       to,
     });
   } catch (error) {
     const view = await act('observeCluster', 'Check whether the version switch took effect', run.target);
-    remember(run, view);
-    if (isOn(view, to)) return;
-    if (isOn(view, from)) settle(run, levelId);
+    recordView(run, view);
+    if (isAtLevel(view, to)) return;
+    if (isAtLevel(view, from)) forgetChange(run, levelId);
     // Some groups may have changed, so reset only the records of those that did not.
     const unchanged = view.groups.filter((g) => activeLevel(g) === from).map((g) => g.id);
     for (const record of run.state.switches)
@@ -153,8 +153,8 @@ async function issueCommand(run: SwitchRun, { from, to }: LevelChange, limit: No
 }
 
 /** Records that all nodes were observed at the feature level. */
-export function reached(run: SwitchRun, level: string, view: ClusterView): void {
-  levelReached(run, level);
+export function recordSwitchComplete(run: SwitchRun, level: string, view: ClusterView): void {
+  recordLevelReached(run, level);
   for (const record of run.state.switches.filter((s) => s.to === level)) {
     const group = view.groups.find((g) => g.id === record.group);
     record.position ??= group && levelSince(group);

@@ -6,20 +6,20 @@ import type { SwitchInput } from '../../core/run/input.js';
 import { groupsOf } from '../../core/run/members.js';
 import type { RunState, SwitchRunState } from '../../core/run/state.js';
 import { act, actToPlan } from '../engine/activities.js';
-import { type Answer, approvalFor, attempt } from '../engine/attempt.js';
+import { type StepResult, awaitStepApproval, attempt } from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep } from '../engine/failure.js';
 import { finish } from '../engine/finish.js';
 import { passGates } from '../engine/gates.js';
 import { loop } from '../engine/loop.js';
-import { outcome } from '../engine/outcome.js';
-import { acceptPlan, needsPrepare, planned, prepareOnce } from '../engine/prepare.js';
-import { addEvent, remember } from '../engine/record.js';
-import { newState, type Procedure, runOf } from '../engine/run.js';
+import { workflowResult } from '../engine/outcome.js';
+import { acceptPlan, needsPrepare, ensurePlan, attemptPrepare } from '../engine/prepare.js';
+import { addEvent, recordView } from '../engine/record.js';
+import { newState, type Procedure, createRun } from '../engine/run.js';
 import { compareAtEnd } from '../engine/safeguards.js';
 import type { Stage } from '../engine/stage.js';
 import { setWork } from '../engine/status.js';
-import { commandLevel, isOn, reached, type SwitchRun, whyLevelUnexpected } from './command-level.js';
+import { switchByCommand, isAtLevel, recordSwitchComplete, type SwitchRun, whyLevelUnexpected } from './command-level.js';
 
 /**
  * Changes a cluster's feature level (its cluster-wide protocol or data format version) without installing
@@ -29,22 +29,22 @@ import { commandLevel, isOn, reached, type SwitchRun, whyLevelUnexpected } from 
 export async function versionSwitch(input: SwitchInput): Promise<RunState> {
   const { cluster, versionSwitch: spec } = input;
   const state = input.state ?? newState<SwitchRunState>({ cluster, versionSwitch: spec });
-  const run = runOf(state, switchProcedure, (next) => ({ cluster, versionSwitch: spec, state: next }));
+  const run = createRun(state, switchProcedure, (next) => ({ cluster, versionSwitch: spec, state: next }));
   await runSwitch(run, input.expectPlan);
-  return outcome(run.state);
+  return workflowResult(run.state);
 }
 
 /** Executes a version switch, either as its own workflow or as a pipeline stage. */
 async function runSwitch(run: SwitchRun, expectedHash?: string): Promise<void> {
   installControls(run);
-  const ending = await planned(run, () => planRun(run, expectedHash));
+  const ending = await ensurePlan(run, () => planRun(run, expectedHash));
   await finish(run, ending ?? (await loop(run, 'switching', iterate)));
 }
 
 /** Rolls back a completed version switch after a later pipeline stage has failed. */
 async function undoSwitch(run: SwitchRun): Promise<void> {
   installControls(run);
-  const result = await prepareOnce(run);
+  const result = await attemptPrepare(run);
   if (result !== 'done') return finish(run, result === 'abort' ? 'aborted' : 'failed');
   rollBack(run);
   await finish(run, await loop(run, 'switching', iterate));
@@ -70,12 +70,12 @@ async function planRun(run: SwitchRun, expectedHash: string | undefined): Promis
   acceptPlan(run, result, expectedHash, 'plan');
 }
 
-async function iterate(run: SwitchRun): Promise<Answer | 'complete'> {
-  if (needsPrepare(run)) return prepareOnce(run);
+async function iterate(run: SwitchRun): Promise<StepResult | 'complete'> {
+  if (needsPrepare(run)) return attemptPrepare(run);
   const levels = levelChange(run.state);
   const view = await attempt(run, 'observe', 'Observe', undefined, async () => {
     const observed = await act('observeCluster', 'Check the cluster status', run.target);
-    remember(run, observed);
+    recordView(run, observed);
     const mismatch = levels && whyLevelUnexpected(observed, [levels.from, levels.to]);
     if (mismatch !== undefined) {
       failStep(
@@ -87,10 +87,10 @@ async function iterate(run: SwitchRun): Promise<Answer | 'complete'> {
     return observed;
   });
   if (typeof view === 'string') return view;
-  if (!levels || isOn(view, levels.to)) return verify(run, levels?.to);
+  if (!levels || isAtLevel(view, levels.to)) return verify(run, levels?.to);
   const title = `Switch the feature level to ${levels.to}`;
   return attempt(run, commandStep, title, undefined, () =>
-    commandLevel(run, levels, view, () => approvalFor(run, commandStep, title)),
+    switchByCommand(run, levels, view, () => awaitStepApproval(run, commandStep, title)),
   );
 }
 
@@ -101,15 +101,15 @@ function levelChange(state: SwitchRunState): Plan['levels'] {
   return levels && hasSwitched(state) ? { from: levels.to, to: levels.from } : undefined;
 }
 
-const verify = (run: SwitchRun, level: string | undefined): Promise<Answer | 'complete'> =>
+const verify = (run: SwitchRun, level: string | undefined): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
-    await approvalFor(run, 'finish', 'Finish');
+    await awaitStepApproval(run, 'finish', 'Finish');
     const view = await passGates(run, {
       what: 'the cluster passes its final health checks',
       gates: groupsOf(run.state).flatMap((group) => commandedGates(group, level)),
     });
     await compareAtEnd(run);
-    if (level !== undefined && view) reached(run, level, view);
+    if (level !== undefined && view) recordSwitchComplete(run, level, view);
     return 'complete';
   });
 

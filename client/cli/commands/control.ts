@@ -8,17 +8,17 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { stepName } from '../../../core/plan/step-name.js';
-import { phaseOf, waitsFor } from '../../../core/run/status.js';
+import { phaseOf, awaitedApproval } from '../../../core/run/status.js';
 import { approveCommand } from '../../../core/run/view.js';
 import { hasCode } from '../../../temporal/errors.js';
 import type { RunHandle } from '../../run-handle.js';
-import { wayBack } from '../../way-back.js';
+import { buildDowngrade } from '../../way-back.js';
 import type { Cli } from '../cli.js';
-import { type AskedOptions, confirm } from '../launch.js';
+import { type ConfirmOptions, confirm } from '../launch.js';
 import { byOption, verboseOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
-import { upgradeAsked } from './upgrade.js';
+import { confirmAndUpgrade } from './upgrade.js';
 
 /*
  * Implements the commands that send a control request to a run, such as `pause`, `approve` and `rollback`. If
@@ -80,7 +80,7 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
   // Rolling back a completed upgrade starts and watches a new run.
   const toAction = action === 'rollback' ? cli.gracefulAction : cli.action;
   return command.action(
-    toAction(async (run, cluster: string, options: ControlInput & AskedOptions) => {
+    toAction(async (run, cluster: string, options: ControlInput & ConfirmOptions) => {
       const handle = await run.client.get(cluster).catch((error: unknown) => {
         throw action === 'rollback' ? withDowngradeAdvice(error) : error;
       });
@@ -100,9 +100,9 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
       const reply = await handle[action]({ by, reason, step, planHash }).catch(async (error: unknown) => {
         const ended = action === 'rollback' ? await stateIfFinished(handle, error) : undefined;
         if (!ended) throw error;
-        return wayBack(ended);
+        return buildDowngrade(ended);
       });
-      if ('upgrade' in reply) return upgradeAsked(run, reply, options);
+      if ('upgrade' in reply) return confirmAndUpgrade(run, reply, options);
       run.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
       return exitCodes.done;
     }),
@@ -128,7 +128,7 @@ async function stateIfFinished(handle: RunHandle, error: unknown): Promise<RunSt
 /** Creates the error for an `approve` without a step or plan hash. The remedy shows the complete command. */
 function incompleteApprovalError(state: RunState): RollgateError {
   const command = approveCommand(state);
-  const waiting = waitsFor(state);
+  const waiting = awaitedApproval(state);
   if (!waiting || command === undefined) {
     return new RollgateError(
       'USAGE',

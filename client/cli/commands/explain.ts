@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { RollgateError } from '../../../core/index.js';
 import { codes } from '../../codes/index.js';
-import type { Explained } from '../../codes/explained.js';
+import type { CodeExplanation } from '../../codes/explained.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 
@@ -37,7 +37,7 @@ export function explainCommand(cli: Cli): Command {
     );
 }
 
-const formatEntry = ([code, { means, help, accept, see }]: [string, Explained]): string =>
+const formatEntry = ([code, { means, help, accept, see }]: [string, CodeExplanation]): string =>
   [
     `${code}: ${means}`,
     `  Fix: ${help}`,

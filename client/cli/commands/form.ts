@@ -6,14 +6,14 @@ import type { RollgateClient } from '../../rollgate-client.js';
 import { kindName } from '../../spec/former-spellings.js';
 import { checkFormation, loadSpecs } from '../../spec/index.js';
 import type { Cli, Invocation } from '../cli.js';
-import { formationFrame, formationStatus, isLearned, type RunLook } from '../formation-status.js';
+import { formationFrame, formationStatus, isConclusive, type ObservedRun } from '../formation-status.js';
 import { launch, type LaunchOptions, printPlan } from '../launch.js';
 import {
   addFollowOptions,
   byOption,
   fileOption,
   type FollowOptions,
-  type NamedFiles,
+  type FileOptions,
   planHashOption,
   stageOption,
   verboseOption,
@@ -53,11 +53,11 @@ const formationCommand = (name: string): Command =>
  */
 const loadFormation = async (
   run: Invocation,
-  options: NamedFiles,
+  options: FileOptions,
 ): Promise<{ cluster: ClusterSpec; formation: ClusterFormationSpec }> =>
   checkFormation(await loadSpecs(options.file, run.plugins), options.formation);
 
-interface PlanOptions extends NamedFiles {
+interface PlanOptions extends FileOptions {
   readonly verbose?: boolean;
   readonly stage: readonly FormationStage[];
 }
@@ -77,7 +77,7 @@ function planFormationCommand(cli: Cli): Command {
     );
 }
 
-type FormationReportOptions = ReportOptions & Partial<NamedFiles>;
+type FormationReportOptions = ReportOptions & Partial<FileOptions>;
 
 /** Creates `form report`, which is like `rollgate report` but can read the cluster name from files. */
 function formationReportCommand(cli: Cli): Command {
@@ -107,7 +107,7 @@ async function loadClusterName(
   );
 }
 
-interface RollbackOptions extends NamedFiles, FollowOptions {
+interface RollbackOptions extends FileOptions, FollowOptions {
   readonly by: string;
   readonly reason?: string;
 }
@@ -177,7 +177,7 @@ const runFormationCommands = (cli: Cli): Command[] => [
 function runCommand(cli: Cli, name: string, description: string, stages: readonly FormationStage[]): Command {
   const command = formationCommand(name).description(description).addOption(planHashOption());
   return addFollowOptions(command).action(
-    cli.gracefulAction(async (run, options: NamedFiles & LaunchOptions) => {
+    cli.gracefulAction(async (run, options: FileOptions & LaunchOptions) => {
       const { cluster, formation } = await loadFormation(run, options);
       return launch(run, { cluster, formation, stages }, options, options);
     }),
@@ -190,13 +190,13 @@ function formationStatusCommand(cli: Cli): Command {
       'Show the progress of a cluster formation.\n\nThis command inspects the nodes, so it also works when no run is in progress.\n\nExit codes: 0 on success, 1 if the progress or the member list cannot be read, 5 if a step is waiting for approval.',
     )
     .action(
-      cli.action(async (run, files: NamedFiles) => {
+      cli.action(async (run, files: FileOptions) => {
         const { cluster, formation } = await loadFormation(run, files);
         const view = await run.client.inspectFormation(cluster, formation);
         const observedRun = await observeRun(run.client, cluster);
         const status = formationStatus({ cluster, formation, view, observedRun, files });
         run.data(status, formationFrame(status, run.paint));
-        if (!isLearned(status)) return exitCodes.failed;
+        if (!isConclusive(status)) return exitCodes.failed;
         return status.run ? exitCodeOf(status.run) : exitCodes.done;
       }),
     );
@@ -205,7 +205,7 @@ function formationStatusCommand(cli: Cli): Command {
 /**
  * Reads the state of the active run. An error becomes `unknown`, so that the node status is still printed.
  */
-async function observeRun(client: RollgateClient, cluster: ClusterSpec): Promise<RunLook> {
+async function observeRun(client: RollgateClient, cluster: ClusterSpec): Promise<ObservedRun> {
   try {
     const active = await activeRun(client.get, cluster.name);
     return known(active?.state);

@@ -4,14 +4,14 @@ import { RollgateError } from '../../../core/errors.js';
 import { ClusterGrowthSpec, type ClusterSpec, StorageChangeSpec } from '../../../core/spec.js';
 import { growthMistakes, type Mistake, storageMistakes } from '../../spec/cross-checks.js';
 import type { Cli } from '../cli.js';
-import { addAskedOptions, type AskedOptions, clusterIn, confirmAndLaunch } from '../launch.js';
+import { addConfirmOptions, type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
 
 /*
  * Implements `rollgate grow` and `rollgate change-storage`. Each builds the document for its run from flags,
  * so the user needs only a cluster file.
  */
 
-interface GrowOptions extends AskedOptions {
+interface GrowOptions extends ConfirmOptions {
   readonly add?: readonly string[];
   readonly rebuild?: readonly string[];
   readonly synchronous?: boolean;
@@ -37,9 +37,9 @@ export function growCommand(cli: Cli): Command {
       '--restart',
       'Restart every node at the end of the run, which requires two switchovers (default: restart only the new nodes)',
     );
-  return addAskedOptions(command).action(
+  return addConfirmOptions(command).action(
     cli.gracefulAction(async (run, file: string, options: GrowOptions) => {
-      const cluster = await clusterIn(run, file, 'ClusterGrowth');
+      const cluster = await loadCluster(run, file, 'ClusterGrowth');
       const { add = [], rebuild = [], synchronous, maxRate, restart } = options;
       requireNodes(cluster, [...add, ...rebuild], `Add an entry for each new node to spec.nodes in ${file}.`);
       const fields = { name: 'grow', add, rebuild, synchronous, maxRate, restart };
@@ -49,7 +49,7 @@ export function growCommand(cli: Cli): Command {
   );
 }
 
-interface StorageOptions extends AskedOptions {
+interface StorageOptions extends ConfirmOptions {
   readonly directory?: string;
   readonly checksums?: boolean;
   readonly engine?: string;
@@ -71,9 +71,9 @@ export function changeStorageCommand(cli: Cli): Command {
       '--feed-for <duration>',
       'How long to replicate live writes to the new storage before comparing it with the old storage a second time (default: 1m)',
     );
-  return addAskedOptions(command).action(
+  return addConfirmOptions(command).action(
     cli.gracefulAction(async (run, file: string, options: StorageOptions) => {
-      const cluster = await clusterIn(run, file, 'StorageChange');
+      const cluster = await loadCluster(run, file, 'StorageChange');
       const { checksums, engine, nodes, feedFor } = options;
       requireNodes(cluster, nodes ?? [], 'Pass node IDs from the cluster file to --nodes.');
       // Remove the trailing slash that shell completion adds.
@@ -105,7 +105,7 @@ function documentFromFlags<D>(
   findMistakes: (document: D) => Iterable<Mistake>,
   cluster: ClusterSpec,
   fields: { readonly name: string },
-  { accept, approveBefore: before }: AskedOptions,
+  { accept, approveBefore: before }: ConfirmOptions,
 ): D {
   const help = `Run "rollgate ${fields.name} --help" to list the options.`;
   const parsed = schema.safeParse(

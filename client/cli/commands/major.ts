@@ -7,7 +7,7 @@ import {
 } from '../../spec/former-spellings.js';
 import { checkMigration, loadSpecs } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
-import { addAskedOptions, type AskedOptions, confirmAndLaunch } from '../launch.js';
+import { addConfirmOptions, type ConfirmOptions, confirmAndLaunch } from '../launch.js';
 import { addMajorUpgradeOption, fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 
@@ -40,9 +40,9 @@ function upgradeCommand(cli: Cli): Command {
       'Plan and run a major upgrade.\n\nrollgate shows the plan, prompts for confirmation, starts the run and displays its progress. By default, the cutover and finalize steps each wait for "rollgate approve", even with --yes.',
     )
     .argument('<file...>', `Files or directories containing ${documents}`);
-  return addAskedOptions(addMajorUpgradeOption(command)).action(
+  return addConfirmOptions(addMajorUpgradeOption(command)).action(
     cli.gracefulAction(
-      async (run, files: readonly string[], options: AskedOptions & MajorUpgradeSelection) => {
+      async (run, files: readonly string[], options: ConfirmOptions & MajorUpgradeSelection) => {
         const input = checkMigration(await loadSpecs(files, run.plugins), selectedMajorUpgrade(options));
         const { accept, approvals } = input.migration;
         const migration = {

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { clusterOfRun, documentOf, RollgateError } from '../../../core/index.js';
-import { ownCalendars } from '../../../core/run/calendars.js';
+import { effectiveCalendars } from '../../../core/run/calendars.js';
 import { type Calendar, calendarOf } from '../../../core/schedule/calendar.js';
 import { documentKinds } from '../../spec/document-kinds.js';
 import { kindName } from '../../spec/former-spellings.js';
@@ -51,7 +51,7 @@ export function rescheduleCommand(cli: Cli): Command {
               : `The run keeps the maintenance windows and change freezes of release train ${handle.train}. To change them, use: rollgate train update -f FILE`,
           );
         const calendars = {
-          run: calendarOf(document ?? ownCalendars(state).run),
+          run: calendarOf(document ?? effectiveCalendars(state).run),
           cluster: calendarOf(cluster),
         };
         const reply = await handle.reschedule({ by, reason, calendars });

@@ -24,9 +24,9 @@ import {
   verboseOption,
 } from '../options.js';
 import { exitCodeOfPlan } from '../print-error.js';
-import { frameOf } from '../run-frame.js';
+import { renderView } from '../run-frame.js';
 import { viewOfTrainPlan } from '../train/plan-view.js';
-import { tellTrainStarted } from '../train/watch.js';
+import { reportTrainStarted } from '../train/watch.js';
 
 /*
  * Implements `rollgate start` and `rollgate plan`, which take the operation from documents and never prompt.
@@ -49,7 +49,7 @@ export function startCommand(cli: Cli): Command {
           remedy,
         );
       }
-      return tellTrainStarted(run, await run.client.startTrain(input), options);
+      return reportTrainStarted(run, await run.client.startTrain(input), options);
     }),
   );
 }
@@ -65,7 +65,7 @@ export function planCommand(cli: Cli): Command {
         const input = await selectInput(run, flags);
         if (!('train' in input)) return printPlan(run, input, verbose);
         const plan = await run.client.planTrain(input);
-        run.data(plan, frameOf(viewOfTrainPlan(plan, { verbose }), run.paint));
+        run.data(plan, renderView(viewOfTrainPlan(plan, { verbose }), run.paint));
         return exitCodeOfPlan(plan);
       }),
     );

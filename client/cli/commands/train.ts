@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import { type ControlReply, RollgateError } from '../../../core/index.js';
-import { objectionToTrain } from '../../../core/train/controls.js';
+import { whyTrainRejects } from '../../../core/train/controls.js';
 import { viewOfApproval, viewOfTrain } from '../../../core/train/view.js';
 import { writeTrainReport } from '../../../report/write-artifacts.js';
 import { checkTrain, loadSpecs } from '../../spec/index.js';
@@ -10,7 +10,7 @@ import { type Cli, type Invocation, plain } from '../cli.js';
 import { confirm } from '../launch.js';
 import { byOption, fileOption, type FollowOptions, parseCount, timeoutOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
-import { frameOf } from '../run-frame.js';
+import { renderView } from '../run-frame.js';
 import { exitCodeOfTrain, watchTrain } from '../train/watch.js';
 
 /*
@@ -75,7 +75,7 @@ const statusCommand = (cli: Cli): Command =>
     .action(
       cli.action(async (run, name: string, { runId, all }: RunIdOption & { readonly all?: boolean }) => {
         const train = await (await run.client.getTrain(name, runId)).status();
-        run.data(train, frameOf(viewOfTrain(train, { all }), run.paint));
+        run.data(train, renderView(viewOfTrain(train, { all }), run.paint));
         return exitCodeOfTrain(train);
       }),
     );
@@ -223,7 +223,7 @@ async function confirmWave(
 ): Promise<string | undefined> {
   const train = await handle.status();
   const { approval } = train.progress;
-  const objection = objectionToTrain(train, 'approve', { wave, planHash: approval?.hash });
+  const objection = whyTrainRejects(train, 'approve', { wave, planHash: approval?.hash });
   if (objection !== undefined || !approval) {
     const remedy = `Check the release train with: rollgate train status ${handle.name}`;
     throw new RollgateError(
@@ -232,7 +232,7 @@ async function confirmWave(
       remedy,
     );
   }
-  run.log(frameOf(viewOfApproval(train, approval), plain));
+  run.log(renderView(viewOfApproval(train, approval), plain));
   if (run.context.ask)
     return (await confirm(run, `Approve wave ${approval.wave}?`)) ? approval.hash : undefined;
   throw new RollgateError(

@@ -4,9 +4,9 @@ import { RollingUpgradeSpec, VersionText } from '../../../core/spec.js';
 import { hostSettings } from '../../../registry/settings.js';
 import type { StartInput } from '../../run-start.js';
 import type { Cli, Invocation } from '../cli.js';
-import { addAskedOptions, type AskedOptions, clusterIn, confirmAndLaunch } from '../launch.js';
+import { addConfirmOptions, type ConfirmOptions, loadCluster, confirmAndLaunch } from '../launch.js';
 
-interface UpgradeOptions extends AskedOptions {
+interface UpgradeOptions extends ConfirmOptions {
   readonly to: string;
   readonly downgrade?: boolean;
   readonly restart?: boolean;
@@ -28,9 +28,9 @@ export function upgradeCommand(cli: Cli): Command {
       '--restart',
       'Restart every node again at the end, to verify that it starts from its on-disk state',
     );
-  return addAskedOptions(command).action(
+  return addConfirmOptions(command).action(
     cli.gracefulAction(async (run, file: string, options: UpgradeOptions) => {
-      const cluster = await clusterIn(run, file, 'RollingUpgrade');
+      const cluster = await loadCluster(run, file, 'RollingUpgrade');
       if (!VersionText.safeParse(options.to).success) {
         throw new RollgateError(
           'USAGE',
@@ -48,13 +48,13 @@ export function upgradeCommand(cli: Cli): Command {
         downgrade,
         restart,
       };
-      return upgradeAsked(run, { cluster, upgrade: RollingUpgradeSpec.parse(fields) }, options);
+      return confirmAndUpgrade(run, { cluster, upgrade: RollingUpgradeSpec.parse(fields) }, options);
     }),
   );
 }
 
 /** Confirms and runs an upgrade or a downgrade. Returns the exit code. */
-export function upgradeAsked(run: Invocation, input: StartInput, options: AskedOptions): Promise<number> {
+export function confirmAndUpgrade(run: Invocation, input: StartInput, options: ConfirmOptions): Promise<number> {
   const { cluster, upgrade } = input;
   const question = upgrade.downgrade ? `Downgrade ${cluster.name} to ${upgrade.to}?` : 'Start this upgrade?';
   return confirmAndLaunch(run, input, question, options, (plan) => {

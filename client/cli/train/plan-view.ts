@@ -1,8 +1,8 @@
 import { line, type Tone, type ViewBlock, type ViewLine } from '../../../core/run/view-block.js';
-import { wallTime } from '../../../core/schedule/openings.js';
-import { waveTerms } from '../../../core/train/view.js';
+import { formatLocalTime } from '../../../core/schedule/openings.js';
+import { describeWaveSettings } from '../../../core/train/view.js';
 import { counted } from '../../../core/format.js';
-import { clipped, some } from '../../../core/train/words.js';
+import { clipText, shortList } from '../../../core/train/words.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
 
 const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly label: string; readonly tone: Tone }>> =
@@ -28,7 +28,7 @@ export function viewOfTrainPlan(
   const limit = verbose ? Infinity : defaultLimit;
   const { clusters, timezone, to } = plan;
   const formatMinute = (iso: string): string =>
-    wallTime(Math.floor(Date.parse(iso) / 60_000) * 60_000, timezone);
+    formatLocalTime(Math.floor(Date.parse(iso) / 60_000) * 60_000, timezone);
   const formatStart = ({ verdict }: PlannedCluster, iso: string | undefined): string =>
     iso === undefined ? (verdict === 'done' ? '' : 'never') : formatMinute(iso).replace(` ${timezone}`, '');
   const tally = Object.entries(verdicts).flatMap(([verdict, { label }]) => {
@@ -70,7 +70,7 @@ export function viewOfTrainPlan(
       kind: 'table',
       head: ['wave', 'clusters', 'settings'],
       rows: plan.waves.map((wave) => ({
-        cells: [wave.name, String(clusters.filter((c) => c.wave === wave.name).length), waveTerms(wave)],
+        cells: [wave.name, String(clusters.filter((c) => c.wave === wave.name).length), describeWaveSettings(wave)],
         tone: 'plain',
       })),
     },
@@ -96,7 +96,7 @@ export function viewOfTrainPlan(
 function noteLines({ clusters, deadline = '', leftOut }: TrainPlan, limit: number): ViewLine[] {
   const note = (text: string, matches: (cluster: PlannedCluster) => boolean): ViewLine[] => {
     const names = clusters.filter(matches).map((c) => c.name);
-    return names.length === 0 ? [] : [line(`${text}: ${some(names, limit)}`, 'attention')];
+    return names.length === 0 ? [] : [line(`${text}: ${shortList(names, limit)}`, 'attention')];
   };
   return [
     ...note(`Clusters expected to miss the deadline (${deadline})`, (c) => c.isLate),
@@ -110,7 +110,7 @@ function noteLines({ clusters, deadline = '', leftOut }: TrainPlan, limit: numbe
     ...note('Clusters whose runs require separate approvals', (c) => c.approvals.length > 0),
     ...(leftOut.length === 0
       ? []
-      : [line(`Clusters excluded by spec.only: ${some(leftOut, limit)}`, 'quiet')]),
+      : [line(`Clusters excluded by spec.only: ${shortList(leftOut, limit)}`, 'quiet')]),
   ];
 }
 
@@ -128,7 +128,7 @@ function failedCheckLines(clusters: readonly PlannedCluster[], limit: number): V
     }
   }
   return [...groups.values()].flatMap(({ names, reason, remedy }) => [
-    line(`${some(names, limit)}: ${clipped(reason, 2000)}`, 'bad'),
-    line(`  Fix: ${clipped(remedy, 2000)}`),
+    line(`${shortList(names, limit)}: ${clipText(reason, 2000)}`, 'bad'),
+    line(`  Fix: ${clipText(remedy, 2000)}`),
   ]);
 }

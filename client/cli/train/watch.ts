@@ -3,11 +3,11 @@ import { eventsOf, type TrainEvent, viewOfTrain, waitLines, waitsOf } from '../.
 import type { TrainHandle } from '../../train/handle.js';
 import type { Invocation } from '../cli.js';
 import { type EventRole, follow, printEvent, printsJsonEvents } from '../follow.js';
-import { warnOfWorkers } from '../launch.js';
+import { warnAboutWorkers } from '../launch.js';
 import type { FollowOptions } from '../options.js';
 import { exitCodes } from '../print-error.js';
-import { frameOf } from '../run-frame.js';
-import { createEventTeller } from '../run-lines.js';
+import { renderView } from '../run-frame.js';
+import { createEventTracker } from '../run-lines.js';
 
 /*
  * Displays the progress of a release train (an upgrade of many clusters) for `train watch` and `start
@@ -37,7 +37,7 @@ export async function watchTrain(
   options: FollowOptions,
   role: EventRole,
 ): Promise<number> {
-  const newEvents = createEventTeller<TrainEvent>();
+  const newEvents = createEventTracker<TrainEvent>();
   let printedWaits: readonly string[] = [];
   const last = await follow({
     handle,
@@ -64,12 +64,12 @@ export async function watchTrain(
   const { status, endedAt, approval } = last.progress;
   if (printsJsonEvents(run, role))
     run.jsonLine({ type: 'end', train: handle.name, id: last.id, status, endedAt, approval, exitCode });
-  else run.data(last, `\n${frameOf(viewOfTrain(last), run.paint)}`);
+  else run.data(last, `\n${renderView(viewOfTrain(last), run.paint)}`);
   return exitCode;
 }
 
 /** Prints the commands that monitor a new train, or watches it with `--wait`. Returns the exit code. */
-export async function tellTrainStarted(
+export async function reportTrainStarted(
   run: Invocation,
   handle: TrainHandle,
   options: FollowOptions,
@@ -84,6 +84,6 @@ export async function tellTrainStarted(
   ];
   if (options.wait === true) run.log(`Started ${workflowId}`);
   else run.data({ train: name, workflowId, runId, taskQueue: run.taskQueue }, lines.join('\n'));
-  await warnOfWorkers(run, 'train');
+  await warnAboutWorkers(run, 'train');
   return options.wait === true ? watchTrain(run, handle, options, 'log') : exitCodes.done;
 }

@@ -1,9 +1,9 @@
 import { workflowTypes } from '../../run/control.js';
 import type { FormationRunState } from '../../run/state.js';
 import { line } from '../../run/view-block.js';
-import { columnsOfAll, type RunKind } from '../kind.js';
+import { commonColumns, type RunKind } from '../kind.js';
 import type { FormationState } from './state.js';
-import { undoOfFormation } from './undo.js';
+import { describeFormationRollback } from './undo.js';
 
 const briefText = ({ mode, checkpoint }: FormationState): string =>
   `mode ${mode}, checkpoint ${checkpoint === '' ? 'none' : checkpoint}`;
@@ -25,7 +25,7 @@ export const clusterFormation: RunKind<FormationRunState> = {
   plan: {
     heading: ['Cluster formation of', ' on'],
     done: 'all requested stages are complete',
-    columns: [...columnsOfAll, ['current role', (n) => n.role]],
+    columns: [...commonColumns, ['current role', (n) => n.role]],
   },
   aim({ direction, spec }) {
     const { seed } = spec.formation;
@@ -33,7 +33,7 @@ export const clusterFormation: RunKind<FormationRunState> = {
       ? `cluster formation from ${seed}`
       : `rollback of ${seed} to a standalone node`;
   },
-  undo: ({ spec, formation }) => undoOfFormation(spec.formation.seed, formation),
+  undo: ({ spec, formation }) => describeFormationRollback(spec.formation.seed, formation),
   details: ({ formation, spec }) => [
     line(`Formation: ${briefText(formation)}; requested stages: ${spec.stages.join(', ')}`),
     ...(formation.checkpoints.length > 0

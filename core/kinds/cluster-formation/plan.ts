@@ -4,18 +4,18 @@ import {
   joinGates,
   leaveGates,
   plannedSwitchover,
-  savedGates,
+  backupGates,
   serveGates,
   type StepGates,
 } from '../../gates/of-step.js';
-import { comparesCopies, keptFor, savingEffects } from '../../plan/capabilities.js';
+import { comparesCopies, storedCapabilities, backupEffects } from '../../plan/capabilities.js';
 import { decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
 import type { Plan, PlanNode, PlanStep } from '../../plan/plan.js';
 import { type Draft, finishStep, prepareStep, probeEffect } from '../../plan/steps.js';
 import { knownMembers, membersOf, votersOf } from '../../run/members.js';
 import type { ClusterSpec, FormationStage } from '../../spec.js';
 import { type GroupId, type NodeId, valueOf } from '../../view.js';
-import { type FormationPlanInput, refusalsOfFormation } from './refusals.js';
+import { type FormationPlanInput, formationRefusals } from './refusals.js';
 
 /**
  * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
@@ -24,7 +24,7 @@ import { type FormationPlanInput, refusalsOfFormation } from './refusals.js';
 export function planFormation(input: FormationPlanInput): Plan {
   const { cluster, formation, stages } = input;
   const steps = pendingSteps(input);
-  const refusals = refusalsOfFormation(input, steps);
+  const refusals = formationRefusals(input, steps);
   const kind = refusals.length > 0 ? 'refused' : steps.length === 0 ? 'done' : 'possible';
   const allSteps = kind === 'possible' ? withCommonSteps(input, steps) : [];
   const nodes = nodesOf(input);
@@ -39,7 +39,7 @@ export function planFormation(input: FormationPlanInput): Plan {
     steps: allSteps,
     refusals,
     windows: [],
-    means: keptFor(input.capabilities),
+    means: storedCapabilities(input.capabilities),
     notes: notesOf(input),
     clientImpact: clientImpactOf(input, allSteps),
     pointOfNoReturn: allSteps.find((s) => s.reversibility === 'none' || s.reversibility === 'restore')?.id,
@@ -223,9 +223,9 @@ const remove = (input: FormationPlanInput, node: NodeId, isLeader: boolean): Pla
 function prepare({ formation, capabilities }: FormationPlanInput): Draft {
   return {
     ...prepareStep,
-    gates: gateNames(savedGates(capabilities)),
+    gates: gateNames(backupGates(capabilities)),
     effects: [
-      ...savingEffects(capabilities),
+      ...backupEffects(capabilities),
       'creates temporary test tables or keys for canary writes and the write probe',
       probeEffect(formation.probe),
     ],

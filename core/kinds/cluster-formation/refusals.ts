@@ -7,7 +7,7 @@ import {
   probeRefusals,
   severalGroupsRefusals,
   unknownStepRefusals,
-  unlearned,
+  describeUnknowns,
 } from '../../plan/refusals.js';
 import { series } from '../../plan/version-path.js';
 import type { StandaloneView } from '../../ports/data-system.js';
@@ -30,7 +30,7 @@ export interface FormationPlanInput {
   /** The blockers that the preflight checks found on the hosts. */
   readonly rehearsed?: readonly Obstacle[];
   /** A node that a service manager starts, so that rollgate cannot set its command line. */
-  readonly startsAsBefore?: NodeId | undefined;
+  readonly serviceManagedNode?: NodeId | undefined;
   readonly capabilities: Capabilities & { readonly formation: boolean };
   readonly rules: VersionRules;
   /** The time of the observation, in ISO 8601 format. */
@@ -40,7 +40,7 @@ export interface FormationPlanInput {
 }
 
 /** Returns all failed checks that prevent the formation from starting. */
-export function refusalsOfFormation(input: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
+export function formationRefusals(input: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const { view, formation } = input;
   if (!input.capabilities.formation) {
     return [
@@ -57,12 +57,12 @@ export function refusalsOfFormation(input: FormationPlanInput, steps: readonly P
     'Use a separate cluster file for each replication group.',
   );
   if (unsupported.length > 0) return unsupported;
-  if (input.startsAsBefore !== undefined) {
+  if (input.serviceManagedNode !== undefined) {
     return [
       {
         code: 'FORMATION_UNSUPPORTED',
-        node: input.startsAsBefore,
-        message: `cluster formation requires hosts of kind "local", but ${input.startsAsBefore} is started by a service manager`,
+        node: input.serviceManagedNode,
+        message: `cluster formation requires hosts of kind "local", but ${input.serviceManagedNode} is started by a service manager`,
         remedy: 'Use `rollgate grow` to add members to the running node.',
       },
     ];
@@ -185,7 +185,7 @@ function standaloneRefusals(
         remedy: 'Run the plan again.',
       },
     ];
-  const unknowns = unlearned([
+  const unknowns = describeUnknowns([
     ['data integrity', standalone.coherent],
     ['stored member list', standalone.members],
     ['storage version', standalone.series],

@@ -5,7 +5,7 @@ import type { FormationState } from './state.js';
  * Describes what a rollback of a cluster formation would do now. As in the workflow, this depends on how far
  * the standalone node (`seed`) has been converted. See R-SAGA 6 in test/RULES.md.
  */
-export function undoOfFormation(seed: NodeId, { mode, kept }: FormationState): string {
+export function describeFormationRollback(seed: NodeId, { mode, kept }: FormationState): string {
   switch (mode) {
     case 'standalone':
       return `nothing to undo; ${seed} is still a standalone node`;

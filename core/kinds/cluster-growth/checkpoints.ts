@@ -24,5 +24,5 @@ export const hasReached = (record: ModeRecord | undefined, checkpoint: Checkpoin
   order.indexOf(record?.checkpoint ?? '') >= order.indexOf(checkpoint);
 
 /** Whether any run has started to add or rebuild the node and has not admitted it yet. */
-export const isBegun = (record: ModeRecord | undefined): boolean =>
+export const isPartiallyJoined = (record: ModeRecord | undefined): boolean =>
   hasReached(record, 'clearing') && !hasReached(record, 'admitted');

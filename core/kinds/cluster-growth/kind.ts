@@ -2,11 +2,11 @@ import { workflowTypes } from '../../run/control.js';
 import type { GrowthRunState } from '../../run/state.js';
 import { line } from '../../run/view-block.js';
 import type { ClusterGrowthSpec } from '../../spec.js';
-import { columnsOfAll, type RunKind } from '../kind.js';
+import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 
 /** Summarizes the requested change, for example `rebuild pg-2, add pg-4 and pg-5`. */
-export const growthWords = ({ rebuild, add }: ClusterGrowthSpec): string =>
+export const describeGrowth = ({ rebuild, add }: ClusterGrowthSpec): string =>
   Object.entries({ rebuild, add })
     .flatMap(([action, ids]) => (ids.length > 0 ? [`${action} ${ids.join(' and ')}`] : []))
     .join(', ');
@@ -16,18 +16,18 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
   title: 'cluster growth',
   workflow: workflowTypes.clusterGrowth,
   document: 'growth',
-  target: ({ growth }) => growthWords(growth),
-  targetWords: (target) => target,
+  target: ({ growth }) => describeGrowth(growth),
+  formatTarget: (target) => target,
   start: ({ growth }) => ({
-    target: growthWords(growth),
-    aim: `cluster growth: ${growthWords(growth)}`,
+    target: describeGrowth(growth),
+    aim: `cluster growth: ${describeGrowth(growth)}`,
     memo: { growth: growth.name, add: growth.add, rebuild: growth.rebuild },
   }),
   plan: {
     heading: ['Cluster growth of', ','],
     done: 'all nodes have already joined',
     columns: [
-      ...columnsOfAll,
+      ...commonColumns,
       ['role', (n) => n.role],
       ['version', (n) => n.to],
       ['action', (n) => actionLabels[n.joins ?? 'no']],
@@ -35,11 +35,11 @@ export const clusterGrowth: RunKind<GrowthRunState> = {
     matches: (nodes) => nodes.some((n) => n.joins !== undefined),
   },
   aim({ direction, spec, status, leftUndone }) {
-    if (direction === 'forward') return `cluster growth: ${growthWords(spec.growth)}`;
+    if (direction === 'forward') return `cluster growth: ${describeGrowth(spec.growth)}`;
     if (status.kind !== 'ended') return 'rollback to the previous membership';
     return status.outcome === 'rolled-back' && leftUndone.length === 0
       ? 'rolled back to the previous membership'
-      : `incomplete rollback of cluster growth (${growthWords(spec.growth)})`;
+      : `incomplete rollback of cluster growth (${describeGrowth(spec.growth)})`;
   },
   undo({ plan, nodes }) {
     const startedNodes = (action: string): string[] =>

@@ -1,19 +1,19 @@
-import { declaredAside } from '../../aside.js';
+import { declaredSpecialReplicas } from '../../aside.js';
 import { gateNames, growthGates } from '../../gates/of-step.js';
-import { finished } from '../../plan/hash.js';
-import { acceptedWindows, type PlanFacts, type PlanInput, planNodes, routersOf } from '../../plan/input.js';
+import { completePlan } from '../../plan/hash.js';
+import { applicableRisks, type PlanFacts, type PlanInput, planNodes, routersOf } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
-import { refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
+import { upToDateRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
 import { restartStep, restartSteps, withNodes } from '../../plan/restarts.js';
-import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
-import { approved, type Draft, finish, prepare } from '../../plan/steps.js';
-import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
-import type { GrowthProspect, WantedGrowth } from '../../ports/growth.js';
+import { clientNotes, verificationRefusals, sameVersionInput } from '../../plan/same-software.js';
+import { withApprovals, type Draft, draftFinish, draftPrepare } from '../../plan/steps.js';
+import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
+import type { GrowthPreflight, GrowthRequest } from '../../ports/growth.js';
 import type { ClusterGrowthSpec, ClusterSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
-import { growthWords } from './kind.js';
+import { describeGrowth } from './kind.js';
 import type { JoinersView } from './standing.js';
 
 interface GrowthPlanInput extends JoinersView {
@@ -22,13 +22,13 @@ interface GrowthPlanInput extends JoinersView {
   /** The whole cluster, including the joining nodes. */
   readonly cluster: ClusterSpec;
   readonly growth: ClusterGrowthSpec;
-  readonly wanted: WantedGrowth;
+  readonly wanted: GrowthRequest;
   /** The result of the system's preflight checks, or `undefined` if the system cannot add nodes. */
-  readonly prospect: GrowthProspect | undefined;
+  readonly prospect: GrowthPreflight | undefined;
   /** The blockers that the hosts and proxies report for the joining nodes. */
-  readonly around: readonly Obstacle[];
+  readonly hostObstacles: readonly Obstacle[];
   /** The nodes that are unreachable and empty, but are not listed to be added or rebuilt. */
-  readonly forgotten: readonly NodeId[];
+  readonly unlistedEmptyNodes: readonly NodeId[];
 }
 
 /**
@@ -36,10 +36,10 @@ interface GrowthPlanInput extends JoinersView {
  * start from disk. Returns the steps or the failed checks (refusals). See R-FORM 5 in test/RULES.md.
  */
 export function planGrowth(observed: GrowthPlanInput): Plan {
-  const { facts, cluster, growth, wanted, prospect, around: hostObstacles, modes } = observed;
+  const { facts, cluster, growth, wanted, prospect, hostObstacles, modes } = observed;
   const joining = [...wanted.rebuild, ...wanted.add];
   const restartsAll = restartsEveryNode(growth);
-  const input = sameSoftware(
+  const input = sameVersionInput(
     restartsAll ? facts : { ...facts, rehearsed: [] },
     growth,
     [...hostObstacles, ...(prospect?.obstacles ?? [])],
@@ -60,27 +60,27 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
     invalid.length > 0
       ? invalid
       : isDone
-        ? refusalsOfDone(input)
+        ? upToDateRefusals(input)
         : [
             ...joinerRefusals(observed, install),
             ...stateRefusals(input, []),
-            ...proofRefusals(input, nodes, steps, restartsAll),
+            ...verificationRefusals(input, nodes, steps, restartsAll),
           ];
   // Recovery from an interrupted run must observe every node that has data, so skip it if a joining node has
   // any.
   const cutOff =
-    wanted.rebuild.length + wanted.begun.length === 0 ? cutOffGroups(input, refusals) : undefined;
-  const windows = acceptedWindows(input, []);
+    wanted.rebuild.length + wanted.begun.length === 0 ? interruptedGroups(input, refusals) : undefined;
+  const windows = applicableRisks(input, []);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone });
   const notes = [
     ...(facts.notes ?? []),
     ...(prospect?.notes ?? []),
     ...(restartsAll ? clientNotes(input) : []),
   ];
-  const summary = { target: growthWords(growth), notes: plan.kind === 'possible' ? notes : [] };
+  const summary = { target: describeGrowth(growth), notes: plan.kind === 'possible' ? notes : [] };
   const { begun } = wanted;
   return {
-    ...finished({ ...input, cluster }, plan, summary, { install, begun, joinsAs: prospect?.joinsAs }),
+    ...completePlan({ ...input, cluster }, plan, summary, { install, begun, joinsAs: prospect?.joinsAs }),
     growth: prospect && {
       joinsAs: prospect.joinsAs,
       before: prospect.before,
@@ -110,7 +110,7 @@ function nodesOf(input: PlanInput, { cluster, wanted }: GrowthPlanInput): PlanNo
         from: version,
         to: version,
         joins,
-        aside: declaredAside(cluster)[id],
+        aside: declaredSpecialReplicas(cluster)[id],
       })),
     ),
   ];
@@ -125,7 +125,7 @@ function documentRefusals({
   wanted,
   prospect,
   facts,
-  forgotten,
+  unlistedEmptyNodes: forgotten,
 }: GrowthPlanInput): Refusal[] {
   if (!prospect) {
     const message = `adding nodes is not supported for ${cluster.system}`;
@@ -200,7 +200,7 @@ function joinerRefusals(
 function buildSteps(
   input: PlanInput,
   observed: GrowthPlanInput,
-  prospect: GrowthProspect,
+  prospect: GrowthPreflight,
   install: readonly NodeId[],
 ): PlanStep[] {
   const { cluster, growth, wanted } = observed;
@@ -234,8 +234,8 @@ function buildSteps(
       cluster.nodes.filter((n) => n.group === group.id).map((n) => n.id),
     ),
   );
-  return approved(input, [
-    prepare(input, false),
+  return withApprovals(input, [
+    draftPrepare(input, false),
     ...wanted.rebuild.map((id) => join('rebuild', id)),
     ...wanted.add.map((id) => join('add', id)),
     ...grown.flatMap((group) =>
@@ -247,6 +247,6 @@ function buildSteps(
             )
             .map(({ id }) => restartStep(input, group, id)),
     ),
-    finish(input),
+    draftFinish(input),
   ]);
 }

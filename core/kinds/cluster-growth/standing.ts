@@ -1,8 +1,8 @@
-import type { WantedGrowth } from '../../ports/growth.js';
+import type { GrowthRequest } from '../../ports/growth.js';
 import type { ModeRecord } from '../../ports/node/data.js';
 import type { GrowthRunSpec } from '../../run/specs.js';
 import { type ClusterView, findNode, type NodeId, type Observed, valueOf } from '../../view.js';
-import { isBegun } from './checkpoints.js';
+import { isPartiallyJoined } from './checkpoints.js';
 
 /**
  * The mode file (rollgate's progress record) of each node to add or rebuild, and whether its data directory
@@ -18,11 +18,11 @@ export interface JoinersView {
  * depends only on the observed state, so the same ClusterGrowth document can be run again after any
  * interruption.
  */
-export function standingOf(
+export function classifyGrowthNodes(
   { cluster, growth }: GrowthRunSpec,
   view: ClusterView,
   { modes, empty }: JoinersView,
-): Pick<WantedGrowth, 'members' | 'add' | 'rebuild' | 'begun'> {
+): Pick<GrowthRequest, 'members' | 'add' | 'rebuild' | 'begun'> {
   const ids = cluster.nodes.map((n) => n.id);
   const named = [...growth.rebuild, ...growth.add];
   const recordOf = (id: NodeId) => modes[id] && valueOf(modes[id]);
@@ -39,7 +39,7 @@ export function standingOf(
   const belongsToCluster = (id: NodeId): boolean =>
     peerIdentities(id).includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
   const isAdded = (id: NodeId): boolean =>
-    hasData(id) && !isBegun(recordOf(id)) && (recordOf(id)?.mode === 'cluster' || belongsToCluster(id));
+    hasData(id) && !isPartiallyJoined(recordOf(id)) && (recordOf(id)?.mode === 'cluster' || belongsToCluster(id));
   // An admitted node lacks only its final restart. If the group has no primary, this node may have been the
   // last one, so its data must be kept.
   const isRebuilt = (id: NodeId): boolean =>
@@ -53,6 +53,6 @@ export function standingOf(
     rebuild,
     add,
     members: ids.filter((id) => !joining.includes(id)),
-    begun: joining.filter((id) => isBegun(recordOf(id))),
+    begun: joining.filter((id) => isPartiallyJoined(recordOf(id))),
   };
 }

@@ -1,11 +1,11 @@
 import { workflowTypes } from '../../run/control.js';
 import type { MigrationRunState } from '../../run/state.js';
-import { columnsOfAll, type RunKind } from '../kind.js';
+import { commonColumns, type RunKind } from '../kind.js';
 import { acceptedLoss } from './loss.js';
-import { progressText, underWay } from './progress.js';
-import { isRetiring, isToDiscard } from './state.js';
-import { meaningOfApproval, undoOfMigration } from './undo.js';
-import { detailsOf, migrationText, sides } from './view.js';
+import { progressText, activeOperation } from './progress.js';
+import { isRetiring, shouldDiscard } from './state.js';
+import { explainApproval, describeMigrationRollback } from './undo.js';
+import { migrationDetails, migrationText, migrationNodeTable } from './view.js';
 import { sideName } from './words.js';
 
 /**
@@ -27,7 +27,7 @@ export const storageMigration: RunKind<MigrationRunState> = {
     heading: ['Major upgrade of', ' to'],
     done: 'every node already runs the target version',
     columns: [
-      ...columnsOfAll,
+      ...commonColumns,
       ['cluster', (n) => sideName(n.role)],
       ['version', (n) => (n.from === '' ? 'unknown' : n.from)],
     ],
@@ -40,16 +40,16 @@ export const storageMigration: RunKind<MigrationRunState> = {
       ? `rollback to ${source}`
       : `rollback of the major upgrade to ${destination}`;
   },
-  undo: ({ migration }) => undoOfMigration(migration),
-  nodes: sides,
-  details: detailsOf,
-  approval: meaningOfApproval,
+  undo: ({ migration }) => describeMigrationRollback(migration),
+  nodes: migrationNodeTable,
+  details: migrationDetails,
+  approval: explainApproval,
   brief: ({ migration, spec }) => ({
     text: migrationText(migration, spec.migration),
     data: { migration: { phase: migration.phase, authority: migration.authority } },
   }),
   progress(state, now) {
-    const [current, text] = [underWay(state.migration), progressText(state, now)];
+    const [current, text] = [activeOperation(state.migration), progressText(state, now)];
     if (!current || text === undefined) return undefined;
     const { done, ranges } = current.progress;
     return { part: `${current.label} ${Math.floor((10 * done) / ranges)}`, text };
@@ -63,7 +63,7 @@ export const storageMigration: RunKind<MigrationRunState> = {
     undo({ migration }) {
       if (isRetiring(migration)) return 'none';
       // After the cutover, undoing the upgrade takes two rollback requests.
-      return migration.authority === 'destination' && !isToDiscard(migration)
+      return migration.authority === 'destination' && !shouldDiscard(migration)
         ? 'the first rollback moves writes back to the source cluster, and a second rollback undoes this stage'
         : undefined;
     },

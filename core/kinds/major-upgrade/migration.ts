@@ -226,7 +226,7 @@ export interface SideFence extends SideFenceEvidence {
 export const sideFenceFrom = (evidence: SideFenceEvidence): SideFence => evidence as SideFence;
 
 /** The result of enabling writes on the source again after the target was permanently lost. */
-export interface Survival {
+export interface SourceRecovery {
   /** The primary of the source. */
   readonly node: NodeId;
   /** The sequences whose next value the target may already have issued. The source cannot determine this. */
@@ -236,7 +236,7 @@ export interface Survival {
 }
 
 /** The result of enabling writes on the receiving cluster in a cutover or rollback. */
-export interface Opening {
+export interface CutoverResult {
   readonly direction: Direction;
   /** The primary that now accepts writes. */
   readonly node: NodeId;

@@ -42,7 +42,7 @@ const predecessors: Readonly<Record<MigrationPhase, readonly MigrationPhase[]>> 
 };
 
 /** Checks a transition and its preconditions. Returns why it is not allowed, or `undefined` if it is. */
-export function objectionToPhase(state: MigrationState, next: MigrationPhase): string | undefined {
+export function whyCannotEnterPhase(state: MigrationState, next: MigrationPhase): string | undefined {
   if (!predecessors[next].includes(state.phase))
     return `cannot enter phase ${next} from phase ${state.phase}`;
   switch (next) {
@@ -99,15 +99,15 @@ function whyCannotValidate(state: MigrationState): string | undefined {
 /** The name of the cut at which the initial copy is validated. */
 export const exportCut = 'at-export';
 /** The name of the source snapshot that is kept open until the initial copy has been validated. */
-export const exportHold = 'export';
+export const exportSnapshotName = 'export';
 export const cutoverCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
-  `before-cutover-${1 + cutovers({ switches })}`;
+  `before-cutover-${1 + countCutovers({ switches })}`;
 export const fenceCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
-  `cutover-${cutovers({ switches })}`;
+  `cutover-${countCutovers({ switches })}`;
 
 /** Returns the name of the cut taken at the latest rollback to the source. */
 export const cutBackCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
-  `cut-back-${cutovers({ switches })}`;
+  `cut-back-${countCutovers({ switches })}`;
 
 /**
  * Returns the validation for the next cutover, which is the latest since writes last moved, if there is one.
@@ -120,14 +120,14 @@ export function cutoverValidation(
 }
 
 /** Counts the completed cutovers to the target. */
-export const cutovers = ({ switches }: Pick<MigrationState, 'switches'>): number =>
+export const countCutovers = ({ switches }: Pick<MigrationState, 'switches'>): number =>
   switches.filter((s) => s.direction === 'forward' && s.result === 'done').length;
 
 /**
  * Returns the current replication direction, or `undefined` if no cut can be taken because replication is not
  * ready or a cutover is in progress.
  */
-export function flowing({
+export function replicationDirection({
   phase,
   standby,
 }: Pick<MigrationState, 'phase' | 'standby'>): Direction | undefined {

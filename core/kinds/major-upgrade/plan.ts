@@ -1,5 +1,5 @@
-import { gateNames, nothingLeftBehind, replicaGates, streamGates } from '../../gates/of-step.js';
-import { byId, decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
+import { gateNames, driftGates, replicaGates, streamGates } from '../../gates/of-step.js';
+import { sortedById, decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
 import { acknowledgedRisks } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { severalGroupsRefusals, unknownStepRefusals } from '../../plan/refusals.js';
@@ -10,7 +10,7 @@ import type { Obstacle } from '../../view.js';
 import { reverseAsynchronous, withoutAccepted } from './loss.js';
 import type { MigrationView, Pair, Side } from './migration.js';
 import { type Draft, stepsFromStandby } from './standby-plan.js';
-import { comparisonStands } from './undo.js';
+import { maxValidationAgeMs } from './undo.js';
 
 export interface MigrationPlanInput {
   readonly pair: Pair;
@@ -20,7 +20,7 @@ export interface MigrationPlanInput {
   /** The general blockers observed on either cluster, which apply to every kind of run. */
   readonly obstacles: readonly Obstacle[];
   /** Whether a proxy of the source cluster redirects its clients at the cutover. */
-  readonly takesClients?: boolean;
+  readonly redirectsClients?: boolean;
   /** The time of the observation, in ISO 8601 format. */
   readonly observedAt: string;
   readonly digest: (text: string) => string;
@@ -66,7 +66,7 @@ const hashedFields = ({ name, system, settings, nodes }: ClusterSpec): object =>
   name,
   system,
   settings,
-  nodes: byId(nodes),
+  nodes: sortedById(nodes),
 });
 
 /** Lists the nodes of one cluster. Each node keeps its version, because only the data moves. */
@@ -209,11 +209,11 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
       id: 'validate/cutover',
       title: 'Validate both clusters before cutover',
       reversibility: 'free',
-      gates: gateNames({ ...nothingLeftBehind, copies: 'copies-equal' }),
+      gates: gateNames({ ...driftGates, copies: 'copies-equal' }),
       effects: [
         'repeats the preflight checks and compares the schemas',
         ...(isFromStandby
-          ? [`compares every row again if the last validation is older than ${duration(comparisonStands)}`]
+          ? [`compares every row again if the last validation is older than ${duration(maxValidationAgeMs)}`]
           : [
               `pauses writes for at most ${pause} to take matching snapshots of both clusters`,
               'compares every row in the source and target snapshots',
@@ -224,12 +224,12 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
       id: 'cutover',
       title: `Cut over to ${to}`,
       reversibility: 'cut-back',
-      gates: gateNames(nothingLeftBehind, {
+      gates: gateNames(driftGates, {
         stream: streamGates('forward', migration),
         replicas: replicaGates(migration),
       }),
       effects: [
-        `repeats the preflight checks, and compares every row again if the last validation is older than ${duration(comparisonStands)}`,
+        `repeats the preflight checks, and compares every row again if the last validation is older than ${duration(maxValidationAgeMs)}`,
         `starts ${observe.synchronousReverse ? 'synchronous' : 'asynchronous'} reverse replication from ${to} to ${from}`,
         ...(cutover.window
           ? [`waits for the cutover window, ${cutover.window.from}–${cutover.window.to} UTC`]
@@ -282,7 +282,7 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
   }));
 }
 
-const clientImpactOf = ({ pair, migration, takesClients }: MigrationPlanInput): string[] => [
+const clientImpactOf = ({ pair, migration, redirectsClients: takesClients }: MigrationPlanInput): string[] => [
   `Writes pause during cutover, and for at most ${duration(migration.cutover.maxWritePause)} at the start of a validation.`,
   takesClients === true
     ? `Clients that use the configured proxies are redirected; others must reconnect to ${pair.destination.name}.`

@@ -18,7 +18,7 @@ interface Estimate {
  * and after the last one.
  * @param now The current time, in ISO 8601 format.
  */
-export function outlookOf(progress: Progress, now: string): Estimate | undefined {
+export function estimateProgress(progress: Progress, now: string): Estimate | undefined {
   const { ranges, done, rows, bytes, startedAt, work, worked } = progress;
   const elapsed = Date.parse(now) - Date.parse(startedAt);
   if (progress.endedAt !== undefined || done === 0 || done >= ranges || elapsed <= 0) return undefined;
@@ -39,7 +39,7 @@ export function progressText(
   const { backups } = state.migration;
   if (backups)
     return `Base backup: ${formatBytes(backups.bytes)} of ${formatBytes(backups.totalBytes)} copied`;
-  const current = underWay(state.migration);
+  const current = activeOperation(state.migration);
   if (!current) return undefined;
   const { label, progress, nextWork: then } = current;
   const { rows, bytes, done, ranges, totalBytes } = progress;
@@ -51,7 +51,7 @@ export function progressText(
   ];
   if (done >= ranges) return `${label}: ${amounts.join(', ')}; ${then}`;
   // The rate is meaningless while the run is paused or waiting.
-  const estimate = phaseOf(state) === 'migrating' ? outlookOf(progress, now) : undefined;
+  const estimate = phaseOf(state) === 'migrating' ? estimateProgress(progress, now) : undefined;
   return [
     `${label}: ${amounts.join(', ')}`,
     ...(estimate ? [formatRates(estimate), formatRemaining(estimate)] : []),
@@ -67,7 +67,7 @@ interface ActiveOperation {
 }
 
 /** Returns the running copy or validation, or `undefined` if there is none. */
-export function underWay(migration: MigrationState): ActiveOperation | undefined {
+export function activeOperation(migration: MigrationState): ActiveOperation | undefined {
   const { phase, phases, copy, comparison } = migration;
   const entered = phases.at(-1)?.at ?? '';
   if (phase === 'bootstrapping' && copy && copy.endedAt === undefined) {

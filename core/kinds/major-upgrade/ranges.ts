@@ -37,7 +37,7 @@ function rangePages(tables: readonly TableSize[], streams: number): number {
  * covers any row that is visible in the snapshot beyond the measured size.
  * @param streams The number of ranges that are processed concurrently.
  */
-export function rangesOf(tables: readonly TableSize[], streams = 1): TableRange[] {
+export function splitIntoRanges(tables: readonly TableSize[], streams = 1): TableRange[] {
   const pages = rangePages(tables, streams);
   return [...tables]
     .sort((a, b) => b.pages - a.pages || (a.table < b.table ? -1 : 1))
@@ -54,11 +54,11 @@ const weigh = (ranges: readonly TableRange[], tables: readonly TableSize[]): num
   pagesOf(ranges, tables).map((pages) => Math.max(minRangeWeight, pages));
 
 /** Estimates the total work for the ranges, in pages. */
-export const workOf = (ranges: readonly TableRange[], tables: readonly TableSize[]): number =>
+export const estimateWork = (ranges: readonly TableRange[], tables: readonly TableSize[]): number =>
   weigh(ranges, tables).reduce((sum, weight) => sum + weight, 0);
 
 /** Estimates the size of the ranges in bytes. The ranges of a table add up to exactly its size. */
-export function bytesOf(ranges: readonly TableRange[], tables: readonly TableSize[]): number {
+export function estimateBytes(ranges: readonly TableRange[], tables: readonly TableSize[]): number {
   const sizes = new Map(tables.map((t) => [t.table, t]));
   return pagesOf(ranges, tables).reduce((sum, pages, i) => {
     const { from, table } = ranges[i] ?? { from: 0, table: '' };
@@ -78,7 +78,7 @@ function pagesOf(ranges: readonly TableRange[], tables: readonly TableSize[]): n
  * Groups ranges into one batch per activity. Small tables share a batch, and a large table spans several.
  * Batches shrink with the remaining work, so that all streams finish at about the same time.
  */
-export function batchesOf(
+export function groupIntoBatches(
   ranges: readonly TableRange[],
   tables: readonly TableSize[] = [],
   streams = 1,

@@ -52,7 +52,7 @@ export interface Progress {
 }
 
 /** The progress of a target cluster that is built from a physical standby of the source. */
-export interface FromStandby {
+export interface StandbyProgress {
   /** The node whose standby becomes the target's primary. */
   readonly node: NodeId;
   /** The spare standby, which replicates from the source until the target has been validated. */
@@ -85,7 +85,7 @@ export interface MigrationState {
   export?: ExportCut;
   copy?: Progress;
   /** Replaces `export` and `copy` if the target is built from a standby. */
-  standby?: FromStandby;
+  standby?: StandbyProgress;
   /** The combined progress of the running base backups. */
   backups?: { readonly bytes: number; readonly totalBytes: number } | undefined;
   /** The progress of the current or latest validation. */
@@ -121,11 +121,11 @@ export const lostSide = ({ course }: Pick<MigrationState, 'course'>): Side | und
   course.kind === 'alone' ? course.lost : undefined;
 
 /** Returns the cluster that was unreachable during the rollback, if any. */
-export const silentSide = ({ course }: Pick<MigrationState, 'course'>): Side | undefined =>
+export const unreachableSide = ({ course }: Pick<MigrationState, 'course'>): Side | undefined =>
   course.kind === 'back' ? course.silent : undefined;
 
 /** Whether to remove the upgrade's objects once the source accepts writes. */
-export const isToDiscard = ({ course }: Pick<MigrationState, 'course'>): boolean =>
+export const shouldDiscard = ({ course }: Pick<MigrationState, 'course'>): boolean =>
   (course.kind === 'back' || course.kind === 'alone') && course.discard;
 
 /**
@@ -134,5 +134,5 @@ export const isToDiscard = ({ course }: Pick<MigrationState, 'course'>): boolean
  */
 export const checkedIndexes = ({
   standby,
-}: Pick<MigrationState, 'standby'>): FromStandby['indexes'] | undefined =>
+}: Pick<MigrationState, 'standby'>): StandbyProgress['indexes'] | undefined =>
   standby?.reached === 'checked' || standby?.reached === 'compared' ? standby.indexes : undefined;

@@ -1,5 +1,5 @@
 import type { MigrationRunState } from '../../run/state.js';
-import { waitsFor } from '../../run/status.js';
+import { awaitedApproval } from '../../run/status.js';
 import { duration } from '../../format.js';
 import type { Validation } from './migration.js';
 import { isRetiring, type MigrationState } from './state.js';
@@ -10,7 +10,7 @@ import { isRetiring, type MigrationState } from './state.js';
  */
 
 /** Describes what a rollback would do now and at what cost. See R-SAGA 6 in test/RULES.md. */
-export function undoOfMigration(migration: MigrationState): string {
+export function describeMigrationRollback(migration: MigrationState): string {
   const { phase, authority, switches } = migration;
   if (phase === 'accepted') return 'not possible, because the upgrade has been finalized';
   if (isRetiring(migration)) return 'not possible, because the upgrade is being finalized';
@@ -24,8 +24,8 @@ export function undoOfMigration(migration: MigrationState): string {
 /**
  * Explains a pending approval of the cutover or finalization (`accept`). Returns `undefined` for other steps.
  */
-export function meaningOfApproval(state: MigrationRunState): string | undefined {
-  const waiting = waitsFor(state);
+export function explainApproval(state: MigrationRunState): string | undefined {
+  const waiting = awaitedApproval(state);
   if (!waiting) return undefined;
   const { source, destination, cutover, observe } = state.spec.migration;
   if (waiting.step === 'accept') {
@@ -35,7 +35,7 @@ export function meaningOfApproval(state: MigrationRunState): string | undefined 
   const lossless = observe.synchronousReverse
     ? 'loses no acknowledged writes'
     : `loses no acknowledged writes as long as ${destination} is available`;
-  return `Approving starts the cutover, which pauses writes, fences ${source} and enables writes on ${destination}. Clients must reconnect to ${destination} unless rollgate redirects their proxy. The cutover is canceled if fencing takes longer than ${duration(cutover.maxWritePause)}. Until you finalize, a rollback needs one more write pause${lastPauseText(state.migration.switches)} and ${lossless}. If the last validation is more than ${duration(comparisonStands)} old, it is repeated before the cutover.`;
+  return `Approving starts the cutover, which pauses writes, fences ${source} and enables writes on ${destination}. Clients must reconnect to ${destination} unless rollgate redirects their proxy. The cutover is canceled if fencing takes longer than ${duration(cutover.maxWritePause)}. Until you finalize, a rollback needs one more write pause${lastPauseText(state.migration.switches)} and ${lossless}. If the last validation is more than ${duration(maxValidationAgeMs)} old, it is repeated before the cutover.`;
 }
 
 /** Formats the write pause of the last cutover or rollback, or returns an empty string if there was none. */
@@ -45,7 +45,7 @@ function lastPauseText(switches: MigrationState['switches']): string {
 }
 
 /** The maximum time between the end of a validation and the start of fencing. */
-export const comparisonStands = 60 * 60_000;
+export const maxValidationAgeMs = 60 * 60_000;
 
 /** The next action for an approved cutover: start now, wait, or validate again. */
 type CutoverAction =
@@ -57,7 +57,7 @@ type CutoverAction =
  * @param validation The validation that authorizes the cutover, if there is one.
  * @param time The current time, in ISO 8601 format.
  */
-export function momentOfCutover(
+export function scheduleCutover(
   validation: Pick<Validation, 'startedAt' | 'endedAt'> | undefined,
   window: Window | undefined,
   time: string,
@@ -65,7 +65,7 @@ export function momentOfCutover(
   if (!validation) return { kind: 'compare' };
   const waitMs = untilOpen(window, time);
   const [started, ended] = [Date.parse(validation.startedAt), Date.parse(validation.endedAt)];
-  if (Date.parse(time) + waitMs <= ended + comparisonStands) {
+  if (Date.parse(time) + waitMs <= ended + maxValidationAgeMs) {
     return waitMs > 0 ? { kind: 'wait', ms: waitMs } : { kind: 'now' };
   }
   const slackMs = waitMs - (ended - started);

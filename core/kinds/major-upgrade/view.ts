@@ -4,7 +4,7 @@ import type { StorageMigrationSpec } from '../../spec.js';
 import { counted } from '../../format.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { progressText } from './progress.js';
-import { checkedIndexes, type FromStandby, type MigrationState, type SideSwitch } from './state.js';
+import { checkedIndexes, type StandbyProgress, type MigrationState, type SideSwitch } from './state.js';
 import { sideName } from './words.js';
 
 /*
@@ -22,7 +22,7 @@ export const asynchronousText = (since: string): string =>
   `Reverse replication switched to asynchronous mode at ${since}, because commits waited too long for the source cluster`;
 
 /** Returns status lines for the phase, the current progress, and each validation and cutover. */
-export function detailsOf(state: MigrationRunState, now: string): ViewLine[] {
+export function migrationDetails(state: MigrationRunState, now: string): ViewLine[] {
   const names = state.spec.migration;
   const indexes = checkedIndexes(state.migration);
   const since = state.migration.asynchronousSince;
@@ -37,7 +37,7 @@ export function detailsOf(state: MigrationRunState, now: string): ViewLine[] {
   ];
 }
 
-export const indexesText = ({ checked, rebuilt }: FromStandby['indexes']): string =>
+export const indexesText = ({ checked, rebuilt }: StandbyProgress['indexes']): string =>
   checked === 0
     ? 'no index is affected by a collation library change'
     : `${checked} checked for collation changes (${checked - rebuilt} valid, ${rebuilt} rebuilt)`;
@@ -95,7 +95,7 @@ function cutoverText(
 }
 
 /** Returns a table of the nodes of both clusters. `roleBefore` holds the cluster to which a node belongs. */
-export const sides = ({ nodes, migration: { authority } }: MigrationRunState): ViewBlock => ({
+export const migrationNodeTable = ({ nodes, migration: { authority } }: MigrationRunState): ViewBlock => ({
   kind: 'table',
   head: ['node', 'cluster', 'version', ''],
   rows: nodes.map((n) => ({

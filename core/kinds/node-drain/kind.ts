@@ -1,6 +1,6 @@
 import { workflowTypes } from '../../run/control.js';
 import type { DrainRunState } from '../../run/state.js';
-import { columnsOfAll, type RunKind } from '../kind.js';
+import { commonColumns, type RunKind } from '../kind.js';
 
 /**
  * Describes a node drain, which takes one node out of service for maintenance, for plans, status output and
@@ -11,7 +11,7 @@ export const nodeDrain: RunKind<DrainRunState> = {
   workflow: workflowTypes.nodeDrain,
   document: 'drain',
   target: ({ drain }) => drain.node,
-  targetWords: (node) => `drain of ${node}`,
+  formatTarget: (node) => `drain of ${node}`,
   start: ({ drain: { node } }) => ({
     target: `drain of ${node}`,
     aim: `drain of ${node}`,
@@ -20,7 +20,7 @@ export const nodeDrain: RunKind<DrainRunState> = {
   plan: {
     heading: ['Node drain in', ':'],
     done: 'no node needs to be drained',
-    columns: [...columnsOfAll, ['role', (n) => n.role], ['version', (n) => n.from]],
+    columns: [...commonColumns, ['role', (n) => n.role], ['version', (n) => n.from]],
   },
   aim: ({ spec }) => `drain of ${spec.drain.node}`,
   undo: () => undefined,

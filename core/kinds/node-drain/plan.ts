@@ -1,21 +1,21 @@
 import { gateNames, rejoinGates, replaceGates } from '../../gates/of-step.js';
-import { finished } from '../../plan/hash.js';
+import { completePlan } from '../../plan/hash.js';
 import type { PlanFacts, PlanInput } from '../../plan/input.js';
-import { acceptedWindows, planNodes, withRehearsal } from '../../plan/input.js';
-import { installedOfPrimary } from '../../plan/node-refusals.js';
+import { applicableRisks, planNodes, withSwitchoverPreflight } from '../../plan/input.js';
+import { primarySoftwareRefusals } from '../../plan/node-refusals.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { membershipRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { unknownNodeRefusals } from '../../plan/refusals.js';
 import {
-  approved,
+  withApprovals,
   type Draft,
   drainEffect,
-  prepare,
+  draftPrepare,
   routingEffects,
-  switchOver,
-  windowEffects,
+  draftSwitchover,
+  riskEffects,
 } from '../../plan/steps.js';
-import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
+import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeDrainSpec } from '../../spec.js';
 import { duration } from '../../format.js';
@@ -38,28 +38,28 @@ export function planNodeDrain({ drain, ...facts }: DrainPlanInput): Plan {
     // A drain installs nothing. The target version only selects the promotion candidates.
     change: {
       ...drain,
-      to: group ? successorsOf(group, node).version : '',
+      to: group ? drainCandidates(group, node).version : '',
       install: 'by-caller',
       switch: { approval: false, burnIn: 0 },
     },
     // A drain changes no data, so it needs no backup or comparison.
     capabilities: { ...facts.capabilities, backup: false, compare: false },
   };
-  const input = withRehearsal(baseInput, group?.primaries.includes(node) === true);
+  const input = withSwitchoverPreflight(baseInput, group?.primaries.includes(node) === true);
   const nodes = planNodes(input).map((n) => ({ ...n, to: n.from }));
   const changes = nodes.filter((n) => n.id === node);
   const refusals = findRefusals(input, changes, node);
   const steps = refusals.length === 0 && group ? buildSteps(input, group, node) : [];
-  const windows = acceptedWindows(input, changes);
-  const plan = decidePlan({ nodes, steps, refusals, windows, cutOff: cutOffGroups(input, refusals) });
-  return finished(input, plan, { target: node, notes: input.notes ?? [] });
+  const windows = applicableRisks(input, changes);
+  const plan = decidePlan({ nodes, steps, refusals, windows, cutOff: interruptedGroups(input, refusals) });
+  return completePlan(input, plan, { target: node, notes: input.notes ?? [] });
 }
 
 /**
  * Returns the promotion candidates for draining a primary, in-sync replicas first. Only replicas on the
  * lowest version qualify, because an older replica may be unable to replicate from a newer primary.
  */
-export function successorsOf(
+export function drainCandidates(
   group: GroupView,
   from: NodeId,
 ): { readonly version: string; readonly candidates: readonly NodeId[] } {
@@ -81,7 +81,7 @@ function findRefusals(input: PlanInput, changes: readonly PlanNode[], node: Node
       // Lag on the drained node is allowed, because the drain waits for it to catch up.
       .filter((r) => r.code !== 'NOT_IN_SYNC' || r.node !== node)
       .map((r) => (r.code === 'SWITCHOVER_UNSUPPORTED' ? noSwitchover(input, node) : r)),
-    ...installedOfPrimary(input, changes),
+    ...primarySoftwareRefusals(input, changes),
   ];
 }
 
@@ -105,7 +105,7 @@ function buildSteps(input: PlanInput, group: GroupView, node: NodeId): PlanStep[
     reversibility: 'free',
     gates: gateNames({ before, draining }),
     effects: [
-      ...windowEffects(input, node),
+      ...riskEffects(input, node),
       drainEffect(input, node),
       `waits up to ${duration(change.timeouts.drain)} for open transactions to finish and replication lag to reach zero`,
       `keeps ${node} out of service until \`rollgate rejoin\` is run`,
@@ -122,6 +122,6 @@ function buildSteps(input: PlanInput, group: GroupView, node: NodeId): PlanStep[
       ...routingEffects(input, (routers) => `restores the previous routing state of ${node} in ${routers}`),
     ],
   };
-  const move = group.primaries.includes(node) ? [switchOver(input, group, node)] : [];
-  return approved(input, [prepare(input), ...move, drain, rejoin]);
+  const move = group.primaries.includes(node) ? [draftSwitchover(input, group, node)] : [];
+  return withApprovals(input, [draftPrepare(input), ...move, drain, rejoin]);
 }

@@ -2,22 +2,22 @@ import { reportedVersion } from '../../gates/facts.js';
 import { activeLevel } from '../../gates/levels.js';
 import {
   activeGates,
-  fittingGates,
+  levelSupportGates,
   gateNames,
   joinGates,
   leaveGates,
   plannedSwitchover,
   type StepGates,
 } from '../../gates/of-step.js';
-import { finished } from '../../plan/hash.js';
-import { notLearned, type PlanInput, removed } from '../../plan/input.js';
+import { completePlan } from '../../plan/hash.js';
+import { unknownLabel, type PlanInput, removed } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
-import { refusalsOf } from '../../plan/preconditions.js';
+import { preconditionRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
 import { withNodes, withRestarts } from '../../plan/restarts.js';
 import { type Draft, routingEffects } from '../../plan/steps.js';
-import { approved, finish, levelsOf, prepare, switchByLastNode, switchFirst } from '../../plan/steps.js';
-import { understoodLevels } from '../../plan/understands.js';
+import { withApprovals, draftFinish, plannedLevels, draftPrepare, switchByLastNode, switchFirst } from '../../plan/steps.js';
+import { supportedLevels } from '../../plan/understands.js';
 import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions, series } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';
@@ -58,7 +58,7 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
   const planNode = (id: NodeId, to: string): PlanNode => {
     const node = findNode(view, id);
     const role = (node && valueOf(node.role)) ?? none;
-    return { id, group: groupOf(input), role, from: reportedVersion(node) ?? notLearned, to };
+    return { id, group: groupOf(input), role, from: reportedVersion(node) ?? unknownLabel, to };
   };
   const nodes = states.flatMap(({ old, fresh, joined, left }): PlanNode[] => [
     ...(left ? [] : [planNode(old, removed)]),
@@ -77,11 +77,11 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
     ...pairRefusals(input, states),
     ...downgradeRefusals(input, group),
     ...targetRefusals(input, states),
-    ...(pending.length === 0 ? [] : refusalsOf(input, changes, [...steps, ...everyStep(input, states)])),
+    ...(pending.length === 0 ? [] : preconditionRefusals(input, changes, [...steps, ...everyStep(input, states)])),
   ];
   const refusals = unsupported.length > 0 ? unsupported : failed;
   const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: pending.length === 0 });
-  return finished(input, plan, {
+  return completePlan(input, plan, {
     target: change.to,
     notes: [
       ...(input.notes ?? []),
@@ -89,14 +89,14 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
         .filter((id) => !nodes.some((n) => n.id === id) && !findNode(view, id))
         .map((id) => `${id} is not a cluster member and is not affected by this upgrade`),
     ],
-    levels: plan.kind === 'possible' ? levelsOf(input) : undefined,
-    understands: plan.kind === 'possible' ? understoodLevels(input, changes) : undefined,
+    levels: plan.kind === 'possible' ? plannedLevels(input) : undefined,
+    understands: plan.kind === 'possible' ? supportedLevels(input, changes) : undefined,
   });
 }
 
 /** Includes the completed steps, so that `approvals.before` stays valid when the run is started again. */
 const everyStep = (input: Input, states: PairState[]): PlanStep[] =>
-  approved(
+  withApprovals(
     input,
     states.flatMap(({ old, fresh }) => [add(input, fresh), remove(input, old)]),
   );
@@ -110,7 +110,7 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
   const changesLevel = raised || before !== undefined;
   const newMembers = pending.map((s) => s.fresh);
   const drafts: Draft[] = [
-    prepare(input),
+    draftPrepare(input),
     ...(before ? [switchFirst(input, group, before.how)] : []),
     ...pending.flatMap(({ old, fresh, joined, left }, i) => [
       ...(joined ? [] : [add(input, fresh)]),
@@ -118,11 +118,11 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
       ...(raised && i === pending.length - 1 ? [lastSwitch(input, group, old)] : []),
       ...(left ? [] : [remove(input, old, changesLevel && i === pending.length - 1 ? level : undefined)]),
     ]),
-    finish(input),
+    draftFinish(input),
   ];
   const members = new Set([...group.nodes.map((n) => n.id), ...newMembers]);
   const staying = [...members].filter((id) => !pending.some((s) => s.old === id));
-  return withRestarts(input, approved(input, drafts), [withNodes(group, staying)]);
+  return withRestarts(input, withApprovals(input, drafts), [withNodes(group, staying)]);
 }
 
 /**
@@ -150,7 +150,7 @@ const add = (input: Input, node: NodeId): Draft => ({
   action: { kind: 'form', stage: 'expand', node },
   reversibility: 're-roll',
   gates: gateNames(addGates(input, node), {
-    fitting: fittingGates(groupOf(input), input.change.to, understoodLevels(input, [])),
+    fitting: levelSupportGates(groupOf(input), input.change.to, supportedLevels(input, [])),
   }),
   effects: [
     `installs ${input.change.to} on ${node}, adds it as a learner, and starts it with an empty data directory`,
@@ -162,7 +162,7 @@ const add = (input: Input, node: NodeId): Draft => ({
 
 function addGates(input: Input, node: NodeId): StepGates {
   const { to, learnerLag } = input.change;
-  const levels = levelsOf(input);
+  const levels = plannedLevels(input);
   const isDowngrade = levels !== undefined && compareVersions(levels.to, levels.from) < 0;
   return joinGates(
     {

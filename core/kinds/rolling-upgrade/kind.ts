@@ -1,7 +1,7 @@
 import { workflowTypes } from '../../run/control.js';
 import type { UpgradeRunState } from '../../run/state.js';
-import { columnsOfAll, type RunKind } from '../kind.js';
-import { undoOfUpgrade } from './undo.js';
+import { commonColumns, type RunKind } from '../kind.js';
+import { describeUpgradeRollback } from './undo.js';
 
 /** Describes rolling upgrades for plans, status output and reports. */
 export const rollingUpgrade: RunKind<UpgradeRunState> = {
@@ -18,7 +18,7 @@ export const rollingUpgrade: RunKind<UpgradeRunState> = {
     heading: ['Rolling upgrade of', ' to'],
     done: 'all nodes already run the target version',
     columns: [
-      ...columnsOfAll,
+      ...commonColumns,
       ['role', (n) => n.role],
       ['current', (n) => n.from],
       ['target', (n) => (n.from === n.to ? 'no change' : n.to)],
@@ -26,6 +26,6 @@ export const rollingUpgrade: RunKind<UpgradeRunState> = {
   },
   aim: ({ direction, spec }) =>
     direction === 'forward' ? `upgrade to ${spec.upgrade.to}` : 'rollback to the previous version',
-  undo: undoOfUpgrade,
+  undo: describeUpgradeRollback,
   stage: { isUndoable: true, to: ({ upgrade }) => upgrade.to, aim: (to) => to },
 };

@@ -1,4 +1,4 @@
-import { isDistance } from '../../gates/facts.js';
+import { isNonNegative } from '../../gates/facts.js';
 import type { SwitchKind } from '../../plan/plan.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeProgress } from '../../run/state.js';
@@ -230,7 +230,7 @@ function upgradeRank(group: GroupView, node: NodeView): number {
 
 function lag(node: NodeView): number {
   const value = valueOf(node.lag);
-  return value !== undefined && isDistance(value) ? value : Number.POSITIVE_INFINITY;
+  return value !== undefined && isNonNegative(value) ? value : Number.POSITIVE_INFINITY;
 }
 
 /** Compares independently of the locale, because workflow code must sort identically on every worker. */

@@ -1,21 +1,21 @@
-import { finished } from '../../plan/hash.js';
+import { completePlan } from '../../plan/hash.js';
 import {
   acceptableNames,
-  acceptedStop,
-  acceptedWindows,
+  acceptedStopRisk,
+  applicableRisks,
   type PlanFacts,
   type PlanInput,
   planNodes,
-  withRehearsal,
+  withSwitchoverPreflight,
 } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
-import { refusalsOf, refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
+import { preconditionRefusals, upToDateRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { withRestarts } from '../../plan/restarts.js';
 import { severalGroupsRefusals } from '../../plan/refusals.js';
-import { asIrreversible, irreversibleRefusals, rollbackOf } from '../../plan/reversibility.js';
-import { levelsOf, stepsOf } from '../../plan/steps.js';
-import { understoodLevels } from '../../plan/understands.js';
-import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
+import { asIrreversible, irreversibleRefusals, rollbackRestriction } from '../../plan/reversibility.js';
+import { plannedLevels, upgradeSteps } from '../../plan/steps.js';
+import { supportedLevels } from '../../plan/understands.js';
+import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import { knownBad, series } from '../../plan/version-path.js';
 import type { RollingUpgradeSpec } from '../../spec.js';
 import { findNode, nodesOf, valueOf } from '../../view.js';
@@ -34,26 +34,26 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
   const nodes = planNodes(facts);
   const changes = nodes.filter((n) => n.from !== n.to);
   const onTarget = changes.length === 0;
-  const rollback = onTarget ? undefined : rollbackOf(facts, changes);
-  const drafted = onTarget ? [] : withRestarts(facts, stepsOf(facts), facts.view.groups);
+  const rollback = onTarget ? undefined : rollbackRestriction(facts, changes);
+  const drafted = onTarget ? [] : withRestarts(facts, upgradeSteps(facts), facts.view.groups);
   const steps = rollback === 'impossible' ? asIrreversible(drafted) : drafted;
-  const input = withRehearsal(
+  const input = withSwitchoverPreflight(
     facts,
     steps.some((s) => s.action.kind === 'switchover'),
   );
   const refusals = onTarget
-    ? refusalsOfDone(input)
+    ? upToDateRefusals(input)
     : [
         ...autoLevelRefusals(input),
         ...irreversibleRefusals(input, changes),
-        ...refusalsOf(input, changes, steps),
+        ...preconditionRefusals(input, changes, steps),
       ];
-  const cutOff = cutOffGroups(input, refusals);
-  const windows = acceptedWindows(input, changes);
+  const cutOff = interruptedGroups(input, refusals);
+  const windows = applicableRisks(input, changes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone: onTarget });
-  return finished(input, plan, {
+  return completePlan(input, plan, {
     target: upgrade.to,
-    notes: onTarget ? upToDateNotes(input) : notesOf(input, changes, plan.steps),
+    notes: onTarget ? upToDateNotes(input) : planNotes(input, changes, plan.steps),
     routineNotes: [
       ...fetchNotes(input),
       ...ageNotes(input, changes),
@@ -61,8 +61,8 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
       // The acknowledged risk already gives this information.
       ...(plan.windows.some((w) => w.name === 'asynchronous-replication') ? durabilityNotes(input) : []),
     ],
-    levels: plan.kind === 'possible' ? levelsOf(input) : undefined,
-    understands: plan.kind === 'possible' ? understoodLevels(input, changes) : undefined,
+    levels: plan.kind === 'possible' ? plannedLevels(input) : undefined,
+    understands: plan.kind === 'possible' ? supportedLevels(input, changes) : undefined,
     ...(plan.kind === 'possible' && rollback && { rollback }),
   });
 }
@@ -72,7 +72,7 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
  * the downgrade command applies to all of them.
  */
 const autoLevelRefusals = (input: PlanInput): Refusal[] =>
-  levelsOf(input)
+  plannedLevels(input)
     ? severalGroupsRefusals(
         input.cluster,
         'an upgrade that raises the feature level automatically',
@@ -81,7 +81,7 @@ const autoLevelRefusals = (input: PlanInput): Refusal[] =>
     : [];
 
 /** Returns the information and warnings that do not block the run. */
-export function notesOf(
+export function planNotes(
   input: PlanInput,
   changes: readonly PlanNode[],
   steps: readonly PlanStep[],
@@ -179,7 +179,7 @@ function riskNotes(input: PlanInput, steps: readonly PlanStep[]): string[] {
   const stepsByRisk = new Map<string, string[]>();
   for (const { id, action } of steps) {
     const stopped = action.kind === 'switchover' ? action.from : action.kind === 'replace' ? action.node : '';
-    const risk = acceptedStop(input, stopped);
+    const risk = acceptedStopRisk(input, stopped);
     if (risk) stepsByRisk.set(risk.name, [...(stepsByRisk.get(risk.name) ?? []), id]);
   }
   return [...stepsByRisk].map(([name, ids]) => `risk ${name} applies during these steps: ${ids.join(', ')}`);
@@ -225,7 +225,7 @@ function startNotes({ view, capabilities: { switchover, attaches } }: PlanInput)
 
 function acceptNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {
   const offered = acceptableNames(input);
-  const used = new Set(changes.flatMap((n) => acceptedStop(input, n.id)?.name ?? []));
+  const used = new Set(changes.flatMap((n) => acceptedStopRisk(input, n.id)?.name ?? []));
   const obstacleRisks = input.view.obstacles.map((o) => o.acceptAs);
   return [...new Set(input.change.accept)]
     .filter((name) => !used.has(name) && !obstacleRisks.includes(name))

@@ -11,7 +11,7 @@ interface RollbackPreview {
 /**
  * Predicts the rollback from the run state. The actual rollback selects its steps from fresh observations.
  */
-export function undoOutlook(state: Pick<RunRecord, 'nodes' | 'switchovers' | 'plan'>): RollbackPreview {
+export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' | 'plan'>): RollbackPreview {
   const changed = state.nodes.filter(
     (n) => n.from !== n.to && (n.version === n.to || isMidUpgrade(n.status)),
   );
@@ -51,10 +51,10 @@ export const isPastNoReturn = ({ plan, nodes }: Pick<RunRecord, 'nodes' | 'plan'
   plan?.rollback === 'impossible' && nodes.some((n) => n.from !== n.to && n.status !== 'pending');
 
 /** Describes in one line what a rollback would do now. */
-export function undoOfUpgrade(state: Parameters<typeof undoOutlook>[0]): string {
+export function describeUpgradeRollback(state: Parameters<typeof previewRollback>[0]): string {
   if (isPastNoReturn(state))
     return 'not possible, because the previous version cannot run on the upgraded data';
-  const { steps, pointOfNoReturn } = undoOutlook(state);
+  const { steps, pointOfNoReturn } = previewRollback(state);
   const summary = steps.length === 0 ? 'nothing to undo' : steps.join('; ');
   return `${summary}; point of no return: ${pointOfNoReturn ?? (state.plan?.rollback === 'unknown' ? 'unknown' : 'none')}`;
 }

@@ -1,14 +1,14 @@
 import { workflowTypes } from '../../run/control.js';
 import type { StorageRunState } from '../../run/state.js';
-import { waitsFor } from '../../run/status.js';
+import { awaitedApproval } from '../../run/status.js';
 import { line } from '../../run/view-block.js';
 import type { WantedStorage } from '../../spec.js';
-import { columnsOfAll, type RunKind } from '../kind.js';
+import { commonColumns, type RunKind } from '../kind.js';
 import { restartTable } from '../restart-table.js';
 import type { OtherStorage } from './run.js';
 
 /** Summarizes the target storage, for example `storage in /srv/fast with checksums`. */
-export const storageWords = ({ engine, directory, checksums }: WantedStorage): string =>
+export const describeStorage = ({ engine, directory, checksums }: WantedStorage): string =>
   [
     engine === undefined ? 'storage' : `storage ${engine}`,
     ...(directory === undefined ? [] : [`in ${directory}`]),
@@ -16,7 +16,7 @@ export const storageWords = ({ engine, directory, checksums }: WantedStorage): s
   ].join(' ');
 
 /** Returns the result of the latest comparison of each node's old and new storage. */
-export const comparisonsIn = (
+export const storageComparisons = (
   gates: readonly { name: string; node?: string; observed: string }[],
 ): string[] =>
   gates.flatMap(({ name, node = '', observed }) => (name === 'storage-equal' ? [`${node} ${observed}`] : []));
@@ -30,18 +30,18 @@ export const storageChange: RunKind<StorageRunState> = {
   title: 'storage change',
   workflow: workflowTypes.storageChange,
   document: 'storageChange',
-  target: ({ storageChange: { to } }) => storageWords(to),
-  targetWords: (target) => `move to ${target}`,
+  target: ({ storageChange: { to } }) => describeStorage(to),
+  formatTarget: (target) => `move to ${target}`,
   start: ({ storageChange: { name, to } }) => ({
-    target: storageWords(to),
-    aim: `move to ${storageWords(to)}`,
+    target: describeStorage(to),
+    aim: `move to ${describeStorage(to)}`,
     memo: { storageChange: name, to },
   }),
   plan: {
     heading: ['Storage change of', ' to'],
     done: 'all nodes already use the requested storage',
     columns: [
-      ...columnsOfAll,
+      ...commonColumns,
       ['role', (n) => n.role],
       ['version', (n) => n.from],
       ['current storage', (n) => n.storage ?? ''],
@@ -50,7 +50,7 @@ export const storageChange: RunKind<StorageRunState> = {
   },
   aim: ({ direction, spec }) =>
     direction === 'forward'
-      ? `move to ${storageWords(spec.storageChange.to)}`
+      ? `move to ${describeStorage(spec.storageChange.to)}`
       : 'rollback to the old storage',
   undo({ acceptedAt, borrowed }) {
     if (acceptedAt !== undefined) return 'not possible, because the old storage is being deleted';
@@ -69,9 +69,9 @@ export const storageChange: RunKind<StorageRunState> = {
     ].join('; ');
   },
   nodes: ({ nodes }) => restartTable(nodes, 'storage', (n) => n.storage),
-  details: ({ gates }) => comparisonsIn(gates).map((text) => line(`Validation: ${text}`)),
+  details: ({ gates }) => storageComparisons(gates).map((text) => line(`Validation: ${text}`)),
   approval: (state) =>
-    waitsFor(state)?.step === 'accept'
+    awaitedApproval(state)?.step === 'accept'
       ? 'Approving permanently deletes the old storage. Rolling back returns to the old storage without losing writes. Rejecting fails the step.'
       : undefined,
 };

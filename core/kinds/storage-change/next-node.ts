@@ -4,7 +4,7 @@ import { type ClusterView, type NodeId, nodesOf, type NodeView, valueOf } from '
 import type { StorageViews } from './run.js';
 
 /** A node on which a storage change, or its rollback, still has work to do. */
-export interface OpenNode {
+export interface PendingNode {
   readonly node: NodeView;
   readonly storage: StorageView;
   /** Whether the node has to switch to its other storage. A primary needs a switchover first. */
@@ -16,13 +16,13 @@ export interface OpenNode {
  * nodes that need no cutover, ordinary replicas, special-purpose replicas (`aside`), and the primary.
  * @param changed The nodes that are known to use the new storage and keep the old storage up to date.
  */
-export function openNodes(
+export function pendingStorageNodes(
   view: ClusterView,
   storages: StorageViews,
   direction: 'forward' | 'back',
   changed: readonly NodeId[],
-): OpenNode[] {
-  const pending = nodesOf(view).flatMap((node): OpenNode[] => {
+): PendingNode[] {
+  const pending = nodesOf(view).flatMap((node): PendingNode[] => {
     const observed = storages[node.id];
     const storage = observed && valueOf(observed);
     if (!storage) return [];
@@ -34,7 +34,7 @@ export function openNodes(
         : (hasOther && !storage.isOldPartial) || serves === 'neither';
     return isPending ? [{ node, storage, cutsOver }] : [];
   });
-  const rank = ({ node, storage, cutsOver }: OpenNode): number =>
+  const rank = ({ node, storage, cutsOver }: PendingNode): number =>
     [
       whyUnreachable(node) !== undefined,
       storage.serves === 'old' && storage.hasOther,

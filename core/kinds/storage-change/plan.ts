@@ -1,26 +1,26 @@
 import { gateNames, storageGates } from '../../gates/of-step.js';
-import { finished } from '../../plan/hash.js';
-import { acceptedWindows, notLearned, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
+import { completePlan } from '../../plan/hash.js';
+import { applicableRisks, unknownLabel, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
 import type { Plan, PlanStep, Refusal } from '../../plan/plan.js';
-import { refusalsOfDone, stateRefusals } from '../../plan/preconditions.js';
+import { upToDateRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { obstacleRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
 import { restartSteps } from '../../plan/restarts.js';
-import { clientNotes, proofRefusals, sameSoftware } from '../../plan/same-software.js';
-import { approved, type Draft, finish, prepare, switchOver, windowEffects } from '../../plan/steps.js';
-import { cutOffGroups, decidePlan } from '../../plan/verdict.js';
-import type { StorageProspect } from '../../ports/storage.js';
+import { clientNotes, verificationRefusals, sameVersionInput } from '../../plan/same-software.js';
+import { withApprovals, type Draft, draftFinish, draftPrepare, draftSwitchover, riskEffects } from '../../plan/steps.js';
+import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
+import type { StoragePreflight } from '../../ports/storage.js';
 import type { StorageChangeSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type GroupView, valueOf } from '../../view.js';
-import { storageWords } from './kind.js';
-import { type OpenNode, openNodes } from './next-node.js';
+import { describeStorage } from './kind.js';
+import { type PendingNode, pendingStorageNodes } from './next-node.js';
 import { changingNode, type StorageViews } from './run.js';
 
 interface StoragePlanInput {
   readonly facts: PlanFacts;
   readonly storageChange: StorageChangeSpec;
   /** The result of the system's preflight checks, or `undefined` if it does not support storage changes. */
-  readonly prospect: StorageProspect | undefined;
+  readonly prospect: StoragePreflight | undefined;
   readonly storages: StorageViews;
 }
 
@@ -30,7 +30,7 @@ interface StoragePlanInput {
  */
 export function planStorageChange(observed: StoragePlanInput): Plan {
   const { facts, storageChange, prospect, storages } = observed;
-  const input = sameSoftware(
+  const input = sameVersionInput(
     facts,
     storageChange,
     prospect?.obstacles ?? [],
@@ -38,21 +38,21 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
   );
   const nodes = planNodes(input).map((n) => {
     const storage = storages[n.id];
-    return { ...n, to: n.from, storage: storage ? (valueOf(storage)?.name ?? notLearned) : 'not affected' };
+    return { ...n, to: n.from, storage: storage ? (valueOf(storage)?.name ?? unknownLabel) : 'not affected' };
   });
-  const pending = openNodes(input.view, storages, 'forward', []);
+  const pending = pendingStorageNodes(input.view, storages, 'forward', []);
   const isDone = pending.length === 0 && Object.values(storages).every((s) => s.kind === 'known');
   const steps = buildSteps(input, observed, pending);
   const started = pending.filter((o) => o.cutsOver && o.storage.hasOther).map((o) => o.node.id);
   const clusterRefusals = isDone
     ? // A request that the system rejects must not be reported as already done.
-      [...obstacleRefusals(prospect?.obstacles ?? [], storageChange.accept), ...refusalsOfDone(input)]
+      [...obstacleRefusals(prospect?.obstacles ?? [], storageChange.accept), ...upToDateRefusals(input)]
     : [
         ...stateRefusals(input, nodes)
           .filter((r) => r.code !== 'SWITCHOVER_UNSUPPORTED')
           // An interrupted run may have left replay paused on this node.
           .filter((r) => r.code !== 'NOT_IN_SYNC' || !started.includes(r.node ?? '')),
-        ...proofRefusals(input, nodes, steps),
+        ...verificationRefusals(input, nodes, steps),
       ];
   const refusals = prospect
     ? [
@@ -63,16 +63,16 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
     : [unsupported(facts.cluster.system)];
   const halfway = pending.filter((o) => o.storage.serves === 'neither').map((o) => o.node);
   const canRecover = halfway.length > 0 && !refusals.some((r) => r.code === 'DATA_HELD');
-  const cutOff = canRecover ? halfway.map((n) => n.group) : cutOffGroups(input, refusals);
-  const windows = acceptedWindows(input, nodes);
+  const cutOff = canRecover ? halfway.map((n) => n.group) : interruptedGroups(input, refusals);
+  const windows = applicableRisks(input, nodes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone });
   const notes = [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)];
-  const summary = { target: storageWords(storageChange.to), notes: plan.kind === 'possible' ? notes : [] };
+  const summary = { target: describeStorage(storageChange.to), notes: plan.kind === 'possible' ? notes : [] };
   const changes = Object.fromEntries(
     pending.map(({ node, cutsOver, storage }) => [node.id, { cutsOver, hasOther: storage.hasOther }]),
   );
   return {
-    ...finished(input, plan, summary, {
+    ...completePlan(input, plan, summary, {
       to: storageChange.to,
       stopsNode: prospect?.stopsNode,
       nodes: changes,
@@ -99,9 +99,9 @@ const unknownRefusals = (storages: StorageViews): Refusal[] =>
         },
   );
 
-function buildSteps(input: PlanInput, observed: StoragePlanInput, pending: readonly OpenNode[]): PlanStep[] {
+function buildSteps(input: PlanInput, observed: StoragePlanInput, pending: readonly PendingNode[]): PlanStep[] {
   const { groups } = input.view;
-  const needsSwitchover = (group: GroupView, { node, cutsOver }: OpenNode): boolean =>
+  const needsSwitchover = (group: GroupView, { node, cutsOver }: PendingNode): boolean =>
     cutsOver && group.primaries.includes(node.id);
   const hasSwitchover = (group: GroupView): boolean => pending.some((entry) => needsSwitchover(group, entry));
   const changed = pending.map((o) => o.node.id).sort();
@@ -110,35 +110,35 @@ function buildSteps(input: PlanInput, observed: StoragePlanInput, pending: reado
     title: 'Delete the old storage',
     action: { kind: 'accept' },
     reversibility: 'none',
-    gates: finish(input).gates,
+    gates: draftFinish(input).gates,
     effects: [`deletes the old storage of ${changed.join(', ')}`],
   };
-  return approved(input, [
-    prepare(input),
+  return withApprovals(input, [
+    draftPrepare(input),
     ...pending.flatMap((entry) => [
       ...groups
         .filter((g) => needsSwitchover(g, entry))
-        .map((g): Draft => ({ ...switchOver(input, g, entry.node.id), reversibility: 'free' })),
+        .map((g): Draft => ({ ...draftSwitchover(input, g, entry.node.id), reversibility: 'free' })),
       changeStep(input, observed, entry),
     ]),
     ...groups.flatMap((g) => restartSteps(input, g, hasSwitchover(g))),
     accept,
-    finish(input),
+    draftFinish(input),
   ]).map((s) => (s.id === 'accept' && observed.storageChange.acceptance ? { ...s, approval: true } : s));
 }
 
 function changeStep(
   input: PlanInput,
   { storageChange, prospect }: StoragePlanInput,
-  pending: OpenNode,
+  pending: PendingNode,
 ): Draft {
   const { id, group } = pending.node;
   const { to } = changingNode({ cluster: input.cluster, storageChange }, id);
   const copyEffects = [
     ...(pending.storage.hasOther ? ['deletes the incomplete new storage left by a previous run'] : []),
-    ...windowEffects(input, id),
+    ...riskEffects(input, id),
     `drains ${id}, which continues to replicate from the primary`,
-    `copies a consistent snapshot of ${id} to the new ${storageWords(to)}`,
+    `copies a consistent snapshot of ${id} to the new ${describeStorage(to)}`,
     'compares the old and new storage as of the snapshot',
     `applies changes to both the old and new storage for ${duration(storageChange.feedFor)}, then compares them again`,
     prospect?.stopsNode === true

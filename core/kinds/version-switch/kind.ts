@@ -1,7 +1,7 @@
 import { workflowTypes } from '../../run/control.js';
 import type { SwitchRunState } from '../../run/state.js';
-import { columnsOfAll, type RunKind } from '../kind.js';
-import { undoOfSwitch } from './undo.js';
+import { commonColumns, type RunKind } from '../kind.js';
+import { describeSwitchRollback } from './undo.js';
 
 const levelText = (level: string): string => `feature level ${level}`;
 
@@ -14,7 +14,7 @@ export const versionSwitch: RunKind<SwitchRunState> = {
   workflow: workflowTypes.versionSwitch,
   document: 'versionSwitch',
   target: ({ versionSwitch: { to } }) => levelText(to),
-  targetWords: (target, levels) => (levels ? levelText(`${levels.from} → ${levels.to}`) : target),
+  formatTarget: (target, levels) => (levels ? levelText(`${levels.from} → ${levels.to}`) : target),
   start: ({ versionSwitch: { name, to } }) => ({
     target: levelText(to),
     aim: `switch to ${levelText(to)}`,
@@ -24,7 +24,7 @@ export const versionSwitch: RunKind<SwitchRunState> = {
     heading: ['Version switch of', ' to'],
     done: 'all nodes are already at this feature level',
     columns: [
-      ...columnsOfAll,
+      ...commonColumns,
       ['role', (n) => n.role],
       ['version', (n) => n.from],
       ['feature level', (n) => n.level ?? 'unknown'],
@@ -35,7 +35,7 @@ export const versionSwitch: RunKind<SwitchRunState> = {
     direction === 'forward'
       ? `switch to ${levelText(spec.versionSwitch.to)}`
       : `rollback to ${levelText(plan?.levels?.from ?? '')}`,
-  undo: undoOfSwitch,
+  undo: describeSwitchRollback,
   // A version switch stops no node, so the table shows feature levels instead of upgrade progress.
   nodes: ({ nodes }) => ({
     kind: 'table',

@@ -1,19 +1,19 @@
 import { whyUnreachable } from '../../gates/facts.js';
 import { checkLevelActive } from '../../gates/judge.js';
 import { activeLevel, whyLevelUnsupported } from '../../gates/levels.js';
-import { commandedGates, commandGates, endCopies, gateNames } from '../../gates/of-step.js';
-import { comparesAtEnd, savingEffects } from '../../plan/capabilities.js';
-import { finished } from '../../plan/hash.js';
-import { acceptedWindows, notLearned, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
+import { commandedGates, commandGates, finalComparisonGates, gateNames } from '../../gates/of-step.js';
+import { comparesAtEnd, backupEffects } from '../../plan/capabilities.js';
+import { completePlan } from '../../plan/hash.js';
+import { applicableRisks, unknownLabel, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
 import type { Plan, Refusal } from '../../plan/plan.js';
-import { refusalsOf, refusalsOfDone } from '../../plan/preconditions.js';
-import { approved, closing, type Draft, finishStep, prepare } from '../../plan/steps.js';
+import { preconditionRefusals, upToDateRefusals } from '../../plan/preconditions.js';
+import { withApprovals, cleanupEffects, type Draft, finishStep, draftPrepare } from '../../plan/steps.js';
 import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { VersionSwitchSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { findNode, type GroupView, nodesOf, valueOf } from '../../view.js';
-import { notesOf } from '../rolling-upgrade/plan.js';
+import { planNotes } from '../rolling-upgrade/plan.js';
 
 /** The ID of the step that changes the feature level. */
 export const commandStep = 'switch';
@@ -33,22 +33,22 @@ export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput):
   const { view } = input;
   const { to } = versionSwitch;
   const from = currentLevel(view.groups, to);
-  const steps = approved(input, [prepare(input, false), command(input, from), finish(input)]);
+  const steps = withApprovals(input, [draftPrepare(input, false), command(input, from), finish(input)]);
   const unsupported = unsupportedRefusals(input);
   const isDone =
     unsupported.length === 0 && view.groups.every((g) => checkLevelActive(g, to).verdict === 'pass');
   const failed = isDone
-    ? refusalsOfDone(input)
-    : [...refusalsOf(input, [], steps), ...levelRefusals(input, from)];
+    ? upToDateRefusals(input)
+    : [...preconditionRefusals(input, [], steps), ...levelRefusals(input, from)];
   const refusals = unsupported.length > 0 ? unsupported : failed;
   const nodes = planNodes(input).map((n) => {
     const level = findNode(view, n.id)?.featureLevel;
-    return { ...n, to: n.from, level: (level && valueOf(level)) ?? notLearned };
+    return { ...n, to: n.from, level: (level && valueOf(level)) ?? unknownLabel };
   });
-  const plan = decidePlan({ nodes, steps, refusals, windows: acceptedWindows(input, []), isDone });
-  return finished(input, plan, {
+  const plan = decidePlan({ nodes, steps, refusals, windows: applicableRisks(input, []), isDone });
+  return completePlan(input, plan, {
     target: `feature level ${to}`,
-    notes: notesOf(input, [], plan.steps),
+    notes: planNotes(input, [], plan.steps),
     levels: plan.kind === 'possible' ? { from, to } : undefined,
   });
 }
@@ -83,7 +83,7 @@ function command(input: PlanInput, from: string): Draft {
     ),
     effects: [
       ...(burnIn > 0 ? [`requires all nodes to stay healthy for ${duration(burnIn)} (burn-in)`] : []),
-      ...savingEffects(capabilities),
+      ...backupEffects(capabilities),
       `${isDowngrade ? 'lowers' : 'raises'} the feature level with one replicated command, without restarting any node`,
       ...(view.groups.length > 1
         ? [
@@ -102,12 +102,12 @@ const finish = (input: PlanInput): Draft => ({
   ...finishStep,
   gates: gateNames({
     end: input.view.groups.flatMap((g) => commandedGates(g.id, input.change.to)),
-    ...endCopies(input.capabilities),
+    ...finalComparisonGates(input.capabilities),
   }),
   effects: [
     `verifies that every node is at feature level ${input.change.to} and the cluster is healthy`,
     ...(comparesAtEnd(input.capabilities) ? ['verifies that all nodes have identical data'] : []),
-    ...closing(input),
+    ...cleanupEffects(input),
   ],
 });
 

@@ -19,7 +19,7 @@ export function whyIrreversible(state: SwitchRunState): string | undefined {
 }
 
 /** Describes what a rollback would do now. See R-SAGA 6 in test/RULES.md. */
-export function undoOfSwitch(state: SwitchRunState): string {
+export function describeSwitchRollback(state: SwitchRunState): string {
   const { levels, pointOfNoReturn } = state.plan ?? {};
   const reason = whyIrreversible(state);
   if (reason !== undefined) return `not possible, because ${reason}`;

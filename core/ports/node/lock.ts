@@ -58,7 +58,7 @@ export interface Holder {
  * Whether the `current` lock prevents the `requested` one. A run with a workflow ID takes over only the lock
  * that it names in `replaces`, because another run may have locked the node since that lock was checked.
  */
-export const isAnothers = (
+export const isLockConflict = (
   current: Holder,
   requested: Omit<Holder, 'runId' | 'since'> & { readonly runId?: string },
 ): boolean =>

@@ -8,11 +8,11 @@ export interface NodeNetwork {
    * @throws An `Error` if it is unknown whether the network routes were changed. Even then, any change to the
    * routes is reverted automatically.
    */
-  enableQuickack(request: Quickening, ctx: EffectContext): Promise<Quickened>;
+  enableQuickack(request: QuickackRequest, ctx: EffectContext): Promise<QuickackResult>;
 }
 
 /** A request to disable delayed TCP acknowledgments temporarily. */
-export interface Quickening {
+export interface QuickackRequest {
   /** The routes are changed only if a process with this executable name runs on the host. */
   readonly program: string;
   /** The host names or IP addresses of the peers. */
@@ -25,4 +25,4 @@ export interface Quickening {
  * `borrowed` means that the routes were changed temporarily. `not-needed` means that the process is not
  * running, the routes already use `quickack`, or they are of a type that rollgate does not change.
  */
-export type Quickened = 'borrowed' | 'not-needed' | 'not-permitted';
+export type QuickackResult = 'borrowed' | 'not-needed' | 'not-permitted';

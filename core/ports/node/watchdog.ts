@@ -9,7 +9,7 @@ export interface NodeWatchdog {
    * @returns `false` if the watchdog's action is currently running.
    * @throws `HOST_UNKNOWN`.
    */
-  arm(watchdog: Errand, ctx: EffectContext): Promise<boolean>;
+  arm(watchdog: Watchdog, ctx: EffectContext): Promise<boolean>;
   /**
    * Cancels a watchdog if it has not fired yet. This method is idempotent.
    *
@@ -22,7 +22,7 @@ export interface NodeWatchdog {
  * A script that the host runs unless it is canceled in time. It runs even if all workers or the network have
  * failed.
  */
-export interface Errand {
+export interface Watchdog {
   /** A name of letters, digits, dots and hyphens that is unique per host and operating system user. */
   readonly name: string;
   /** The delay until the script runs, measured on the host. */

@@ -1,5 +1,5 @@
-import type { CalledTurn } from './roll-call.js';
-import { progressOf, statusNow } from './turn.js';
+import type { IndexedDraft } from './roll-call.js';
+import { progressOf, currentStatus } from './turn.js';
 
 const maxDetailedFailures = 30;
 
@@ -8,12 +8,12 @@ const maxDetailedFailures = 30;
  * preferring those not skipped. The details of the others remain available in their runs. Call this function
  * after the decision has reported the failures.
  */
-export function abridge(draft: CalledTurn): void {
+export function trimFailures(draft: IndexedDraft): void {
   const detailed = draft.notable.filter(({ name }) => {
     const { status, why } = progressOf(draft, name);
     return (status === 'failed' || status === 'refused') && why !== undefined;
   });
-  const skippedRank = ({ name }: { name: string }): number => Number(statusNow(draft, name) === 'skipped');
+  const skippedRank = ({ name }: { name: string }): number => Number(currentStatus(draft, name) === 'skipped');
   for (const { name } of detailed
     .sort((a, b) => skippedRank(a) - skippedRank(b))
     .slice(maxDetailedFailures)) {

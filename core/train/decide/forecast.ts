@@ -1,11 +1,11 @@
-import { momentOf } from '../../schedule/openings.js';
+import { parseLocalTime } from '../../schedule/openings.js';
 import type { ReleaseTrainSpec } from '../spec.js';
-import { isFinished, own, type Train, type TrainCluster } from '../state.js';
+import { isFinished, getOwn, type Train, type TrainCluster } from '../state.js';
 import { counted } from '../../format.js';
-import { some } from '../words.js';
-import { send } from './messages.js';
-import { createChances, usualMs } from './openings.js';
-import { iso, statusNow, told, type Turn, zoneOf } from './turn.js';
+import { shortList } from '../words.js';
+import { queueNotification } from './messages.js';
+import { createSlotFinder, medianRunMs } from './openings.js';
+import { iso, currentStatus, formatTrainTime, type Draft, zoneOf } from './turn.js';
 
 /*
  * Estimates when a release train will finish, by simulating its waves with their concurrency limits,
@@ -13,7 +13,7 @@ import { iso, statusNow, told, type Turn, zoneOf } from './turn.js';
  */
 
 /** Estimates the duration of a run before any has been measured: one minute plus the soak period per node. */
-export const guessedMs = ({ upgrade }: ReleaseTrainSpec, { nodes }: TrainCluster): number =>
+export const estimateRunMs = ({ upgrade }: ReleaseTrainSpec, { nodes }: TrainCluster): number =>
   nodes * (60_000 + upgrade.soak);
 
 /**
@@ -32,7 +32,7 @@ export function forecast(
   readonly runs: ReadonlyMap<string, { readonly from: number; readonly to: number }>;
   readonly endsAt: number;
 } {
-  const findSlot = createChances(train);
+  const findSlot = createSlotFinder(train);
   const runs = new Map<string, { from: number; to: number }>();
   let time = now;
   for (const wave of train.spec.waves) {
@@ -42,7 +42,7 @@ export function forecast(
     // Like the real train, the simulation always picks the cluster that can start first.
     const waiting = members.flatMap((cluster) => {
       const ms = takesMs(cluster);
-      return ms === undefined ? [] : [{ cluster, ms, keys: apartKeys(cluster, wave.apart) }];
+      return ms === undefined ? [] : [{ cluster, ms, keys: antiAffinityKeys(cluster, wave.apart) }];
     });
     while (waiting.length > 0) {
       const free = Math.min(...laneFreeAt);
@@ -73,11 +73,11 @@ export function forecast(
 }
 
 /** Returns the cluster's `label=value` pairs for the given anti-affinity labels. */
-export const apartKeys = ({ apart = [] }: TrainCluster, labels: readonly string[]): readonly string[] =>
+export const antiAffinityKeys = ({ apart = [] }: TrainCluster, labels: readonly string[]): readonly string[] =>
   labels.length === 0 ? [] : apart.filter((key) => labels.some((label) => key.startsWith(`${label}=`)));
 
 export const deadlineOf = (train: Pick<Train, 'spec' | 'fleet'>): number =>
-  train.spec.deadline === undefined ? Infinity : momentOf(train.spec.deadline, zoneOf(train), 'end');
+  train.spec.deadline === undefined ? Infinity : parseLocalTime(train.spec.deadline, zoneOf(train), 'end');
 
 const refreshMs = 6 * 3_600_000;
 
@@ -85,17 +85,17 @@ const refreshMs = 6 * 3_600_000;
  * Refreshes the forecast after an operator request, a change of wave or waiting status, or the first measured
  * run, and at least every six hours. Notifies operators once per deadline if the train will miss it.
  */
-export function foresee(draft: Turn): void {
+export function updateForecast(draft: Draft): void {
   const { train, progress, now } = draft;
   const cacheKey = `${progress.revision} ${progress.wave ?? ''} ${progress.status === 'waiting'} ${Math.min(progress.took.length, 1)}`;
   if (progress.forecast?.of === cacheKey && now - Date.parse(progress.forecast.at) < refreshMs) return;
-  const medianMs = usualMs(progress.took);
+  const medianMs = medianRunMs(progress.took);
   const { runs, endsAt } = forecast(
     train,
     now,
-    (c) => (isFinished(statusNow(draft, c.name)) ? undefined : (medianMs ?? guessedMs(train.spec, c))),
+    (c) => (isFinished(currentStatus(draft, c.name)) ? undefined : (medianMs ?? estimateRunMs(train.spec, c))),
     (wave) => {
-      const { doneAt, soakedAt } = own(progress.waves, wave) ?? {};
+      const { doneAt, soakedAt } = getOwn(progress.waves, wave) ?? {};
       return soakedAt === undefined ? (doneAt === undefined ? undefined : Date.parse(doneAt)) : 'soaked';
     },
   );
@@ -103,12 +103,12 @@ export function foresee(draft: Turn): void {
   const late = [...runs].filter(([, { to }]) => to > deadline).map(([name]) => name);
   const minute = Math.ceil(endsAt / 60_000) * 60_000;
   const estimate = Number.isFinite(endsAt)
-    ? `estimated completion is ${told(draft, minute)}, assuming no failures and no time spent waiting for operators`
+    ? `estimated completion is ${formatTrainTime(draft, minute)}, assuming no failures and no time spent waiting for operators`
     : 'some clusters have no maintenance window within the next year';
   const warning =
     late.length === 0
       ? ''
-      : `; ${counted(late.length, 'cluster')} will probably miss the ${train.spec.deadline ?? ''} deadline (${some(late)})`;
+      : `; ${counted(late.length, 'cluster')} will probably miss the ${train.spec.deadline ?? ''} deadline (${shortList(late)})`;
   progress.forecast = {
     at: draft.at,
     of: cacheKey,
@@ -118,5 +118,5 @@ export function foresee(draft: Turn): void {
   };
   if (late.length === 0 || progress.toldLate === train.spec.deadline) return;
   progress.toldLate = train.spec.deadline;
-  send(draft, 'late', train.spec.deadline ?? '', `is behind schedule: ${estimate}${warning}`);
+  queueNotification(draft, 'late', train.spec.deadline ?? '', `is behind schedule: ${estimate}${warning}`);
 }

@@ -1,10 +1,10 @@
 import { counted, duration } from '../../format.js';
 import type { ClusterProgress, MetricProgress } from '../state.js';
-import { isHalted, own, whyOf } from '../state.js';
-import { clipped } from '../words.js';
-import { send } from './messages.js';
-import type { CalledTurn } from './roll-call.js';
-import { act, calendarsDigest, calendarsOf, change, note, progressOf, statusNow, type Turn } from './turn.js';
+import { isHalted, getOwn, attentionReason } from '../state.js';
+import { clipText } from '../words.js';
+import { queueNotification } from './messages.js';
+import type { IndexedDraft } from './roll-call.js';
+import { addAction, calendarsDigest, calendarsOf, updateCluster, logEvent, progressOf, currentStatus, type Draft } from './turn.js';
 
 /*
  * Halts a release train when writes are lost or when failures, write gaps or metrics exceed their limits. A
@@ -26,7 +26,7 @@ const verdictLabels = { fine: 'back in range', bad: 'out of range', unknown: 'un
  * Halts the train if there is a new cause. Each cause halts it only once, so that an operator can resume past
  * it.
  */
-export function halt(draft: CalledTurn, metrics: Readonly<Record<string, MetricVerdict>>): void {
+export function haltIfNeeded(draft: IndexedDraft, metrics: Readonly<Record<string, MetricVerdict>>): void {
   const { train, progress, at } = draft;
   const { lost, others } = collectClusterCauses(draft);
   const causes = [...lost, ...others, ...collectMetricCauses(draft, metrics)];
@@ -42,16 +42,16 @@ export function halt(draft: CalledTurn, metrics: Readonly<Record<string, MetricV
   };
   const suffix = causes.length > maxCauses ? `; and ${causes.length - maxCauses} more` : '';
   const text = `${causes.slice(0, maxCauses).join('; ')}${suffix}`;
-  note(draft, `Halted the train: ${text}`);
+  logEvent(draft, `Halted the train: ${text}`);
   // If the train is already halted, only a lost write triggers another notification.
   if (!activeHalt || lost.length > 0)
-    send(draft, 'halted', String(number), `is halted: ${text}`, haltCommands(draft));
+    queueNotification(draft, 'halted', String(number), `is halted: ${text}`, haltCommands(draft));
 }
 
-export const isTroubled = ({ status, waits }: ClusterProgress): boolean =>
+export const isFailedOrBlocked = ({ status, waits }: ClusterProgress): boolean =>
   status === 'failed' || status === 'refused' || waits?.phase === 'blocked';
 
-function collectClusterCauses(draft: CalledTurn): { lost: string[]; others: string[] } {
+function collectClusterCauses(draft: IndexedDraft): { lost: string[]; others: string[] } {
   const { spec, fleet } = draft.train;
   const { failed, writeGap = Infinity } = spec.halt;
   const limit =
@@ -61,7 +61,7 @@ function collectClusterCauses(draft: CalledTurn): { lost: string[]; others: stri
   const markHandled = (name: string, cause: 'failed' | 'lost' | 'gap'): boolean => {
     const { known = [] } = progressOf(draft, name);
     if (known.includes(cause)) return false;
-    change(draft, name, { known: [...new Set([...known, cause, 'told' as const])] });
+    updateCluster(draft, name, { known: [...new Set([...known, cause, 'told' as const])] });
     return true;
   };
   for (const { name } of draft.notable) {
@@ -73,14 +73,14 @@ function collectClusterCauses(draft: CalledTurn): { lost: string[]; others: stri
     }
     if (gapMs > writeGap && markHandled(name, 'gap'))
       others.push(`cluster ${name} had a write gap of ${gapMs} ms (limit: ${duration(writeGap)})`);
-    if (isTroubled(progress) && statusNow(draft, name) !== 'skipped') failing.push(name);
+    if (isFailedOrBlocked(progress) && currentStatus(draft, name) !== 'skipped') failing.push(name);
   }
   if (failing.length >= limit) {
     for (const name of failing.filter((cluster) => markHandled(cluster, 'failed'))) {
       const failure = progressOf(draft, name);
       others.push(
-        clipped(
-          `${failure.status === 'refused' ? `plan refused for ${name}` : name}: ${whyOf(name, failure)}`,
+        clipText(
+          `${failure.status === 'refused' ? `plan refused for ${name}` : name}: ${attentionReason(name, failure)}`,
         ),
       );
     }
@@ -88,25 +88,25 @@ function collectClusterCauses(draft: CalledTurn): { lost: string[]; others: stri
   return { lost, others };
 }
 
-function collectMetricCauses(draft: Turn, verdicts: Readonly<Record<string, MetricVerdict>>): string[] {
+function collectMetricCauses(draft: Draft, verdicts: Readonly<Record<string, MetricVerdict>>): string[] {
   const causes: string[] = [];
   const entries = draft.train.spec.halt.metrics.flatMap(
     ({ name, for: forMs }): [string, MetricProgress][] => {
-      const { verdict, observed } = own(verdicts, name) ?? {
+      const { verdict, observed } = getOwn(verdicts, name) ?? {
         verdict: 'unknown',
         observed: 'the metric was not queried',
       };
-      const previous = own(draft.progress.metrics, name);
+      const previous = getOwn(draft.progress.metrics, name);
       if (verdict !== (previous?.verdict ?? 'fine'))
-        note(draft, `Metric "${name}" is ${verdictLabels[verdict]}: ${observed}`);
+        logEvent(draft, `Metric "${name}" is ${verdictLabels[verdict]}: ${observed}`);
       if (verdict === 'fine') return [];
       const badSince = previous?.badSince ?? (verdict === 'bad' ? draft.at : undefined);
       const halts =
         verdict === 'bad' && !previous?.hasHalted && draft.now - Date.parse(badSince ?? '') >= forMs;
-      if (halts) causes.push(clipped(`metric "${name}" is ${observed}`));
+      if (halts) causes.push(clipText(`metric "${name}" is ${observed}`));
       // Keep the previous value until the verdict changes. Otherwise every sample would add a decision to the
       // workflow history.
-      const shown = previous?.verdict === verdict ? previous.observed : clipped(observed);
+      const shown = previous?.verdict === verdict ? previous.observed : clipText(observed);
       return [[name, { ...previous, verdict, observed: shown, badSince, ...(halts && { hasHalted: true }) }]];
     },
   );
@@ -115,10 +115,10 @@ function collectMetricCauses(draft: Turn, verdicts: Readonly<Record<string, Metr
 }
 
 /** Returns suggested commands for the first cluster that needs an operator. */
-export function helpFor(draft: CalledTurn): string[] {
+export function recoveryCommands(draft: IndexedDraft): string[] {
   const { name: train } = draft.train.spec;
   const first = draft.notable.find(
-    ({ name }) => isTroubled(progressOf(draft, name)) && statusNow(draft, name) !== 'skipped',
+    ({ name }) => isFailedOrBlocked(progressOf(draft, name)) && currentStatus(draft, name) !== 'skipped',
   )?.name;
   if (first === undefined) return [];
   const { status, runId } = progressOf(draft, first);
@@ -130,8 +130,8 @@ export function helpFor(draft: CalledTurn): string[] {
   ];
 }
 
-export const haltCommands = (draft: CalledTurn): string[] => [
-  ...helpFor(draft),
+export const haltCommands = (draft: IndexedDraft): string[] => [
+  ...recoveryCommands(draft),
   `rollgate train resume ${draft.train.spec.name}`,
 ];
 
@@ -139,7 +139,7 @@ export const haltCommands = (draft: CalledTurn): string[] => [
  * Adds the actions that pause (`hold`), resume (`release`) or reschedule runs to match the state of the
  * train.
  */
-export function steerRuns(draft: CalledTurn): void {
+export function syncRuns(draft: IndexedDraft): void {
   const { train, progress } = draft;
   const { paused } = train.wanted;
   const halted = isHalted({ ...train, progress }) ? progress.halt : undefined;
@@ -157,18 +157,18 @@ export function steerRuns(draft: CalledTurn): void {
     const calendars = calendarsDigest(draft, member);
     // Pause a run only once per halt or pause, so that an operator can resume it individually.
     if (stop && heldFor !== stop.key) {
-      change(draft, cluster, { heldFor: stop.key });
-      act(draft, {
+      updateCluster(draft, cluster, { heldFor: stop.key });
+      addAction(draft, {
         kind: 'hold',
         title: `Pause the run on ${cluster}`,
         cluster,
         runId,
-        reason: clipped(stop.reason, 160),
+        reason: clipText(stop.reason, 160),
       });
     } else if (appliedCalendars !== calendars) {
       // Reschedule before resuming, so that the run cannot continue into a new change freeze.
       const [, calendar] = calendarsOf(train, member);
-      act(draft, {
+      addAction(draft, {
         kind: 'reschedule',
         title: `Reschedule the run on ${cluster}`,
         cluster,
@@ -177,6 +177,6 @@ export function steerRuns(draft: CalledTurn): void {
         own: calendar,
       });
     } else if (!stop && heldFor !== undefined)
-      act(draft, { kind: 'release', title: `Resume the run on ${cluster}`, cluster, runId });
+      addAction(draft, { kind: 'release', title: `Resume the run on ${cluster}`, cluster, runId });
   }
 }

@@ -1,8 +1,8 @@
 import { duration } from '../../format.js';
-import type { ActionOutcome, SeenRun, Terms, Train, TrainAction, TrainCluster } from '../state.js';
-import { isInProgress, own, progressIn } from '../state.js';
-import { clipped } from '../words.js';
-import { change, documentsOf, note, progressOf, type Turn } from './turn.js';
+import type { ActionOutcome, RunObservation, ApprovalTerms, Train, TrainAction, TrainCluster } from '../state.js';
+import { isInProgress, getOwn, storedProgress } from '../state.js';
+import { clipText } from '../words.js';
+import { updateCluster, planInputDigester, logEvent, progressOf, type Draft } from './turn.js';
 
 /*
  * The first phase of a release train decision updates each cluster's progress from the outcomes of earlier
@@ -12,7 +12,7 @@ import { change, documentsOf, note, progressOf, type Turn } from './turn.js';
  */
 
 /** Identifies the run to look up in Temporal for one cluster. */
-export interface RunAsk {
+export interface RunQuery {
   readonly cluster: string;
   readonly attempt: number;
   /** The run ID, if the train already knows it. */
@@ -39,16 +39,16 @@ const maxPlanAgeMs = 1_200_000;
 const maxDurations = 15;
 
 /** Returns the runs that must be observed before the next decision. */
-export function asksOf(train: Train): RunAsk[] {
+export function runQueries(train: Train): RunQuery[] {
   const actions = [...train.underway, ...train.outcomes.map((o) => o.action)];
   // Exclude clusters with a start or plan in flight, because the observation could predate the outcome and
   // contradict it.
   const inFlight = new Set(
     actions.flatMap((a) => (a.kind === 'start' || a.kind === 'plan' ? [a.cluster] : [])),
   );
-  const queries: RunAsk[] = [];
+  const queries: RunQuery[] = [];
   for (const { name: cluster } of train.fleet.clusters) {
-    const { status, attempt = 1, runId, startedAt: since, busySince } = progressIn(train, cluster);
+    const { status, attempt = 1, runId, startedAt: since, busySince } = storedProgress(train, cluster);
     if (status === 'running') queries.push({ cluster, attempt, runId });
     else if (status === 'starting') queries.push({ cluster, attempt, since });
     else if (status === 'pending' && (busySince !== undefined || !train.progress.isSurveyed))
@@ -58,21 +58,21 @@ export function asksOf(train: Train): RunAsk[] {
 }
 
 /** Applies action outcomes, observed runs and operator retries to the draft. */
-export function learn(draft: Turn, runs: Readonly<Record<string, SeenRun>>, observedAt: number): void {
+export function updateProgress(draft: Draft, runs: Readonly<Record<string, RunObservation>>, observedAt: number): void {
   const { outcomes, wanted } = draft.train;
   for (const { action, outcome } of outcomes)
     if (action.kind !== 'notify') applyOutcome(draft, action, outcome);
   for (const [cluster, run] of Object.entries(runs)) applyRun(draft, cluster, run, observedAt);
   for (const cluster of Object.keys(wanted.retried)) {
     const { status, attempt = 1 } = progressOf(draft, cluster);
-    if ((status === 'failed' || status === 'refused') && own(wanted.retried, cluster) === attempt)
+    if ((status === 'failed' || status === 'refused') && getOwn(wanted.retried, cluster) === attempt)
       draft.progress.clusters[cluster] = { status: 'pending', attempt: attempt + 1 };
   }
   if (Object.values(runs).every((run) => run.kind !== 'unknown')) draft.progress.isSurveyed = true;
 }
 
 function applyOutcome(
-  draft: Turn,
+  draft: Draft,
   action: Exclude<TrainAction, { kind: 'notify' }>,
   outcome: ActionOutcome,
 ): void {
@@ -84,58 +84,58 @@ function applyOutcome(
   if (action.kind === 'start') {
     if (outcome.kind === 'started') {
       const { runId, startedAt } = outcome;
-      change(draft, cluster, {
+      updateCluster(draft, cluster, {
         status: 'running',
         runId,
         startedAt,
         calendars: action.calendars,
         why: undefined,
       });
-      note(draft, `Started the upgrade of ${cluster}`);
+      logEvent(draft, `Started the upgrade of ${cluster}`);
     } else if (outcome.kind === 'late' || outcome.kind === 'busy') {
       requeue(draft, cluster, outcome.kind === 'busy');
     } else if (outcome.kind === 'unknown') {
-      change(draft, cluster, { why: outcome.why });
-      note(draft, `Could not confirm that the upgrade of ${cluster} started: ${outcome.why}`);
+      updateCluster(draft, cluster, { why: outcome.why });
+      logEvent(draft, `Could not confirm that the upgrade of ${cluster} started: ${outcome.why}`);
     } else if (outcome.kind === 'open' || outcome.kind === 'ended') applyRun(draft, cluster, outcome);
     return;
   }
   if (progressOf(draft, cluster).status !== 'running') return;
   if (outcome.kind === 'unknown') {
-    note(draft, `${action.title}: ${outcome.why}`);
+    logEvent(draft, `${action.title}: ${outcome.why}`);
     // The request may or may not have been applied. These values make the next decision send whichever
     // request is then needed.
-    if (action.kind !== 'reschedule') change(draft, cluster, { heldFor: '?' });
-    else change(draft, cluster, { calendars: undefined });
+    if (action.kind !== 'reschedule') updateCluster(draft, cluster, { heldFor: '?' });
+    else updateCluster(draft, cluster, { calendars: undefined });
   } else if (action.kind === 'release') {
     // Clear the stale `paused` phase, which would otherwise be mistaken for an operator's pause.
     const { waits } = progressOf(draft, cluster);
-    change(draft, cluster, { heldFor: undefined, waits: waits?.phase === 'paused' ? undefined : waits });
-  } else if (action.kind === 'reschedule') change(draft, cluster, { calendars: action.calendars });
+    updateCluster(draft, cluster, { heldFor: undefined, waits: waits?.phase === 'paused' ? undefined : waits });
+  } else if (action.kind === 'reschedule') updateCluster(draft, cluster, { calendars: action.calendars });
 }
 
 function applyPlan(
-  draft: Turn,
+  draft: Draft,
   { cluster, of: digest, at }: Extract<TrainAction, { kind: 'plan' }>,
   outcome: ActionOutcome,
 ): void {
   const { status, terms } = progressOf(draft, cluster);
   const member = draft.train.fleet.clusters.find((c) => c.name === cluster);
   // Ignore an outdated plan. Updated documents (`of` is their digest) may have fixed its failed checks.
-  if (status !== 'pending' || !member || digest !== documentsOf(draft)(member)) return;
+  if (status !== 'pending' || !member || digest !== planInputDigester(draft)(member)) return;
   if (outcome.kind === 'unknown') markRefused(draft, cluster, `could not create a plan: ${outcome.why}`);
   else if (outcome.kind === 'busy' || outcome.kind === 'open' || outcome.kind === 'ended')
     applyRun(draft, cluster, outcome);
   else if (outcome.kind !== 'planned') return;
   else if (outcome.plan === 'refused') markRefused(draft, cluster, outcome.why);
-  else if (outcome.plan === 'done') change(draft, cluster, { status: 'already', terms: undefined });
+  else if (outcome.plan === 'done') updateCluster(draft, cluster, { status: 'already', terms: undefined });
   else {
     const { from, risks } = outcome;
     const hash = draft.digest(JSON.stringify([cluster, digest, from, risks])).slice(0, 10);
-    change(draft, cluster, {
+    updateCluster(draft, cluster, {
       terms: { hash, of: digest, at, from: from.join(', '), ...(risks.length > 0 && { risks }) },
     });
-    if (terms && terms.hash !== hash && terms.hash === own(draft.train.wanted.approved, cluster))
+    if (terms && terms.hash !== hash && terms.hash === getOwn(draft.train.wanted.approved, cluster))
       discardStalePlans(draft, member);
   }
 }
@@ -144,34 +144,34 @@ function applyPlan(
  * Discards the other stale approved plans of a wave after one plan has changed. The cause often affects
  * several clusters, and replanning them together requires only one new approval.
  */
-function discardStalePlans(draft: Turn, { name: cluster, wave }: TrainCluster): void {
-  note(draft, `The plan for ${cluster} changed after it was approved, so a new approval is required`);
+function discardStalePlans(draft: Draft, { name: cluster, wave }: TrainCluster): void {
+  logEvent(draft, `The plan for ${cluster} changed after it was approved, so a new approval is required`);
   for (const { name } of draft.train.fleet.clusters.filter((c) => c.wave === wave)) {
     const { status, terms } = progressOf(draft, name);
     if (
       status === 'pending' &&
       terms &&
       !isFresh(draft, terms) &&
-      terms.hash === own(draft.train.wanted.approved, name) &&
+      terms.hash === getOwn(draft.train.wanted.approved, name) &&
       name !== cluster
     )
-      change(draft, name, { terms: undefined });
+      updateCluster(draft, name, { terms: undefined });
   }
 }
 
-export const isFresh = ({ now }: Turn, { at }: Terms): boolean => now - Date.parse(at) <= maxPlanAgeMs;
+export const isFresh = ({ now }: Draft, { at }: ApprovalTerms): boolean => now - Date.parse(at) <= maxPlanAgeMs;
 
-function markRefused(draft: Turn, cluster: string, reason: string): void {
+function markRefused(draft: Draft, cluster: string, reason: string): void {
   const { attempt } = progressOf(draft, cluster);
-  draft.progress.clusters[cluster] = { status: 'refused', attempt, why: clipped(reason) };
-  note(draft, `The plan for ${cluster} was refused: ${reason}`);
+  draft.progress.clusters[cluster] = { status: 'refused', attempt, why: clipText(reason) };
+  logEvent(draft, `The plan for ${cluster} was refused: ${reason}`);
 }
 
-function requeue(draft: Turn, cluster: string, isBusy: boolean): void {
+function requeue(draft: Draft, cluster: string, isBusy: boolean): void {
   const { busySince } = progressOf(draft, cluster);
   if (isBusy && busySince === undefined)
-    note(draft, `Waiting for a run on ${cluster} that was not started by this train`);
-  change(draft, cluster, {
+    logEvent(draft, `Waiting for a run on ${cluster} that was not started by this train`);
+  updateCluster(draft, cluster, {
     status: 'pending',
     busySince: isBusy ? (busySince ?? draft.at) : undefined,
     ...(!isBusy && { known: undefined }),
@@ -184,7 +184,7 @@ function requeue(draft: Turn, cluster: string, isBusy: boolean): void {
  * Applies one observed run. `observedAt` is a lower bound for the time of the observation, in Unix
  * milliseconds.
  */
-function applyRun(draft: Turn, cluster: string, run: SeenRun, observedAt = draft.now): void {
+function applyRun(draft: Draft, cluster: string, run: RunObservation, observedAt = draft.now): void {
   const previous = progressOf(draft, cluster);
   if (run.kind === 'unknown' || !(previous.status === 'pending' || isInProgress(previous.status))) return;
   if (run.kind === 'ended') {
@@ -193,11 +193,11 @@ function applyRun(draft: Turn, cluster: string, run: SeenRun, observedAt = draft
   }
   if (run.kind === 'open') {
     const { runId, startedAt } = run;
-    const waits = run.waits && { ...run.waits, why: clipped(run.waits.why) };
+    const waits = run.waits && { ...run.waits, why: clipText(run.waits.why) };
     const isSamePhase = waits?.phase === previous.waits?.phase;
-    if (previous.status !== 'running') note(draft, `The upgrade of ${cluster} is already in progress`);
-    else if (waits && !isSamePhase) note(draft, `${cluster}: ${waits.why}`);
-    change(draft, cluster, {
+    if (previous.status !== 'running') logEvent(draft, `The upgrade of ${cluster} is already in progress`);
+    else if (waits && !isSamePhase) logEvent(draft, `${cluster}: ${waits.why}`);
+    updateCluster(draft, cluster, {
       status: 'running',
       runId,
       startedAt,
@@ -218,7 +218,7 @@ function applyRun(draft: Turn, cluster: string, run: SeenRun, observedAt = draft
     });
   } else if (previous.status === 'pending') {
     // The unrelated run may have changed the cluster, so discard its plan.
-    if (previous.busySince !== undefined && run.kind === 'none') change(draft, cluster, { terms: undefined });
+    if (previous.busySince !== undefined && run.kind === 'none') updateCluster(draft, cluster, { terms: undefined });
     requeue(draft, cluster, run.kind === 'busy');
   } else if (observedAt > Date.parse(previous.startedAt ?? '') + startWithinMs + skewMs) {
     const misses = (previous.misses ?? 0) + 1;
@@ -226,7 +226,7 @@ function applyRun(draft: Turn, cluster: string, run: SeenRun, observedAt = draft
       markRefused(draft, cluster, `could not start the run: ${previous.why ?? ''}`);
       return;
     }
-    change(draft, cluster, { misses });
+    updateCluster(draft, cluster, { misses });
     requeue(draft, cluster, run.kind === 'busy');
   }
 }
@@ -239,7 +239,7 @@ const endings = {
   completed: 'the run completed',
 } as const;
 
-function applyRunEnd(draft: Turn, cluster: string, run: Extract<SeenRun, { kind: 'ended' }>): void {
+function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation, { kind: 'ended' }>): void {
   const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = run;
   const { attempt, known } = progressOf(draft, cluster);
   const succeeded = outcome === 'completed' && (lost ?? 0) === 0;
@@ -266,7 +266,7 @@ function applyRunEnd(draft: Turn, cluster: string, run: Extract<SeenRun, { kind:
     acknowledged,
     lost,
     gapMs,
-    ...(!succeeded && { why: clipped(reason), known: known?.filter((k) => k !== 'told') }),
+    ...(!succeeded && { why: clipText(reason), known: known?.filter((k) => k !== 'told') }),
   };
   if (lost) draft.progress.lost = (draft.progress.lost ?? 0) + lost;
   if (status === 'done') draft.progress.took = [...draft.progress.took, tookMs].slice(-maxDurations);
@@ -277,5 +277,5 @@ function applyRunEnd(draft: Turn, cluster: string, run: Extract<SeenRun, { kind:
     refused: `failed its plan checks: ${reason}`,
     failed: `failed: ${reason}`,
   };
-  note(draft, `${cluster} ${texts[status]}`);
+  logEvent(draft, `${cluster} ${texts[status]}`);
 }

@@ -1,7 +1,7 @@
 import type { NotifyTarget } from '../spec.js';
 import type { TrainMessage, Undelivered } from '../state.js';
-import { clipped } from '../words.js';
-import { act, iso, note, type Turn } from './turn.js';
+import { clipText } from '../words.js';
+import { addAction, iso, logEvent, type Draft } from './turn.js';
 
 /*
  * The notification outbox of a release train. Each receiver gets its messages in order, and failed deliveries
@@ -19,7 +19,7 @@ const maxDelayMs = 900_000;
 const keyOf = (to: NotifyTarget): string => to.slack ?? to.webhook ?? '';
 
 /** Describes a receiver for display. The URL path is omitted because it may contain a secret. */
-export const receiverOf = ({ slack, webhook = '' }: NotifyTarget): string =>
+export const describeReceiver = ({ slack, webhook = '' }: NotifyTarget): string =>
   slack === undefined ? `webhook ${webhook.replace(/^(https?:\/\/[^/?]+).*/, '$1')}` : 'Slack';
 
 /**
@@ -28,8 +28,8 @@ export const receiverOf = ({ slack, webhook = '' }: NotifyTarget): string =>
  * @param key Distinguishes the message from others of the same kind.
  * @param text Completes the sentence "Release train NAME …".
  */
-export function send(
-  draft: Turn,
+export function queueNotification(
+  draft: Draft,
   kind: TrainMessage['kind'],
   key: string,
   text: string,
@@ -42,7 +42,7 @@ export function send(
     kind,
     train: name,
     at,
-    text: clipped(`Release train ${name} ${text}`, 1000),
+    text: clipText(`Release train ${name} ${text}`, 1000),
     ...(commands.length > 0 && { commands }),
   };
   const failingCount = progress.outbox.filter((m) => m.error !== undefined).length;
@@ -51,9 +51,9 @@ export function send(
     const limit = queue[0]?.error === undefined ? maxUndelivered : Math.floor(maxUndelivered / failingCount);
     const dropped = queue.length >= limit ? queue[1] : undefined;
     if (dropped)
-      note(
+      logEvent(
         draft,
-        `Dropped a notification for ${receiverOf(to)} because the queue is full: "${dropped.message.text}"`,
+        `Dropped a notification for ${describeReceiver(to)} because the queue is full: "${dropped.message.text}"`,
       );
     progress.outbox = [
       ...progress.outbox.filter((m) => m !== dropped),
@@ -63,7 +63,7 @@ export function send(
 }
 
 /** Applies the outcomes of earlier deliveries, then schedules each receiver's oldest message if it is due. */
-export function deliver(draft: Turn): void {
+export function deliverNotifications(draft: Draft): void {
   const { train, progress, now } = draft;
   for (const { action, outcome } of train.outcomes) {
     if (action.kind !== 'notify') continue;
@@ -80,9 +80,9 @@ export function deliver(draft: Turn): void {
     const oldest = progress.outbox.find((m) => keyOf(m.to) === keyOf(to));
     if (!oldest || inFlight.has(keyOf(to)) || Date.parse(oldest.nextAt) > now) continue;
     inFlight.add(keyOf(to));
-    act(draft, {
+    addAction(draft, {
       kind: 'notify',
-      title: `Notify ${receiverOf(to)} (${oldest.message.kind})`,
+      title: `Notify ${describeReceiver(to)} (${oldest.message.kind})`,
       message: oldest.message,
       to,
     });

@@ -1,16 +1,16 @@
-import type { SeenRun, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
-import { isHalted, isInProgress, own, whyOf } from '../state.js';
+import type { RunObservation, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
+import { isHalted, isInProgress, getOwn, attentionReason } from '../state.js';
 import { counted, plural } from '../../format.js';
-import { some } from '../words.js';
-import { abridge } from './abridge.js';
-import { foresee } from './forecast.js';
-import { halt, haltCommands, helpFor, isTroubled, type MetricVerdict, steerRuns } from './halt.js';
-import { learn } from './learn.js';
-import { deliver, send } from './messages.js';
-import { type CalledTurn, callRoll, emptyWave } from './roll-call.js';
-import { noteSpans } from './spans.js';
-import { beginTurn, change, iso, note, progressOf, statusNow, told, type Turn } from './turn.js';
-import { workOn } from './wave.js';
+import { shortList } from '../words.js';
+import { trimFailures } from './abridge.js';
+import { updateForecast } from './forecast.js';
+import { haltIfNeeded, haltCommands, recoveryCommands, isFailedOrBlocked, type MetricVerdict, syncRuns } from './halt.js';
+import { updateProgress } from './learn.js';
+import { deliverNotifications, queueNotification } from './messages.js';
+import { type IndexedDraft, indexClusters, emptyWave } from './roll-call.js';
+import { recordSpans } from './spans.js';
+import { createDraft, updateCluster, iso, logEvent, progressOf, currentStatus, formatTrainTime, type Draft } from './turn.js';
+import { advanceWave } from './wave.js';
 
 /*
  * The entry point for the decisions of a release train, which upgrades many clusters in waves. A decision
@@ -20,8 +20,8 @@ import { workOn } from './wave.js';
  */
 
 /** One observation of the runs listed by `runQueries` and of every metric. */
-export interface TrainLook {
-  readonly runs: Readonly<Record<string, SeenRun>>;
+export interface TrainObservation {
+  readonly runs: Readonly<Record<string, RunObservation>>;
   readonly metrics: Readonly<Record<string, MetricVerdict>>;
   /**
    * When the observation started, in Unix milliseconds. Observing many runs can take a minute. The default is
@@ -50,20 +50,20 @@ const notifyIntervalMs = 3_600_000;
  */
 export function decide(
   train: Train,
-  observation: TrainLook,
+  observation: TrainObservation,
   now: number,
-  digest: Turn['digest'],
+  digest: Draft['digest'],
 ): TrainDecision | undefined {
-  const draft = beginTurn(train, now, digest);
+  const draft = createDraft(train, now, digest);
   const { progress, actions } = draft;
   if (progress.endedAt === undefined) {
-    learn(draft, observation.runs, observation.began ?? now);
-    const indexed = callRoll(draft);
+    updateProgress(draft, observation.runs, observation.began ?? now);
+    const indexed = indexClusters(draft);
     advanceTrain(indexed, observation);
-    noteSpans(indexed);
-    abridge(indexed);
+    recordSpans(indexed);
+    trimFailures(indexed);
   }
-  deliver(draft);
+  deliverNotifications(draft);
   if (progress.endedAt !== undefined && actions.length + train.underway.length === 0) {
     if (progress.outbox.length === 0 || now - Date.parse(progress.endedAt) > finalDeliveryMs)
       progress.isOver = true;
@@ -74,11 +74,11 @@ export function decide(
   return hasChanged ? { progress, actions } : undefined;
 }
 
-function advanceTrain(draft: CalledTurn, { runs, metrics }: TrainLook): void {
+function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation): void {
   const { train, progress } = draft;
   const { paused, aborted } = train.wanted;
-  halt(draft, metrics);
-  steerRuns(draft);
+  haltIfNeeded(draft, metrics);
+  syncRuns(draft);
   progress.approval = undefined;
   const halted = isHalted({ ...train, progress });
   if (halted)
@@ -102,7 +102,7 @@ function advanceTrain(draft: CalledTurn, { runs, metrics }: TrainLook): void {
   if (isComplete) {
     finishTrain(
       draft,
-      train.fleet.clusters.some((c) => statusNow(draft, c.name) === 'skipped') ? 'incomplete' : 'completed',
+      train.fleet.clusters.some((c) => currentStatus(draft, c.name) === 'skipped') ? 'incomplete' : 'completed',
     );
     return;
   }
@@ -113,14 +113,14 @@ function advanceTrain(draft: CalledTurn, { runs, metrics }: TrainLook): void {
   }
   progress.status = halted ? 'halted' : paused ? 'paused' : isWorking ? 'running' : 'waiting';
   if (aborted) progress.forecast = undefined;
-  else foresee(draft);
+  else updateForecast(draft);
 }
 
 /**
  * Records a wait for unreadable runs and for each failing or unavailable metric. Returns true if there are
  * none, so that runs may start.
  */
-function checkObservations(draft: Turn, runs: TrainLook['runs']): boolean {
+function checkObservations(draft: Draft, runs: TrainObservation['runs']): boolean {
   const { waits, metrics } = draft.progress;
   const count = waits.length;
   const unreadable = Object.keys(runs).filter((name) => runs[name]?.kind === 'unknown');
@@ -129,7 +129,7 @@ function checkObservations(draft: Turn, runs: TrainLook['runs']): boolean {
     waits.push({
       kind: 'unknown',
       isStandstill: true,
-      text: `no new runs can start because the run status of ${some(unreadable)} could not be read from Temporal: ${reason}`,
+      text: `no new runs can start because the run status of ${shortList(unreadable)} could not be read from Temporal: ${reason}`,
     });
   for (const [name, { verdict, observed }] of Object.entries(metrics)) {
     const detail = verdict === 'bad' ? observed : `unavailable: ${observed}`;
@@ -143,17 +143,17 @@ function checkObservations(draft: Turn, runs: TrainLook['runs']): boolean {
 }
 
 /** Notifies operators once when an open-ended wait has lasted for an hour. */
-function reportStandstill(draft: Turn): void {
+function reportStandstill(draft: Draft): void {
   const { progress, now, at } = draft;
   const wait = progress.waits.find((w) => w.isStandstill);
   const { since = at, isTold: isReported } = progress.standstill ?? {};
   const isDue = wait && !isReported && now - Date.parse(since) >= notifyIntervalMs;
   if (isDue)
-    send(
+    queueNotification(
       draft,
       'needs-person',
       `since/${since}`,
-      `has been waiting since ${told(draft, Date.parse(since))}: ${wait.text}`,
+      `has been waiting since ${formatTrainTime(draft, Date.parse(since))}: ${wait.text}`,
       wait.commands,
     );
   progress.standstill = wait && { since, isTold: isDue ? true : isReported };
@@ -163,32 +163,32 @@ function reportStandstill(draft: Turn): void {
  * Advances the first wave that has not finished its runs and soak period. Returns true if the train can
  * complete.
  */
-function advanceWaves(draft: CalledTurn, mayContinue: boolean): boolean {
+function advanceWaves(draft: IndexedDraft, mayContinue: boolean): boolean {
   const { train, progress, now, at } = draft;
   for (const wave of train.spec.waves) {
     const { members, pending, unfinished } = draft.waves.get(wave.name) ?? emptyWave();
-    let record = own(progress.waves, wave.name);
+    let record = getOwn(progress.waves, wave.name);
     progress.wave = wave.name;
     if (unfinished > 0) {
       // A skipped cluster was retried after the wave finished. The soak period must restart after that run.
       if (record?.doneAt !== undefined)
         progress.waves[wave.name] = { ...record, doneAt: undefined, soakedAt: undefined };
-      workOn(draft, wave, pending, mayContinue);
+      advanceWave(draft, wave, pending, mayContinue);
       return false;
     }
     if (record?.soakedAt !== undefined) continue;
     const doneAt = record?.doneAt ?? at;
     const soakEnds = Date.parse(doneAt) + (members.length === 0 ? 0 : wave.soak);
     if (record?.doneAt === undefined && members.length > 0) {
-      const text = `wave ${wave.name} (${summarizeStatuses(draft, members)})${wave.soak > 0 ? `; the soak period ends ${told(draft, soakEnds)}` : ''}`;
-      note(draft, `Finished ${text}`);
-      send(draft, 'wave-done', `${wave.name}/${doneAt}`, `finished ${text}`);
+      const text = `wave ${wave.name} (${summarizeStatuses(draft, members)})${wave.soak > 0 ? `; the soak period ends ${formatTrainTime(draft, soakEnds)}` : ''}`;
+      logEvent(draft, `Finished ${text}`);
+      queueNotification(draft, 'wave-done', `${wave.name}/${doneAt}`, `finished ${text}`);
     }
     record = progress.waves[wave.name] = { ...record, doneAt };
     if (now < soakEnds)
       progress.waits.push({
         kind: 'soak',
-        text: `the soak period of wave ${wave.name} ends ${told(draft, soakEnds)}`,
+        text: `the soak period of wave ${wave.name} ends ${formatTrainTime(draft, soakEnds)}`,
         until: iso(soakEnds),
       });
     if (now < soakEnds || !mayContinue) return false;
@@ -201,14 +201,14 @@ function advanceWaves(draft: CalledTurn, mayContinue: boolean): boolean {
 /**
  * Records the clusters that need an operator, and sends a notification about new ones at most once per hour.
  */
-function reportStuckClusters(draft: CalledTurn, halted: boolean): void {
+function reportStuckClusters(draft: IndexedDraft, halted: boolean): void {
   const { progress, now, at } = draft;
   const stuck = draft.notable.flatMap(({ name }) => {
     const cluster = progressOf(draft, name);
     const needsOperator =
       cluster.waits?.phase === 'waiting-for-approval' ||
       (cluster.waits?.phase === 'paused' && cluster.heldFor === undefined);
-    if (statusNow(draft, name) === 'skipped') return [];
+    if (currentStatus(draft, name) === 'skipped') return [];
     if (now - Date.parse(cluster.busySince ?? '') >= stuckAfterMs)
       return [
         {
@@ -217,29 +217,29 @@ function reportStuckClusters(draft: CalledTurn, halted: boolean): void {
           why: 'a run that this train did not start has been in progress for at least a day and may be stuck',
         },
       ];
-    return needsOperator || isTroubled(cluster) ? [{ name, ...cluster }] : [];
+    return needsOperator || isFailedOrBlocked(cluster) ? [{ name, ...cluster }] : [];
   });
   const [first] = stuck;
   if (!first) return;
-  const text = `${some(stuck.map((c) => c.name))} ${plural(stuck.length, 'needs', 'need')} attention`;
-  const help = helpFor(draft);
+  const text = `${shortList(stuck.map((c) => c.name))} ${plural(stuck.length, 'needs', 'need')} attention`;
+  const help = recoveryCommands(draft);
   const commands = help.length > 0 ? help : [`rollgate status ${first.name}`];
   if (!halted) progress.waits.push({ kind: 'person', text, commands });
   const unreported = stuck.filter((c) => c.known?.includes('told') !== true);
   const [example] = unreported;
   if (!example || halted || now - Date.parse(progress.toldAt ?? '') < notifyIntervalMs) return;
   progress.toldAt = at;
-  for (const { name, known = [] } of unreported) change(draft, name, { known: [...known, 'told'] });
-  send(
+  for (const { name, known = [] } of unreported) updateCluster(draft, name, { known: [...known, 'told'] });
+  queueNotification(
     draft,
     'needs-person',
     at,
-    `reports that ${text}. ${example.name}: ${whyOf(example.name, example)}`,
+    `reports that ${text}. ${example.name}: ${attentionReason(example.name, example)}`,
     commands,
   );
 }
 
-function summarizeStatuses(draft: Turn, clusters: readonly TrainCluster[]): string {
+function summarizeStatuses(draft: Draft, clusters: readonly TrainCluster[]): string {
   const labels = {
     done: 'upgraded',
     already: 'already up to date',
@@ -249,7 +249,7 @@ function summarizeStatuses(draft: Turn, clusters: readonly TrainCluster[]): stri
     running: 'in progress',
     pending: 'not started',
   };
-  const statuses = clusters.map(({ name }) => statusNow(draft, name));
+  const statuses = clusters.map(({ name }) => currentStatus(draft, name));
   return Object.entries(labels)
     .map(([status, label]) => ({ label, count: statuses.filter((s) => s === status).length }))
     .flatMap(({ label, count }) => (count > 0 ? [`${count} ${label}`] : []))
@@ -262,18 +262,18 @@ const endingLabels: Readonly<Record<TrainEnding, string>> = {
   aborted: 'was aborted',
 };
 
-function finishTrain(draft: Turn, ending: TrainEnding): void {
+function finishTrain(draft: Draft, ending: TrainEnding): void {
   const { train, progress, at } = draft;
   const { clusters } = train.fleet;
-  const unfinished = clusters.filter((c) => isInProgress(statusNow(draft, c.name))).map((c) => c.name);
+  const unfinished = clusters.filter((c) => isInProgress(currentStatus(draft, c.name))).map((c) => c.name);
   const waiting =
     unfinished.length === 0
       ? ''
-      : `; ${some(unfinished)} still ${plural(unfinished.length, 'has a run', 'have runs')} waiting for an operator`;
+      : `; ${shortList(unfinished)} still ${plural(unfinished.length, 'has a run', 'have runs')} waiting for an operator`;
   const lost = progress.lost === undefined ? '' : `; ${counted(progress.lost, 'acknowledged write')} lost`;
   const text = `${endingLabels[ending]} (${counted(clusters.length, 'cluster')}: ${summarizeStatuses(draft, clusters)})${lost}${waiting}`;
   Object.assign(progress, { status: ending, endedAt: at, waits: [], forecast: undefined });
-  send(draft, 'ended', ending, text);
+  queueNotification(draft, 'ended', ending, text);
   // This event must be the last, because the workflow uses it as its closing message.
-  note(draft, `Train ${text}`);
+  logEvent(draft, `Train ${text}`);
 }

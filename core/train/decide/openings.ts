@@ -11,7 +11,7 @@ import { calendarsOf } from './turn.js';
  * An interval in which a run can start, in Unix milliseconds. `from` is infinite if there is none within a
  * year.
  */
-export interface Chance {
+export interface StartSlot {
   readonly from: number;
   readonly to: number;
   /** The reason that the run cannot start immediately, if any. */
@@ -19,7 +19,7 @@ export interface Chance {
 }
 
 /** Returns the median of recent run durations, or `undefined` if no run has finished. */
-export const usualMs = (durations: readonly number[]): number | undefined =>
+export const medianRunMs = (durations: readonly number[]): number | undefined =>
   durations.toSorted((a, b) => a - b)[Math.floor(durations.length / 2)];
 
 /**
@@ -27,9 +27,9 @@ export const usualMs = (durations: readonly number[]): number | undefined =>
  * the same window, so that few clusters are left partly upgraded. The first half of a window always
  * qualifies; otherwise a long run could never start.
  */
-export function createChances(
+export function createSlotFinder(
   train: Pick<Train, 'spec' | 'fleet'>,
-): (cluster: TrainCluster, time: number, durationMs: number) => Chance {
+): (cluster: TrainCluster, time: number, durationMs: number) => StartSlot {
   // Cache by calendar, because hundreds of clusters share a few calendars and query the same days.
   const cache = new Map<number | undefined, { from: number; to: number; openness: Openness }[]>();
   const opennessOf = (cluster: TrainCluster, time: number): Openness => {

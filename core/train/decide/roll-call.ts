@@ -1,5 +1,5 @@
 import { isFinished, statusOf, type TrainCluster } from '../state.js';
-import { progressOf, type Turn } from './turn.js';
+import { progressOf, type Draft } from './turn.js';
 
 /*
  * Groups a release train's clusters in one pass, so that the rest of a decision examines a few dozen relevant
@@ -15,7 +15,7 @@ interface WaveIndex {
 }
 
 /** A draft decision with its clusters indexed in fleet order. Build it after `updateProgress`. */
-export interface CalledTurn extends Turn {
+export interface IndexedDraft extends Draft {
   /**
    * The clusters that are in progress, failed, refused, busy with an unrelated run, or over the write gap
    * limit.
@@ -26,7 +26,7 @@ export interface CalledTurn extends Turn {
 
 export const emptyWave = (): WaveIndex => ({ members: [], pending: [], unfinished: 0 });
 
-export function callRoll(draft: Turn): CalledTurn {
+export function indexClusters(draft: Draft): IndexedDraft {
   const { train } = draft;
   const { writeGap = Infinity } = train.spec.halt;
   const notable: TrainCluster[] = [];

@@ -1,6 +1,6 @@
 import type { Phase } from '../../run/status.js';
-import { progressIn, type TrainSpan } from '../state.js';
-import type { CalledTurn } from './roll-call.js';
+import { storedProgress, type TrainSpan } from '../state.js';
+import type { IndexedDraft } from './roll-call.js';
 import { iso, progressOf } from './turn.js';
 
 /*
@@ -29,7 +29,7 @@ const keyOf = ({ kind, cluster = '' }: Pick<TrainSpan, 'kind' | 'cluster'>): str
  * Closes finished waits and opens new ones. Failed runs are recorded too, because a retry erases the
  * cluster's progress.
  */
-export function noteSpans(draft: CalledTurn): void {
+export function recordSpans(draft: IndexedDraft): void {
   const { train, progress, at } = draft;
   const current: TrainSpan[] = trainWaitKinds
     .filter((kind) => progress.waits.some((w) => w.kind === kind))
@@ -39,7 +39,7 @@ export function noteSpans(draft: CalledTurn): void {
     const { status, waits, startedAt: from, tookMs = 0 } = progressOf(draft, cluster);
     const kind = waits && progress.endedAt === undefined ? kindByPhase[waits.phase] : undefined;
     if (kind) current.push({ kind, cluster, from: at });
-    if (status === 'failed' && from !== undefined && progressIn(train, cluster).status !== 'failed')
+    if (status === 'failed' && from !== undefined && storedProgress(train, cluster).status !== 'failed')
       failed.push({ kind: 'failed', cluster, from, to: iso(Date.parse(from) + tookMs) });
   }
   const { spans = [] } = progress;

@@ -1,5 +1,5 @@
 import { type Calendar, calendarOf, timeZoneOf } from '../../schedule/calendar.js';
-import { wallTime } from '../../schedule/openings.js';
+import { formatLocalTime } from '../../schedule/openings.js';
 import type {
   ClusterProgress,
   ClusterStatus,
@@ -8,14 +8,14 @@ import type {
   TrainCluster,
   TrainProgress,
 } from '../state.js';
-import { own, progressIn, statusOf } from '../state.js';
-import { clipped } from '../words.js';
+import { getOwn, storedProgress, statusOf } from '../state.js';
+import { clipText } from '../words.js';
 
 /**
  * A release train decision under construction. Each phase of `decide` adds progress and actions to the draft
  * through the helpers in this module. `train` is never modified.
  */
-export interface Turn {
+export interface Draft {
   readonly train: Train;
   /** The decision time in Unix milliseconds. `at` is the same time in ISO 8601 format. */
   readonly now: number;
@@ -28,7 +28,7 @@ export interface Turn {
   readonly occupied: Set<string>;
 }
 
-export function beginTurn(train: Train, now: number, digest: Turn['digest']): Turn {
+export function createDraft(train: Train, now: number, digest: Draft['digest']): Draft {
   const { progress, underway, wanted } = train;
   return {
     train,
@@ -47,14 +47,14 @@ export function beginTurn(train: Train, now: number, digest: Turn['digest']): Tu
   };
 }
 
-export const progressOf = ({ progress, train }: Turn, cluster: string): ClusterProgress =>
-  own(progress.clusters, cluster) ?? progressIn(train, cluster);
+export const progressOf = ({ progress, train }: Draft, cluster: string): ClusterProgress =>
+  getOwn(progress.clusters, cluster) ?? storedProgress(train, cluster);
 
-export const statusNow = (draft: Turn, cluster: string): ClusterStatus =>
+export const currentStatus = (draft: Draft, cluster: string): ClusterStatus =>
   statusOf(draft.train, cluster, progressOf(draft, cluster));
 
 /** Updates a cluster's progress. An update that changes nothing is not recorded. */
-export function change(draft: Turn, cluster: string, update: Partial<ClusterProgress>): void {
+export function updateCluster(draft: Draft, cluster: string, update: Partial<ClusterProgress>): void {
   const previous = progressOf(draft, cluster);
   const differs = (key: keyof ClusterProgress): boolean =>
     previous[key] !== update[key] && JSON.stringify(previous[key]) !== JSON.stringify(update[key]);
@@ -62,7 +62,7 @@ export function change(draft: Turn, cluster: string, update: Partial<ClusterProg
     draft.progress.clusters[cluster] = { ...previous, ...update };
 }
 
-export function act(draft: Turn, action: TrainAction): void {
+export function addAction(draft: Draft, action: TrainAction): void {
   draft.actions.push(action);
   if ('cluster' in action) draft.occupied.add(action.cluster);
 }
@@ -70,8 +70,8 @@ export function act(draft: Turn, action: TrainAction): void {
 const limits = { events: 100, characters: 10_000 };
 
 /** Appends an event, and drops the oldest events that exceed the size limits. */
-export function note({ progress, at }: Turn, text: string): void {
-  const events = [...progress.events, { at, text: clipped(text) }].slice(-limits.events);
+export function logEvent({ progress, at }: Draft, text: string): void {
+  const events = [...progress.events, { at, text: clipText(text) }].slice(-limits.events);
   let characters = 0;
   const dropped = events.findLastIndex((event) => (characters += event.text.length) > limits.characters);
   progress.events = events.slice(dropped + 1);
@@ -86,14 +86,14 @@ export const calendarsOf = (
   (calendar === undefined ? undefined : fleet.calendars[calendar]) ?? {},
 ];
 
-export const calendarsDigest = (draft: Turn, cluster: TrainCluster): string =>
+export const calendarsDigest = (draft: Draft, cluster: TrainCluster): string =>
   draft.digest(JSON.stringify(calendarsOf(draft.train, cluster))).slice(0, 8);
 
 /**
  * Returns a function that identifies the inputs of a cluster's plan: its document, the acknowledged risks and
  * the downgrade setting. Other settings do not invalidate an approval.
  */
-export function documentsOf(draft: Turn): (cluster: TrainCluster) => string {
+export function planInputDigester(draft: Draft): (cluster: TrainCluster) => string {
   const { accept, downgrade = false } = draft.train.spec.upgrade;
   const accepted = draft.digest(JSON.stringify([accept.toSorted(), downgrade])).slice(0, 6);
   return ({ digest }) => digest + accepted;
@@ -103,7 +103,7 @@ export const zoneOf = ({ spec, fleet }: Pick<Train, 'spec' | 'fleet'>): string =
   timeZoneOf([spec, ...fleet.calendars]);
 
 /** Formats a time in the train's time zone, rounded up to a second. */
-export const told = ({ train }: Turn, time: number): string =>
-  wallTime(Math.ceil(time / 1000) * 1000, zoneOf(train));
+export const formatTrainTime = ({ train }: Draft, time: number): string =>
+  formatLocalTime(Math.ceil(time / 1000) * 1000, zoneOf(train));
 
 export const iso = (time: number): string => new Date(time).toISOString();

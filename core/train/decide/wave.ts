@@ -1,23 +1,23 @@
 import type { WaveSpec } from '../spec.js';
-import { isInProgress, own, type TrainCluster } from '../state.js';
+import { isInProgress, getOwn, type TrainCluster } from '../state.js';
 import { counted } from '../../format.js';
-import { some } from '../words.js';
-import { apartKeys } from './forecast.js';
+import { shortList } from '../words.js';
+import { antiAffinityKeys } from './forecast.js';
 import { isFresh, startWithinMs } from './learn.js';
-import { send } from './messages.js';
-import { type Chance, createChances, usualMs } from './openings.js';
-import type { CalledTurn } from './roll-call.js';
+import { queueNotification } from './messages.js';
+import { type StartSlot, createSlotFinder, medianRunMs } from './openings.js';
+import type { IndexedDraft } from './roll-call.js';
 import {
-  act,
+  addAction,
   calendarsDigest,
-  change,
-  documentsOf,
+  updateCluster,
+  planInputDigester,
   iso,
-  note,
+  logEvent,
   progressOf,
-  statusNow,
-  told,
-  type Turn,
+  currentStatus,
+  formatTrainTime,
+  type Draft,
 } from './turn.js';
 
 /*
@@ -32,17 +32,17 @@ const maxConcurrentPlans = 10;
  * Adds the next plan and start actions of an unfinished wave.
  * @param mayStart If false, nothing is planned or started, but the reasons for waiting are still recorded.
  */
-export function workOn(
-  draft: CalledTurn,
+export function advanceWave(
+  draft: IndexedDraft,
   wave: WaveSpec,
   pending: readonly TrainCluster[],
   mayStart: boolean,
 ): void {
   const busy = draft.notable
-    .filter((c) => c.wave === wave.name && statusNow(draft, c.name) === 'pending')
+    .filter((c) => c.wave === wave.name && currentStatus(draft, c.name) === 'pending')
     .map((c) => c.name);
   if (busy.length > 0) {
-    const text = `a run that this train did not start is in progress on ${some(busy)}`;
+    const text = `a run that this train did not start is in progress on ${shortList(busy)}`;
     draft.progress.waits.push({ kind: 'busy', text, commands: [`rollgate status ${busy[0] ?? ''}`] });
   }
   const allowed = wave.approval ? collectApproved(draft, wave, pending, mayStart) : pending;
@@ -54,15 +54,15 @@ export function workOn(
   );
 }
 
-function requestPlan(draft: Turn, member: TrainCluster): void {
+function requestPlan(draft: Draft, member: TrainCluster): void {
   const { name: cluster } = member;
   const { attempt = 1 } = progressOf(draft, cluster);
-  act(draft, {
+  addAction(draft, {
     kind: 'plan',
     title: `Plan the upgrade of ${cluster}`,
     cluster,
     attempt,
-    of: documentsOf(draft)(member),
+    of: planInputDigester(draft)(member),
     at: draft.at,
   });
 }
@@ -72,7 +72,7 @@ function requestPlan(draft: Turn, member: TrainCluster): void {
  * approval when all plans are ready.
  */
 function collectApproved(
-  draft: Turn,
+  draft: Draft,
   wave: WaveSpec,
   pending: readonly TrainCluster[],
   mayStart: boolean,
@@ -81,14 +81,14 @@ function collectApproved(
   const unplanned: TrainCluster[] = [];
   const unapproved: string[] = [];
   const allowed: TrainCluster[] = [];
-  const inputDigest = documentsOf(draft);
+  const inputDigest = planInputDigester(draft);
   for (const cluster of pending) {
     const { terms, busySince } = progressOf(draft, cluster.name);
     if (terms?.of !== inputDigest(cluster)) {
       if (busySince === undefined) unplanned.push(cluster);
-    } else if (own(train.wanted.approved, cluster.name) === terms.hash) {
+    } else if (getOwn(train.wanted.approved, cluster.name) === terms.hash) {
       allowed.push(cluster);
-      if (terms.risks) change(draft, cluster.name, { terms: { ...terms, risks: undefined } });
+      if (terms.risks) updateCluster(draft, cluster.name, { terms: { ...terms, risks: undefined } });
     } else unapproved.push(cluster.name);
   }
   if (unplanned.length > 0) {
@@ -107,23 +107,23 @@ function collectApproved(
   return allowed;
 }
 
-function requestApproval(draft: Turn, { name: wave }: WaveSpec, clusters: readonly string[]): void {
+function requestApproval(draft: Draft, { name: wave }: WaveSpec, clusters: readonly string[]): void {
   const { train, progress } = draft;
   const terms = clusters.flatMap((name) => progressOf(draft, name).terms ?? []);
   const hash = draft.digest(JSON.stringify([train.spec.to, wave, terms.map((t) => t.hash)])).slice(0, 16);
   const previous = train.progress.approval;
   progress.approval = { wave, hash, clusters, since: previous?.hash === hash ? previous.since : draft.at };
   const risks = [...new Set(terms.flatMap((t) => t.risks ?? []))];
-  const text = `wave ${wave} requires approval to upgrade ${some(clusters)} from ${some([...new Set(terms.map((t) => t.from))])} to ${train.spec.to}${risks.length === 0 ? '' : ` (risks: ${risks.join(', ')})`}`;
+  const text = `wave ${wave} requires approval to upgrade ${shortList(clusters)} from ${shortList([...new Set(terms.map((t) => t.from))])} to ${train.spec.to}${risks.length === 0 ? '' : ` (risks: ${risks.join(', ')})`}`;
   const commands = [`rollgate train approve ${train.spec.name} --wave ${wave} --plan-hash ${hash}`];
   progress.waits.push({ kind: 'approval', text, commands });
   if (previous?.hash === hash) return;
-  note(draft, text);
-  send(draft, 'approval-wanted', hash, `is waiting: ${text}`, commands);
+  logEvent(draft, text);
+  queueNotification(draft, 'approval-wanted', hash, `is waiting: ${text}`, commands);
 }
 
 function startEligible(
-  draft: CalledTurn,
+  draft: IndexedDraft,
   wave: WaveSpec,
   allowed: readonly TrainCluster[],
   mayStart: boolean,
@@ -140,13 +140,13 @@ function startEligible(
     // A cluster that is retried in an earlier wave must also respect the labels of the running cluster's
     // wave.
     const { apart = [] } = train.spec.waves.find((w) => w.name === cluster.wave) ?? {};
-    for (const key of apartKeys(cluster, [...wave.apart, ...apart])) activeLabels.add(key);
+    for (const key of antiAffinityKeys(cluster, [...wave.apart, ...apart])) activeLabels.add(key);
   }
-  const findSlot = createChances(train);
-  const durationMs = usualMs(progress.took) ?? 0;
-  const slots = new Map<number | undefined, Chance>();
+  const findSlot = createSlotFinder(train);
+  const durationMs = medianRunMs(progress.took) ?? 0;
+  const slots = new Map<number | undefined, StartSlot>();
   const [closed, conflicting] = [
-    [] as { name: string; slot: Chance }[],
+    [] as { name: string; slot: StartSlot }[],
     [] as { name: string; shared: string }[],
   ];
   for (const cluster of allowed) {
@@ -158,7 +158,7 @@ function startEligible(
     else if (shared !== undefined) conflicting.push({ name: cluster.name, shared });
     else {
       capacity -= 1;
-      for (const key of apartKeys(cluster, wave.apart)) activeLabels.add(key);
+      for (const key of antiAffinityKeys(cluster, wave.apart)) activeLabels.add(key);
       if (mayStart && !draft.occupied.has(cluster.name)) requestStart(draft, wave, cluster, slot);
     }
   }
@@ -166,12 +166,12 @@ function startEligible(
   if (conflicting.length > 0)
     progress.waits.push({
       kind: 'apart',
-      text: `cannot start upgrading ${some(conflicting.map((c) => c.name))} while another cluster with the same ${[...new Set(conflicting.map((c) => c.shared.slice(0, c.shared.indexOf('='))))].join(' or ')} label is being upgraded`,
+      text: `cannot start upgrading ${shortList(conflicting.map((c) => c.name))} while another cluster with the same ${[...new Set(conflicting.map((c) => c.shared.slice(0, c.shared.indexOf('='))))].join(' or ')} label is being upgraded`,
     });
   if (closed.length > 0) waitForWindow(draft, closed);
 }
 
-function requestStart(draft: Turn, wave: WaveSpec, member: TrainCluster, { to }: Chance): void {
+function requestStart(draft: Draft, wave: WaveSpec, member: TrainCluster, { to }: StartSlot): void {
   const { progress, now, at } = draft;
   const { name: cluster } = member;
   const { attempt = 1, terms } = progressOf(draft, cluster);
@@ -179,13 +179,13 @@ function requestStart(draft: Turn, wave: WaveSpec, member: TrainCluster, { to }:
     requestPlan(draft, member);
     return;
   }
-  const record = own(progress.waves, wave.name);
+  const record = getOwn(progress.waves, wave.name);
   if (record?.begunAt === undefined) {
     progress.waves[wave.name] = { ...record, begunAt: at };
-    note(draft, `Started wave ${wave.name}`);
+    logEvent(draft, `Started wave ${wave.name}`);
   }
-  change(draft, cluster, { status: 'starting', startedAt: at });
-  act(draft, {
+  updateCluster(draft, cluster, { status: 'starting', startedAt: at });
+  addAction(draft, {
     kind: 'start',
     title: `Start the upgrade of ${cluster}`,
     cluster,
@@ -196,16 +196,16 @@ function requestStart(draft: Turn, wave: WaveSpec, member: TrainCluster, { to }:
   });
 }
 
-function waitForWindow(draft: Turn, closed: readonly { name: string; slot: Chance }[]): void {
+function waitForWindow(draft: Draft, closed: readonly { name: string; slot: StartSlot }[]): void {
   const from = closed.reduce((first, { slot }) => Math.min(first, slot.from), Infinity);
   const next = closed.filter(({ slot }) => slot.from === from);
   const reason = next[0]?.slot.why ?? '';
-  const names = some(next.map((c) => c.name));
+  const names = shortList(next.map((c) => c.name));
   draft.progress.waits.push(
     Number.isFinite(from)
       ? {
           kind: 'window',
-          text: `the upgrade of ${names} cannot start until ${told(draft, from)}, because the current time is ${reason}`,
+          text: `the upgrade of ${names} cannot start until ${formatTrainTime(draft, from)}, because the current time is ${reason}`,
           until: iso(from),
         }
       : {

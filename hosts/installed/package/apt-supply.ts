@@ -1,18 +1,18 @@
 import type { PackageArtifact } from '../../../core/index.js';
 import { outputLines } from '../../../shell/output.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import { exactPackages, fetchCommands, installRepack, keepCommands, repackCommands } from '../access.js';
-import type { Machine } from '../machine.js';
-import { program } from '../../../shell/load-script.js';
-import { asPermitted, missingRights } from '../rights.js';
+import { exactPackages, fetchCommands, installRepack, cacheCommands, repackCommands } from '../access.js';
+import type { InstalledNode } from '../machine.js';
+import { loadScript } from '../../../shell/load-script.js';
+import { choosePermitted, checkPermissions } from '../rights.js';
 import { withLegacy } from '../root-command.js';
-import { must } from '../unknown.js';
+import { requireSuccess } from '../unknown.js';
 
-const listWithdrawn = program(import.meta.url, './gone.sh');
-const canRepack = program(import.meta.url, './can-repack.sh');
+const listWithdrawn = loadScript(import.meta.url, './gone.sh');
+const canRepack = loadScript(import.meta.url, './can-repack.sh');
 
 /** The sources from which apt can obtain a set of packages. */
-export interface Offer {
+export interface PackageSources {
   /** True if these versions are currently installed. */
   readonly installed: boolean;
   /** True if all packages are in rollgate's rollback cache. */
@@ -31,16 +31,16 @@ type Availability = 'there' | 'to-fetch' | ArtifactState;
  * the target packages for the upgrade, and the installed packages for a rollback, even if their repository
  * drops them.
  */
-export async function supplyOf(
-  host: Machine,
+export async function checkAvailability(
+  host: InstalledNode,
   artifact: PackageArtifact,
-  { installed, cached, remote, withdrawn }: Offer,
+  { installed, cached, remote, withdrawn }: PackageSources,
 ): Promise<Availability> {
   if (installed ? cached : !remote) return 'there';
   const missing = installed ? await confirmWithdrawn(host, artifact, withdrawn) : withdrawn;
   if (missing.length > 0) return checkRepack(host, artifact, missing);
-  const commands = installed ? keepCommands(artifact) : fetchCommands(artifact);
-  const [denied] = await missingRights(host, commands);
+  const commands = installed ? cacheCommands(artifact) : fetchCommands(artifact);
+  const [denied] = await checkPermissions(host, commands);
   if (!denied) return 'to-fetch';
   // The packages cannot be cached, but their local source is sufficient for this run.
   if (!remote && withdrawn.length === 0) return 'there';
@@ -57,7 +57,7 @@ export async function supplyOf(
  * @param withdrawn The result according to the host's package lists.
  */
 async function confirmWithdrawn(
-  host: Machine,
+  host: InstalledNode,
   artifact: PackageArtifact,
   withdrawn: readonly string[],
 ): Promise<readonly string[]> {
@@ -65,7 +65,7 @@ async function confirmWithdrawn(
   const result = await host.asLogin(listWithdrawn, exactPackages(artifact), 120_000);
   // If the repositories are unreachable, rely on the host's package lists.
   if (result.code !== 0 && withdrawn.length > 0) return withdrawn;
-  return outputLines(must(host, 'query the package repositories', result).stdout);
+  return outputLines(requireSuccess(host, 'query the package repositories', result).stdout);
 }
 
 /**
@@ -73,7 +73,7 @@ async function confirmWithdrawn(
  * https://manpages.debian.org/bookworm/dpkg-repack/dpkg-repack.1.en.html.
  */
 async function checkRepack(
-  host: Machine,
+  host: InstalledNode,
   artifact: PackageArtifact,
   withdrawn: readonly string[],
 ): Promise<Availability> {
@@ -93,16 +93,16 @@ async function checkRepack(
     check.stdout.toString('utf8').trim() === 'offered'
       ? [await repackInstaller(host), ['apt-get', 'update']]
       : [];
-  const [denied] = await missingRights(host, [...setup, ...repackCommands(artifact)]);
+  const [denied] = await checkPermissions(host, [...setup, ...repackCommands(artifact)]);
   if (!denied) return 'to-fetch';
   return unavailable(`${problem}, and ${denied.message}`, denied.remedy.replace(/\.$/, ''));
 }
 
 /** The legacy command does not suspend needrestart, so it is used only if apt is known to have no such hook. */
-export async function repackInstaller(host: Machine): Promise<readonly string[]> {
+export async function repackInstaller(host: InstalledNode): Promise<readonly string[]> {
   const { code, stdout } = await host.asLogin('! command -v dpkg-repack && apt-config dump', []);
   if (code !== 0 || stdout.includes('needrestart')) return installRepack;
   const legacy = ['apt-get', 'install', '-y', '--no-install-recommends', 'dpkg-repack'];
-  const [command = installRepack] = await asPermitted(host, [withLegacy(installRepack, legacy)]);
+  const [command = installRepack] = await choosePermitted(host, [withLegacy(installRepack, legacy)]);
   return command;
 }

@@ -1,10 +1,10 @@
 import type { ArtifactSpec, PackageArtifact } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { outputLines, taggedValues } from '../../../shell/output.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { Machine } from '../machine.js';
-import { must } from '../unknown.js';
+import type { InstalledNode } from '../machine.js';
+import { requireSuccess } from '../unknown.js';
 import {
   exactPackages,
   fetchCommand,
@@ -13,25 +13,25 @@ import {
   repairCommand,
   restoreCommand,
 } from '../access.js';
-import { missingRights } from '../rights.js';
+import { checkPermissions } from '../rights.js';
 import type { PackageSettings } from '../settings.js';
-import { supplyOf, repackInstaller } from './apt-supply.js';
+import { checkAvailability, repackInstaller } from './apt-supply.js';
 import {
   checkDependents,
   notDeclared,
   notFetched,
   notInstalled,
   notOffered,
-  toDeclare,
+  declareRemedy,
   wrongVersion,
 } from './exact-packages.js';
-import { installing, type Package } from './package.js';
+import { runInstaller, type Installer } from './package.js';
 
-const listDependents = `${program(import.meta.url, './bound-to.sh')}\ndeb_dependents "$1"`;
-const simulateScript = program(import.meta.url, './apt-look.sh');
-const versionsScript = program(import.meta.url, './apt-offers.sh');
-const fetchScript = program(import.meta.url, './apt-fetch.sh');
-const installScript = program(import.meta.url, './apt-install.sh');
+const listDependents = `${loadScript(import.meta.url, './bound-to.sh')}\ndeb_dependents "$1"`;
+const simulateScript = loadScript(import.meta.url, './apt-look.sh');
+const versionsScript = loadScript(import.meta.url, './apt-offers.sh');
+const fetchScript = loadScript(import.meta.url, './apt-fetch.sh');
+const installScript = loadScript(import.meta.url, './apt-install.sh');
 const notInstallableCode = 44;
 
 /** Extracts the upstream version, such as `17.10` from `1:17.10-1.pgdg12+1`. */
@@ -41,7 +41,7 @@ const upstreamVersion = (version: string): string | undefined =>
 /**
  * Creates the installer for Debian packages. See https://manpages.debian.org/bookworm/apt/apt-get.8.en.html.
  */
-export const apt = (host: Machine, { name }: Extract<PackageSettings, { kind: 'apt' }>): Package => ({
+export const apt = (host: InstalledNode, { name }: Extract<PackageSettings, { kind: 'apt' }>): Installer => ({
   async installed() {
     // The script prints nothing if the package is not installed.
     const script = `dpkg-query -W -f '\${db:Status-Status} \${Version}\\n' "$1" 2>/dev/null | sed -n 's/^installed //p'`;
@@ -58,7 +58,7 @@ export const apt = (host: Machine, { name }: Extract<PackageSettings, { kind: 'a
       exactPackages(artifact).join(' '),
       (await repackInstaller(host)).join(' '),
     ];
-    const { code, output } = await installing(host, fetchScript, [...args, ...fetchCommand(artifact)]);
+    const { code, output } = await runInstaller(host, fetchScript, [...args, ...fetchCommand(artifact)]);
     if (code === 0) return;
     throw notFetched(host, exactPackages(artifact), output);
   },
@@ -74,7 +74,7 @@ export const apt = (host: Machine, { name }: Extract<PackageSettings, { kind: 'a
       (await repackInstaller(host)).join(' '),
       ...installCommand(artifact),
     ];
-    const { output } = await installing(host, installScript, args);
+    const { output } = await runInstaller(host, installScript, args);
     if (await isInstalled(host, artifact)) return;
     throw notInstalled(host, exactPackages(artifact), output);
   },
@@ -85,7 +85,7 @@ export const apt = (host: Machine, { name }: Extract<PackageSettings, { kind: 'a
  * permissions.
  */
 async function inspect(
-  host: Machine,
+  host: InstalledNode,
   name: string,
   version: string,
   declared: ArtifactSpec | undefined,
@@ -105,7 +105,7 @@ async function inspect(
       'Add a repository that provides these packages to the host, or correct the package versions in spec.artifacts',
     );
   }
-  const output = must(host, `check the availability of ${wanted.join(' ')}`, result).stdout.toString();
+  const output = requireSuccess(host, `check the availability of ${wanted.join(' ')}`, result).stdout.toString();
   const lines = outputLines(output);
   const kilobytes = (key: string): number[] => taggedValues(output, key).map(Number);
   const needed = kilobytes('size').reduce((sum, size) => sum + size, 0);
@@ -122,10 +122,10 @@ async function inspect(
   };
   if (artifact !== declared) {
     const wanted = [installCommand(artifact), ...(sources.remote ? fetchCommands(artifact) : [])];
-    const denied = await missingRights(host, wanted);
-    if (denied.length > 0) return { kind: 'undeclared', remedy: toDeclare(version, artifact) };
+    const denied = await checkPermissions(host, wanted);
+    if (denied.length > 0) return { kind: 'undeclared', remedy: declareRemedy(version, artifact) };
   }
-  const availability = await supplyOf(host, artifact, sources);
+  const availability = await checkAvailability(host, artifact, sources);
   if (typeof availability !== 'string') return availability;
   const sums = lines.filter((line) => line.startsWith('sum ')).join('\n');
   return {
@@ -140,7 +140,7 @@ async function inspect(
  * Finds the packages of an undeclared version, retrying with current lists. Returns undefined if none exist.
  */
 async function findPackages(
-  host: Machine,
+  host: InstalledNode,
   name: string,
   version: string,
 ): Promise<PackageArtifact | undefined> {
@@ -154,7 +154,7 @@ async function findPackages(
   return undefined;
 }
 
-async function isInstalled(host: Machine, artifact: PackageArtifact): Promise<boolean> {
+async function isInstalled(host: InstalledNode, artifact: PackageArtifact): Promise<boolean> {
   const script = `dpkg-query -W -f '\${db:Status-Status} \${Package}=\${Version}\\n' "$@" 2>/dev/null || true`;
   const output = await host.query('list the installed packages', script, Object.keys(artifact.packages));
   return exactPackages(artifact).every((spec) => taggedValues(output, 'installed').includes(spec));

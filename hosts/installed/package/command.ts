@@ -1,20 +1,20 @@
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { unavailable } from '../../verify-artifact.js';
-import type { Machine } from '../machine.js';
+import type { InstalledNode } from '../machine.js';
 import type { PackageSettings } from '../settings.js';
-import { installFailed, installing, type Package, versionIn } from './package.js';
+import { installFailed, runInstaller, type Installer, extractVersion } from './package.js';
 
-const installScript = program(import.meta.url, './run-installer.sh');
+const installScript = loadScript(import.meta.url, './run-installer.sh');
 
 /** Creates an installer that runs the operator's commands, and verifies the installed version afterward. */
-export const ownCommands = (
-  host: Machine,
+export const customInstaller = (
+  host: InstalledNode,
   { version: versionCommand, check, install }: Extract<PackageSettings, { kind: 'command' }>,
-): Package => {
-  const installed: Package['installed'] = async () => {
+): Installer => {
+  const installed: Installer['installed'] = async () => {
     const action = `query the installed version with "${versionCommand.join(' ')}"`;
-    return versionIn(await host.query(action, '"$@"', versionCommand));
+    return extractVersion(await host.query(action, '"$@"', versionCommand));
   };
   return {
     installed,
@@ -32,7 +32,7 @@ export const ownCommands = (
     async install(version, _artifact, ensureStopped) {
       if ((await installed()) === version) return;
       await ensureStopped();
-      const { code, output } = await installing(host, installScript, [...install, version]);
+      const { code, output } = await runInstaller(host, installScript, [...install, version]);
       const actual = await installed();
       if (code === 0 && actual === version) return;
       throw installFailed(

@@ -1,32 +1,32 @@
 import { basename } from 'node:path';
 import type { DirectoryArtifact } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
-import { digestOf, type DigestedEntry } from '../../artifact-digest.js';
+import { loadScript } from '../../../shell/load-script.js';
+import { digestEntries, type DigestedEntry } from '../../artifact-digest.js';
 import {
   type ArtifactState,
   compareDigest,
   requireDirectory,
-  requireUnchanged,
+  requireVerified,
 } from '../../verify-artifact.js';
 import { newLink } from '../access.js';
-import type { Machine } from '../machine.js';
-import { must, unknownHost } from '../unknown.js';
+import type { InstalledNode } from '../machine.js';
+import { requireSuccess, unknownHost } from '../unknown.js';
 import type { PackageSettings } from '../settings.js';
-import { installFailed, installing, type Package, versionIn } from './package.js';
+import { installFailed, runInstaller, type Installer, extractVersion } from './package.js';
 
 const absentCode = 44;
 
 /**
  * Creates the installer that switches a symbolic link between version directories, such as /opt/etcd-v3.5.35.
  */
-export const linkedDirectory = (
-  host: Machine,
+export const directoryInstaller = (
+  host: InstalledNode,
   { link }: Extract<PackageSettings, { kind: 'directory' }>,
-): Package => ({
+): Installer => ({
   async installed() {
     const target = await readLink(host, link);
     if (target === undefined) return undefined;
-    const version = versionIn(basename(target));
+    const version = extractVersion(basename(target));
     if (version !== undefined) return version;
     throw unknownHost(
       host.node,
@@ -36,7 +36,7 @@ export const linkedDirectory = (
 
   async inspect(version, artifact) {
     if (artifact?.path === undefined) return { kind: 'undeclared' };
-    if (versionIn(basename(artifact.path)) !== version) {
+    if (extractVersion(basename(artifact.path)) !== version) {
       const reason = `the name of directory ${artifact.path} must contain ${version}, because rollgate reads the installed version from the target of ${link}`;
       return { kind: 'unknown', reason };
     }
@@ -46,27 +46,27 @@ export const linkedDirectory = (
   async install(version, artifact, ensureStopped) {
     const declared = requireDirectory(host.node, version, artifact);
     const { path } = declared;
-    requireUnchanged(host.node, version, declared, await verifyDirectory(host, declared));
+    requireVerified(host.node, version, declared, await verifyDirectory(host, declared));
     if ((await readLink(host, link)) === path) return;
     await ensureStopped();
-    const { output } = await installing(host, linkScript, [path, newLink(link), link]);
+    const { output } = await runInstaller(host, linkScript, [path, newLink(link), link]);
     if ((await readLink(host, link)) === path) return;
     throw installFailed(host, `could not point symbolic link ${link} to ${path}: ${output}`);
   },
 });
 
-async function readLink(host: Machine, link: string): Promise<string | undefined> {
+async function readLink(host: InstalledNode, link: string): Promise<string | undefined> {
   const script = `[ -L "$1" ] && exec readlink "$1"; [ -e "$1" ] || exit ${absentCode}; echo "$1 is not a symbolic link" >&2; exit 1`;
   const result = await host.asLogin(script, [link]);
   if (result.code === absentCode) return undefined;
-  return must(host, `read ${link}`, result).stdout.toString('utf8').trim();
+  return requireSuccess(host, `read ${link}`, result).stdout.toString('utf8').trim();
 }
 
-const listScript = program(import.meta.url, './list.sh');
-const linkScript = program(import.meta.url, './put-link.sh');
+const listScript = loadScript(import.meta.url, './list.sh');
+const linkScript = loadScript(import.meta.url, './put-link.sh');
 
-async function verifyDirectory(host: Machine, artifact: DirectoryArtifact): Promise<ArtifactState> {
-  const actual = await digestThere(host, artifact.path);
+async function verifyDirectory(host: InstalledNode, artifact: DirectoryArtifact): Promise<ArtifactState> {
+  const actual = await digestOnHost(host, artifact.path);
   return actual === undefined ? { kind: 'absent', path: artifact.path } : compareDigest(artifact, actual);
 }
 
@@ -74,28 +74,28 @@ async function verifyDirectory(host: Machine, artifact: DirectoryArtifact): Prom
  * Returns the digest of a directory on the host, or undefined if it does not exist.
  * @throws HOST_UNKNOWN
  */
-export async function digestThere(host: Machine, path: string): Promise<string | undefined> {
-  const entries = await entriesThere(host, path);
-  return entries && digestOf(entries);
+export async function digestOnHost(host: InstalledNode, path: string): Promise<string | undefined> {
+  const entries = await listOnHost(host, path);
+  return entries && digestEntries(entries);
 }
 
 /**
  * Lists a directory on the host for its digest, or returns undefined if it does not exist.
  * @throws HOST_UNKNOWN
  */
-export const entriesThere = (host: Machine, path: string): Promise<readonly DigestedEntry[] | undefined> =>
-  entriesBy(host, path, listScript, [path]);
+export const listOnHost = (host: InstalledNode, path: string): Promise<readonly DigestedEntry[] | undefined> =>
+  runListing(host, path, listScript, [path]);
 
 /** Runs a script that has the output format and exit codes of `list.sh`, and parses the result. */
-export async function entriesBy(
-  host: Machine,
+export async function runListing(
+  host: InstalledNode,
   path: string,
   script: string,
   args: readonly string[],
 ): Promise<readonly DigestedEntry[] | undefined> {
   const result = await host.asLogin(script, args, 600_000);
   if (result.code === absentCode) return undefined;
-  const entries = parseListing(must(host, `read ${path}`, result).stdout.toString('utf8'));
+  const entries = parseListing(requireSuccess(host, `read ${path}`, result).stdout.toString('utf8'));
   if (typeof entries === 'string')
     throw unknownHost(
       host.node,

@@ -1,6 +1,6 @@
 import type { PackageArtifact } from '../../../core/index.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { Machine } from '../machine.js';
+import type { InstalledNode } from '../machine.js';
 import { architectures, exactRpms } from './dnf-commands.js';
 
 /* Preflight checks for the dnf installer. Each returns undefined if it passes. */
@@ -8,7 +8,7 @@ import { architectures, exactRpms } from './dnf-commands.js';
 type Blocker = ArtifactState | undefined;
 
 /** dnf 5 lacks `--disableexcludes` and `--downloaddir`, and stores version locks in another file. */
-export async function unsupportedDnf(host: Machine): Promise<Blocker> {
+export async function unsupportedDnf(host: InstalledNode): Promise<Blocker> {
   const { stdout } = await host.asLogin('readlink -f "$(command -v dnf)"', []);
   if (!stdout.toString('utf8').trim().endsWith('/dnf5')) return undefined;
   return unavailable(

@@ -38,19 +38,19 @@ export const fetchRpms = (command: 'install' | 'reinstall', artifact: PackageArt
   dnf(command, '--refresh', '--downloadonly', `--downloaddir=${downloadDir}`, ...exactRpms(artifact));
 
 /** rollgate has its own cache, because dnf ignores a download once no repository provides the package. */
-export const keptRpms = (artifact: PackageArtifact): string =>
+export const rpmCacheDir = (artifact: PackageArtifact): string =>
   `/var/cache/rollgate/${exactRpms(artifact)[0] ?? ''}`;
 
 export const architectures = '(noarch|x86_64|x86_64_v2|i686|aarch64|ppc64le|s390x|riscv64)';
 
 /** Moves the packages that {@link fetchRpms} downloaded into rollgate's cache. */
-export function keepRpms(artifact: PackageArtifact): readonly RootCommand[] {
+export function cacheRpms(artifact: PackageArtifact): readonly RootCommand[] {
   // File names do not include the epoch.
   const names = exactRpms(artifact).map((rpm) => rpm.replace(/-\d+:/, '-'));
-  const move = ['-exec', 'mv', '-t', keptRpms(artifact), '{}', '+'];
+  const move = ['-exec', 'mv', '-t', rpmCacheDir(artifact), '{}', '+'];
   const globs = names.flatMap((name) => ['-o', '-name', `${name}.*.rpm`]).slice(1);
   return [
-    ['mkdir', '-p', keptRpms(artifact)],
+    ['mkdir', '-p', rpmCacheDir(artifact)],
     withLegacy(
       [
         'find',
@@ -67,7 +67,7 @@ export function keepRpms(artifact: PackageArtifact): readonly RootCommand[] {
  * Rebuilds packages that no repository provides from their installed files. Missing files, such as manual
  * pages, are skipped. See https://rpmrebuild.sourceforge.net.
  */
-export const remakeRpms = (artifact: PackageArtifact): readonly RootCommand[] =>
+export const rebuildRpms = (artifact: PackageArtifact): readonly RootCommand[] =>
   Object.keys(artifact.packages)
     .sort()
     .map((name) => [
@@ -77,16 +77,16 @@ export const remakeRpms = (artifact: PackageArtifact): readonly RootCommand[] =>
       '--batch',
       '--notest-install',
       '--comment-missing=yes',
-      `--directory=${keptRpms(artifact)}`,
+      `--directory=${rpmCacheDir(artifact)}`,
       name,
     ]);
 
-export const installRemaker = dnf('install', 'rpmrebuild');
+export const installRpmrebuild = dnf('install', 'rpmrebuild');
 
 /**
  * Installs the cached packages over any version, including the duplicates from an interrupted installation.
  */
-export function restoreRpms(artifact: PackageArtifact, ...test: readonly '--test'[]): RootCommand {
+export function installCachedRpms(artifact: PackageArtifact, ...test: readonly '--test'[]): RootCommand {
   const install = [
     '-exec',
     'rpm',
@@ -99,8 +99,8 @@ export function restoreRpms(artifact: PackageArtifact, ...test: readonly '--test
     '+',
   ];
   return withLegacy(
-    ['find', keptRpms(artifact), ...nameMatches('.+rpm'), ...install],
-    ['find', keptRpms(artifact), '-name', '*.rpm', ...install],
+    ['find', rpmCacheDir(artifact), ...nameMatches('.+rpm'), ...install],
+    ['find', rpmCacheDir(artifact), '-name', '*.rpm', ...install],
   );
 }
 

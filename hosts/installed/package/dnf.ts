@@ -1,21 +1,21 @@
 import type { ArtifactSpec, PackageArtifact } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { outputLines } from '../../../shell/output.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { Machine } from '../machine.js';
-import { asPermitted, missingRights } from '../rights.js';
+import type { InstalledNode } from '../machine.js';
+import { choosePermitted, checkPermissions } from '../rights.js';
 import type { RootCommand } from '../root-command.js';
 import type { PackageSettings } from '../settings.js';
 import {
   exactRpms,
   fetchRpms,
-  installRemaker,
-  keepRpms,
-  keptRpms,
+  installRpmrebuild,
+  cacheRpms,
+  rpmCacheDir,
   lockCommands,
-  remakeRpms,
-  restoreRpms,
+  rebuildRpms,
+  installCachedRpms,
   tryRpms,
 } from './dnf-commands.js';
 import { undeclaredDependencies, unsupportedDnf } from './dnf-checks.js';
@@ -25,14 +25,14 @@ import {
   notFetched,
   notInstalled,
   notOffered,
-  toDeclare,
+  declareRemedy,
   wrongVersion,
 } from './exact-packages.js';
-import { installAsRoot, installing, type Package } from './package.js';
+import { installAsRoot, runInstaller, type Installer } from './package.js';
 
-const siblingsScript = program(import.meta.url, './belongs-to.sh');
-const installScript = program(import.meta.url, './dnf-install.sh');
-const listOffered = `${program(import.meta.url, './offered.sh')}\noffered "$@"`;
+const siblingsScript = loadScript(import.meta.url, './belongs-to.sh');
+const installScript = loadScript(import.meta.url, './dnf-install.sh');
+const listOffered = `${loadScript(import.meta.url, './offered.sh')}\noffered "$@"`;
 
 /** Extracts the upstream version, such as `17.10` from `1:17.10-1PGDG.rhel9`. */
 const upstreamVersion = (exact: string): string => exact.replace(/^\d+:/, '').replace(/-[^-]*$/, '');
@@ -41,7 +41,7 @@ const upstreamVersion = (exact: string): string => exact.replace(/^\d+:/, '').re
  * Creates the installer for RHEL, Rocky Linux and AlmaLinux. It stages packages in rollgate's cache with dnf
  * 4 (https://dnf.readthedocs.io), and installs them from there with rpm.
  */
-export const dnf = (host: Machine, { name }: Extract<PackageSettings, { kind: 'dnf' }>): Package => ({
+export const dnf = (host: InstalledNode, { name }: Extract<PackageSettings, { kind: 'dnf' }>): Installer => ({
   async installed() {
     const [exact, ...others] = await listInstalled(host, [name]);
     // An interrupted installation leaves both versions registered.
@@ -64,18 +64,18 @@ export const dnf = (host: Machine, { name }: Extract<PackageSettings, { kind: 'd
     // The cache may have been cleared since the packages were staged.
     if (!(await isCached(host, artifact))) await fetch(host, name, version, artifact);
     const names = Object.keys(artifact.packages).join(' ');
-    const [restore = [], [, , offline = ''] = []] = await asPermitted(host, [
-      restoreRpms(artifact),
+    const [restore = [], [, , offline = ''] = []] = await choosePermitted(host, [
+      installCachedRpms(artifact),
       ...lockCommands([name]),
     ]);
     const args = [names, offline, ...restore];
-    const { output } = await installing(host, installScript, args);
+    const { output } = await runInstaller(host, installScript, args);
     if (await isInstalled(host, artifact)) return;
     throw notInstalled(host, exactRpms(artifact), output);
   },
 });
 
-async function fetch(host: Machine, name: string, version: string, artifact: ArtifactSpec): Promise<void> {
+async function fetch(host: InstalledNode, name: string, version: string, artifact: ArtifactSpec): Promise<void> {
   if (artifact.packages === undefined) return;
   const inspection = await inspect(host, name, version, artifact);
   if (inspection.kind === 'ok') return;
@@ -84,7 +84,7 @@ async function fetch(host: Machine, name: string, version: string, artifact: Art
     const reason = inspection.kind === 'missing' ? `${inspection.seen}. ${inspection.remedy}.` : undefined;
     throw notFetched(host, wanted, reason ?? ('reason' in inspection ? inspection.reason : inspection.kind));
   }
-  const commands = [...inspection.commands, restoreRpms(artifact, '--test')];
+  const commands = [...inspection.commands, installCachedRpms(artifact, '--test')];
   const { code, output } = await installAsRoot(host, commands);
   if (code !== 0 || !(await isCached(host, artifact))) throw notFetched(host, wanted, output);
 }
@@ -95,7 +95,7 @@ type Inspection =
   | { readonly kind: 'to-fetch'; readonly state: ArtifactState; readonly commands: readonly RootCommand[] };
 
 async function inspect(
-  host: Machine,
+  host: InstalledNode,
   name: string,
   version: string,
   declared: ArtifactSpec | undefined,
@@ -109,8 +109,8 @@ async function inspect(
   const incomplete = checkDependents(name, await listSiblings(host, name), artifact);
   if (incomplete) return incomplete;
   if (artifact !== declared) {
-    const denied = await missingRights(host, [restoreRpms(artifact), tryRpms(artifact)]);
-    if (denied.length > 0) return { kind: 'undeclared', remedy: toDeclare(version, artifact) };
+    const denied = await checkPermissions(host, [installCachedRpms(artifact), tryRpms(artifact)]);
+    if (denied.length > 0) return { kind: 'undeclared', remedy: declareRemedy(version, artifact) };
   }
   return planStaging(host, artifact, {
     kind: 'ok',
@@ -121,7 +121,7 @@ async function inspect(
 
 /** Runs a trial installation. If the packages are not staged yet, determines how to download or rebuild them. */
 async function planStaging(
-  host: Machine,
+  host: InstalledNode,
   artifact: PackageArtifact,
   ok: Extract<ArtifactState, { kind: 'ok' }>,
 ): Promise<Inspection> {
@@ -129,7 +129,7 @@ async function planStaging(
   // dnf downloads an installed package only for a reinstallation.
   const subcommand = (await isInstalled(host, artifact)) ? 'reinstall' : 'install';
   const cached = await isCached(host, artifact);
-  const [test = []] = await asPermitted(host, [cached ? restoreRpms(artifact, '--test') : tryRpms(artifact)]);
+  const [test = []] = await choosePermitted(host, [cached ? installCachedRpms(artifact, '--test') : tryRpms(artifact)]);
   const result = await host.asLogin('as_root "$@"', test, dnfTimeoutMs);
   if (result.code === 0 && cached) return ok;
   const output = `${result.stdout.toString('utf8')}${result.stderr}`.trim().slice(-1000);
@@ -144,48 +144,48 @@ async function planStaging(
   if (cached || (!isOffered && subcommand === 'install')) {
     return unavailable(
       `${wanted} cannot be installed on the host: ${output}`,
-      `Fix the reported problem, add a repository that provides these packages, or copy the RPM files to ${keptRpms(artifact)}`,
+      `Fix the reported problem, add a repository that provides these packages, or copy the RPM files to ${rpmCacheDir(artifact)}`,
     );
   }
   const commands = isOffered
-    ? [fetchRpms(subcommand, artifact), ...keepRpms(artifact)]
+    ? [fetchRpms(subcommand, artifact), ...cacheRpms(artifact)]
     : await planRebuild(host, artifact);
   if (commands === undefined) {
     return unavailable(
       `the host's repositories no longer provide the installed packages (${wanted}), and rpmrebuild is not available to rebuild them from the installed files`,
-      `Enable EPEL on the host so that the run can install rpmrebuild. On Rocky Linux and AlmaLinux, run "dnf install epel-release". For RHEL, see https://docs.fedoraproject.org/en-US/epel/. Alternatively, copy the RPM files to ${keptRpms(artifact)}`,
+      `Enable EPEL on the host so that the run can install rpmrebuild. On Rocky Linux and AlmaLinux, run "dnf install epel-release". For RHEL, see https://docs.fedoraproject.org/en-US/epel/. Alternatively, copy the RPM files to ${rpmCacheDir(artifact)}`,
     );
   }
-  const [denied] = await missingRights(host, commands);
+  const [denied] = await checkPermissions(host, commands);
   if (!denied) return { kind: 'to-fetch', state: { ...ok, fetch: true }, commands };
   return unavailable(
     `${wanted} must first be ${isOffered ? 'downloaded' : 'rebuilt from the installed files'}, but ${denied.message}`,
-    `${denied.remedy.replace(/\.$/, '')}. Alternatively, copy the RPM files to ${keptRpms(artifact)}`,
+    `${denied.remedy.replace(/\.$/, '')}. Alternatively, copy the RPM files to ${rpmCacheDir(artifact)}`,
   );
 }
 
 /** Returns the commands that rebuild the installed packages, or undefined if rpmrebuild is unavailable. */
 async function planRebuild(
-  host: Machine,
+  host: InstalledNode,
   artifact: PackageArtifact,
 ): Promise<readonly RootCommand[] | undefined> {
   const script = 'command -v rpmrebuild || dnf repoquery -q rpmrebuild';
   const tool = (await host.asLogin(script, [], dnfTimeoutMs)).stdout.toString('utf8').trim();
   if (tool === '') return undefined;
-  return [...(tool.startsWith('/') ? [] : [installRemaker]), ...remakeRpms(artifact)];
+  return [...(tool.startsWith('/') ? [] : [installRpmrebuild]), ...rebuildRpms(artifact)];
 }
 
 const dnfTimeoutMs = 120_000;
 
-async function isCached(host: Machine, artifact: PackageArtifact): Promise<boolean> {
+async function isCached(host: InstalledNode, artifact: PackageArtifact): Promise<boolean> {
   const script =
     'place=$1; shift; for name; do find "$place" -name "$name.*.rpm" 2>/dev/null | grep -q . || exit; done';
   const files = exactRpms(artifact).map((rpm) => rpm.replace(/-\d+:/, '-'));
-  return (await host.asLogin(script, [keptRpms(artifact), ...files])).code === 0;
+  return (await host.asLogin(script, [rpmCacheDir(artifact), ...files])).code === 0;
 }
 
 /** Queries the repositories for the packages, because the host's cached metadata may be outdated. */
-async function areOffered(host: Machine, artifact: PackageArtifact): Promise<boolean> {
+async function areOffered(host: InstalledNode, artifact: PackageArtifact): Promise<boolean> {
   const names = Object.keys(artifact.packages);
   const result = await host.asLogin(listOffered, names, dnfTimeoutMs);
   const lines = result.stdout.toString('utf8').split('\n');
@@ -196,7 +196,7 @@ async function areOffered(host: Machine, artifact: PackageArtifact): Promise<boo
  * Finds the packages of a version that the cluster file does not declare. Returns undefined if none exist.
  */
 async function findPackages(
-  host: Machine,
+  host: InstalledNode,
   name: string,
   version: string,
 ): Promise<PackageArtifact | undefined> {
@@ -211,18 +211,18 @@ async function findPackages(
   return { packages: Object.fromEntries(names.map((item) => [item, exact])) };
 }
 
-async function listSiblings(host: Machine, name: string): Promise<string[]> {
+async function listSiblings(host: InstalledNode, name: string): Promise<string[]> {
   const action = `list the packages that must match the version of ${name}`;
   return (await host.query(action, `${siblingsScript}\nrpm_siblings "$1"`, [name])).trim().split('\n');
 }
 
 /** Returns the distinct `NAME=VERSION` pairs of the given packages that are installed. */
-async function listInstalled(host: Machine, names: readonly string[]): Promise<string[]> {
+async function listInstalled(host: InstalledNode, names: readonly string[]): Promise<string[]> {
   const script = `rpm -qa --qf '%{NAME}=%{EVR}\\n' "$@" | sed 's/=0:/=/' | sort -u`;
   return outputLines(await host.query('list the installed packages', script, names));
 }
 
-async function isInstalled(host: Machine, { packages }: PackageArtifact): Promise<boolean> {
+async function isInstalled(host: InstalledNode, { packages }: PackageArtifact): Promise<boolean> {
   const installed = await listInstalled(host, Object.keys(packages));
   const wanted = Object.entries(packages).map(([name, version]) => `${name}=${version.replace(/^0:/, '')}`);
   return installed.length === wanted.length && wanted.every((rpm) => installed.includes(rpm));

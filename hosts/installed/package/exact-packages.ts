@@ -1,12 +1,12 @@
 import { type PackageArtifact, RollgateError } from '../../../core/index.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { Machine } from '../machine.js';
+import type { InstalledNode } from '../machine.js';
 import { installFailed, stagingFailed } from './package.js';
 
 /* Checks and error messages that the apt and dnf installers share. */
 
 /** Returns the remedy, without a final period, for a version that is available but not permitted by sudo. */
-export function toDeclare(version: string, { packages }: PackageArtifact): string {
+export function declareRemedy(version: string, { packages }: PackageArtifact): string {
   const entries = Object.entries(packages).map(([name, exact]) => `${name}: '${exact}'`);
   return `Add '${version}': { packages: { ${entries.join(', ')} } } to artifacts in the cluster file, and install the updated sudoers rules from "rollgate host-access"`;
 }
@@ -18,10 +18,10 @@ export const notDeclared = (node: string, version: string): RollgateError =>
     `List the packages for ${version} under artifacts in the cluster file, then run the plan again.`,
   );
 
-export const notFetched = (host: Machine, wanted: readonly string[], output: string): RollgateError =>
+export const notFetched = (host: InstalledNode, wanted: readonly string[], output: string): RollgateError =>
   stagingFailed(host, `could not stage ${wanted.join(' ')} on the host. Last output:\n${output}`);
 
-export const notInstalled = (host: Machine, wanted: readonly string[], output: string): RollgateError =>
+export const notInstalled = (host: InstalledNode, wanted: readonly string[], output: string): RollgateError =>
   installFailed(host, `${host.package.kind} failed to install ${wanted.join(' ')}. Last output:\n${output}`);
 
 export const notOffered = (name: string, version: string, listCommand: string): ArtifactState =>

@@ -10,7 +10,7 @@ import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-co
 const letters = '(a|b|c|d|e|f|g|h|i|j|k|l|m|n|o|p|q|r|s|t|u|v|w|x|y|z){0,}';
 
 /** Finds the binaries of a release by their common prefix, such as `etcd`, `etcdctl` and `etcdutl`. */
-export function programsIn(directory: string, binary: string, actions: readonly string[] = []): RootCommand {
+export function findBinaries(directory: string, binary: string, actions: readonly string[] = []): RootCommand {
   const find = ['find', '-L', directory, '-maxdepth', '1', '-type', 'f'];
   const name = basename(binary);
   return withLegacy(
@@ -20,7 +20,7 @@ export function programsIn(directory: string, binary: string, actions: readonly 
 }
 
 /** Replaces each installed binary by an atomic rename, because a running binary cannot be overwritten. */
-export function putPrograms(binary: string, release: string): RootCommand {
+export function replaceBinaries(binary: string, release: string): RootCommand {
   const old = `${dirname(binary)}/{}`;
   const temporary = `${old}.rollgate-new`;
   const steps = [
@@ -29,7 +29,7 @@ export function putPrograms(binary: string, release: string): RootCommand {
     ['cp', '--attributes-only', '--preserve=mode,ownership', old, temporary],
     ['mv', '-fT', temporary, old],
   ];
-  return programsIn(
+  return findBinaries(
     release,
     binary,
     steps.flatMap((step) => ['-execdir', ...step, ';']),
@@ -37,31 +37,31 @@ export function putPrograms(binary: string, release: string): RootCommand {
 }
 
 /** Saves the installed binaries in the directory `release` for a rollback. */
-export function keepPrograms(binary: string, release: string): readonly RootCommand[] {
+export function saveBinaries(binary: string, release: string): readonly RootCommand[] {
   const temporary = `${release}.rollgate-new`;
   return [
     ['mkdir', '-p', temporary],
-    programsIn(dirname(binary), binary, ['-exec', 'cp', '-p', '-t', temporary, '{}', '+']),
+    findBinaries(dirname(binary), binary, ['-exec', 'cp', '-p', '-t', temporary, '{}', '+']),
     ['mv', '-T', temporary, release],
   ];
 }
 
 /** Downloads an upstream archive and unpacks it as the directory `release`. */
-export function getRelease(urlTemplate: string, version: string, release: string): readonly RootCommand[] {
+export function downloadRelease(urlTemplate: string, version: string, release: string): readonly RootCommand[] {
   const temporary = `${release}.rollgate-new`;
   const archive = `${temporary}.tar.gz`;
   return [
     ['mkdir', '-p', temporary],
-    ['curl', '-fsSL', '-o', archive, addressOf(urlTemplate, version)],
+    ['curl', '-fsSL', '-o', archive, releaseUrl(urlTemplate, version)],
     ['tar', '-xzf', archive, '--strip-components=1', '--no-same-owner', '-C', temporary],
     ['rm', '-f', archive],
     ['mv', '-T', temporary, release],
   ];
 }
 
-export const addressOf = (urlTemplate: string, version: string): string =>
+export const releaseUrl = (urlTemplate: string, version: string): string =>
   urlTemplate.replaceAll('{version}', version);
 
 /** Returns the directory of a version for which the cluster file specifies no path. */
-export const usualPlace = (binary: string, version: string): string =>
+export const defaultReleaseDir = (binary: string, version: string): string =>
   `/var/cache/rollgate/${basename(binary)}-${version}`;

@@ -1,46 +1,46 @@
 import { basename, dirname, join } from 'node:path';
-import { program } from '../../../shell/load-script.js';
-import { digestOf, type DigestedEntry } from '../../artifact-digest.js';
+import { loadScript } from '../../../shell/load-script.js';
+import { digestEntries, type DigestedEntry } from '../../artifact-digest.js';
 import {
   type ArtifactState,
   compareDigest,
   requireDirectory,
-  requireUnchanged,
+  requireVerified,
   unavailable,
 } from '../../verify-artifact.js';
-import type { Machine } from '../machine.js';
-import { missingRights } from '../rights.js';
+import type { InstalledNode } from '../machine.js';
+import { checkPermissions } from '../rights.js';
 import type { RootCommand } from '../root-command.js';
 import type { PackageSettings } from '../settings.js';
-import { entriesBy, entriesThere } from './directory.js';
-import { addressOf, getRelease, keepPrograms, programsIn, putPrograms, usualPlace } from './file-commands.js';
-import { installAsRoot, installFailed, type Package, stagingFailed, versionIn } from './package.js';
+import { runListing, listOnHost } from './directory.js';
+import { releaseUrl, downloadRelease, saveBinaries, findBinaries, replaceBinaries, defaultReleaseDir } from './file-commands.js';
+import { installAsRoot, installFailed, type Installer, stagingFailed, extractVersion } from './package.js';
 
-const listScript = program(import.meta.url, './list-programs.sh');
-const downloadScript = program(import.meta.url, './try-release.sh');
-const locateScript = program(import.meta.url, './place-now.sh');
+const listScript = loadScript(import.meta.url, './list-programs.sh');
+const downloadScript = loadScript(import.meta.url, './try-release.sh');
+const locateScript = loadScript(import.meta.url, './place-now.sh');
 
 /**
  * Creates the installer for a standalone binary, such as /usr/local/bin/etcd, and its companion tools. Each
  * version is staged in a release directory and copied from there. A missing release directory is filled from
  * the installed binaries if they have that version, and otherwise from the URL in `from`.
  */
-export const programFile = (
-  host: Machine,
+export const binaryInstaller = (
+  host: InstalledNode,
   { path, from }: Extract<PackageSettings, { kind: 'file' }>,
-): Package => {
+): Installer => {
   const installed = () => readVersion(host, path);
   const name = basename(path);
 
-  const inspect: Package['inspect'] = async (version, artifact) => {
+  const inspect: Installer['inspect'] = async (version, artifact) => {
     const isInstalled = (await installed()) === version;
     const declared = artifact?.path === undefined ? undefined : artifact;
-    const release = declared ?? { path: usualPlace(path, version) };
+    const release = declared ?? { path: defaultReleaseDir(path, version) };
     const verified = (entries: readonly DigestedEntry[], flags: { readonly fetch?: true } = {}) => {
-      const state = compareDigest(release, digestOf(entries));
+      const state = compareDigest(release, digestEntries(entries));
       return state.kind === 'ok' ? { ...state, ...flags, ...(!declared && { path: release.path }) } : state;
     };
-    const entries = await entriesThere(host, release.path);
+    const entries = await listOnHost(host, release.path);
     if (entries) {
       const reported = await readVersion(host, join(release.path, name));
       if (reported === version) return verified(entries);
@@ -54,7 +54,7 @@ export const programFile = (
       problem: string,
       commands: readonly RootCommand[],
     ): Promise<ArtifactState | undefined> => {
-      const [denied] = await missingRights(host, commands);
+      const [denied] = await checkPermissions(host, commands);
       if (!denied) return undefined;
       return {
         kind: 'missing',
@@ -65,7 +65,7 @@ export const programFile = (
       };
     };
     if (!isInstalled && from !== undefined) {
-      const url = addressOf(from, version);
+      const url = releaseUrl(from, version);
       const download = await host.asLogin(downloadScript, [url, basename(release.path)], downloadTimeoutMs);
       if (download.code !== 0) {
         return unavailable(
@@ -85,9 +85,9 @@ export const programFile = (
       }
       const denied = await checkSudo(
         `the release must be downloaded to ${release.path}`,
-        getRelease(from, version, release.path),
+        downloadRelease(from, version, release.path),
       );
-      return denied ?? verified((await entriesThere(host, downloadDir)) ?? [], { fetch: true });
+      return denied ?? verified((await listOnHost(host, downloadDir)) ?? [], { fetch: true });
     }
     if (!isInstalled) {
       if (declared) return { kind: 'absent', path: release.path };
@@ -97,20 +97,20 @@ export const programFile = (
     }
     const denied = await checkSudo(
       `the installed binaries must be saved to ${release.path} for a possible rollback`,
-      keepPrograms(path, release.path),
+      saveBinaries(path, release.path),
     );
-    return denied ?? verified(await programsThere(host, path), { fetch: true });
+    return denied ?? verified(await listBinaries(host, path), { fetch: true });
   };
 
-  const fetch: NonNullable<Package['fetch']> = async (version, artifact) => {
+  const fetch: NonNullable<Installer['fetch']> = async (version, artifact) => {
     const state = await inspect(version, artifact);
     if (artifact.path === undefined || state.kind !== 'ok' || state.fetch === undefined) return;
     const commands =
       from === undefined || (await installed()) === version
-        ? keepPrograms(path, artifact.path)
-        : getRelease(from, version, artifact.path);
+        ? saveBinaries(path, artifact.path)
+        : downloadRelease(from, version, artifact.path);
     const { output } = await installAsRoot(host, commands);
-    if (await entriesThere(host, artifact.path)) return;
+    if (await listOnHost(host, artifact.path)) return;
     throw stagingFailed(host, `could not stage the ${version} binaries in ${artifact.path}: ${output}`);
   };
 
@@ -123,18 +123,18 @@ export const programFile = (
       const declared = requireDirectory(host.node, version, artifact);
       // The release directory may have been removed since it was staged.
       if ((await installed()) !== version) await fetch(version, declared);
-      requireUnchanged(host.node, version, declared, await inspect(version, declared));
-      const release = await programsThere(host, join(declared.path, name));
+      requireVerified(host.node, version, declared, await inspect(version, declared));
+      const release = await listBinaries(host, join(declared.path, name));
       const matchesRelease = async (): Promise<boolean> => {
         if ((await installed()) !== version) return false;
-        const binaries = await programsThere(host, path);
+        const binaries = await listBinaries(host, path);
         return binaries.every((file) =>
           release.every((r) => r.path !== file.path || r.content === file.content),
         );
       };
       if (await matchesRelease()) return;
       await ensureStopped();
-      const { output } = await installAsRoot(host, [putPrograms(path, declared.path)]);
+      const { output } = await installAsRoot(host, [replaceBinaries(path, declared.path)]);
       if (await matchesRelease()) return;
       throw installFailed(
         host,
@@ -147,20 +147,20 @@ export const programFile = (
 const downloadTimeoutMs = 600_000;
 
 /** Runs a binary with `--version`. Returns undefined if the binary does not exist or prints no version. */
-async function readVersion(host: Machine, path: string): Promise<string | undefined> {
+async function readVersion(host: InstalledNode, path: string): Promise<string | undefined> {
   const script = '[ ! -f "$1" ] || exec timeout 10 "$1" --version';
-  return versionIn(await host.query(`run ${path} --version`, script, [path]));
+  return extractVersion(await host.query(`run ${path} --version`, script, [path]));
 }
 
 /** Lists the binary at `path` and its companion tools, with their digests. */
-export const programsThere = async (host: Machine, path: string): Promise<readonly DigestedEntry[]> =>
-  (await entriesBy(host, dirname(path), listScript, [dirname(path), ...programsIn('.', path)])) ?? [];
+export const listBinaries = async (host: InstalledNode, path: string): Promise<readonly DigestedEntry[]> =>
+  (await runListing(host, dirname(path), listScript, [dirname(path), ...findBinaries('.', path)])) ?? [];
 
 /**
  * Returns the directory that currently holds the binaries of a release. Until a run stages the release, that
  * is either the preflight download or the directory of the installed binary.
  */
-export async function placeNow(host: Machine, release: string): Promise<string> {
+export async function locateRelease(host: InstalledNode, release: string): Promise<string> {
   if (host.package.kind !== 'file') return release;
   const { stdout } = await host.asLogin(locateScript, [release]);
   return stdout.toString('utf8').trim() || dirname(host.package.path);

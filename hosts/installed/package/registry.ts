@@ -1,13 +1,13 @@
-import type { Machine } from '../machine.js';
+import type { InstalledNode } from '../machine.js';
 import { apt } from './apt.js';
-import { ownCommands } from './command.js';
-import { linkedDirectory } from './directory.js';
+import { customInstaller } from './command.js';
+import { directoryInstaller } from './directory.js';
 import { dnf } from './dnf.js';
-import { programFile } from './file.js';
-import type { Package } from './package.js';
+import { binaryInstaller } from './file.js';
+import type { Installer } from './package.js';
 
 /** Returns the installer that the node's `host.package` setting selects. */
-export function installerOf(host: Machine): Package {
+export function installerOf(host: InstalledNode): Installer {
   const settings = host.package;
   switch (settings.kind) {
     case 'apt':
@@ -15,10 +15,10 @@ export function installerOf(host: Machine): Package {
     case 'dnf':
       return dnf(host, settings);
     case 'directory':
-      return linkedDirectory(host, settings);
+      return directoryInstaller(host, settings);
     case 'file':
-      return programFile(host, settings);
+      return binaryInstaller(host, settings);
     case 'command':
-      return ownCommands(host, settings);
+      return customInstaller(host, settings);
   }
 }

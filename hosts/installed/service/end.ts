@@ -1,20 +1,20 @@
 import { RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
-import type { Machine } from '../machine.js';
-import { must } from '../unknown.js';
-import { asLatest, servicePid } from './run.js';
+import type { InstalledNode } from '../machine.js';
+import { requireSuccess } from '../unknown.js';
+import { runGuarded, servicePid } from './run.js';
 
 /**
  * Stops a service that outlives its server, such as Patroni, and waits for it to exit.
  * @throws HOST_STOP_TIMED_OUT
  */
-export async function endService(host: Machine, timeoutMs: number): Promise<void> {
+export async function stopService(host: InstalledNode, timeoutMs: number): Promise<void> {
   const { stop, name } = host.manager;
   const isRunning = async (): Promise<boolean> => (await servicePid(host)) > 0;
   // A custom stop command may fail if nothing is running. A systemd unit is always stopped, because it may be
   // between two automatic restarts.
   if (host.service.kind === 'command' && !(await isRunning())) return;
-  must(host, `stop ${name}`, await asLatest(host, stop, timeoutMs));
+  requireSuccess(host, `stop ${name}`, await runGuarded(host, stop, timeoutMs));
   const { signal } = host.ctx;
   if (await waitUntil(async () => !(await isRunning()), { pollMs: 100, timeoutMs }, { signal })) return;
   throw new RollgateError(

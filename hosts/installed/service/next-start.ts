@@ -1,14 +1,14 @@
 import type { NextStart } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
-import type { Machine } from '../machine.js';
+import { loadScript } from '../../../shell/load-script.js';
+import type { InstalledNode } from '../machine.js';
 
-const readUnitScript = program(import.meta.url, './next-start.sh');
+const readUnitScript = loadScript(import.meta.url, './next-start.sh');
 
 /**
  * Returns the command line and environment that systemd will use at the server's next start, which can differ
  * from those of the running process. Returns undefined if systemd does not manage the server.
  */
-export async function nextStart(host: Machine): Promise<NextStart | undefined> {
+export async function readNextStart(host: InstalledNode): Promise<NextStart | undefined> {
   if (host.service.kind !== 'systemd') return undefined;
   const output = await host.query('read the systemd unit configuration', readUnitScript, [host.service.unit]);
   const [properties = '', ...fields] = output.split('\0');

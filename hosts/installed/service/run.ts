@@ -1,8 +1,8 @@
 import { basename } from 'node:path';
 import { type HostStatus, type LaunchSpec, messageOf, RollgateError } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { taggedValues } from '../../../shell/output.js';
-import type { Answer } from '../../../shell/shell.js';
+import type { ScriptResult } from '../../../shell/shell.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import {
   parseProcStat,
@@ -14,11 +14,11 @@ import {
 } from '../../process.js';
 import { lastStopTime, parseJournal } from '../../records/journal.js';
 import { requireStartable } from '../../records/mode-file.js';
-import { asOwnerClaims, besides, change, loginClaims, requireLatest } from '../data-files.js';
-import type { Machine } from '../machine.js';
+import { loginClaimPrelude, statePaths, applyChange, loginClaimArgs, requireLatest } from '../data-files.js';
+import type { InstalledNode } from '../machine.js';
 import { readMode } from '../mode.js';
 import { isStarting, serviceObstacles, succeeds } from '../runs-node.js';
-import { must, unknownHost } from '../unknown.js';
+import { requireSuccess, unknownHost } from '../unknown.js';
 import type { Script } from './service.js';
 
 /*
@@ -26,16 +26,16 @@ import type { Script } from './service.js';
  * between the service and the server. It is `active` if it controls the server, and `idle` if it is paused.
  */
 
-const describeProcess = program(import.meta.url, './describe-process.sh');
-const byPidFile = program(import.meta.url, './by-pid-file.sh');
-const lastStop = program(import.meta.url, './last-stop.sh');
+const describeProcess = loadScript(import.meta.url, './describe-process.sh');
+const byPidFile = loadScript(import.meta.url, './by-pid-file.sh');
+const lastStop = loadScript(import.meta.url, './last-stop.sh');
 const noDataDirCode = 44;
 
 /**
  * Returns the server process, or undefined if it is stopped.
  * @throws HOST_UNKNOWN if that cannot be determined.
  */
-async function locate(host: Machine, launch: LaunchSpec): Promise<ProcessIdentity | undefined> {
+async function locate(host: InstalledNode, launch: LaunchSpec): Promise<ProcessIdentity | undefined> {
   const { pidFile } = launch;
   const { printPid } = host.manager;
   const result =
@@ -46,15 +46,15 @@ async function locate(host: Machine, launch: LaunchSpec): Promise<ProcessIdentit
     await requireIdle(host, launch);
     return undefined;
   }
-  return parseProcess(host, launch, must(host, 'look up the server process', result).stdout.toString());
+  return parseProcess(host, launch, requireSuccess(host, 'look up the server process', result).stdout.toString());
 }
 
 /** Returns the ID of the service's main process, or 0 if it has none. */
-export const servicePid = async ({ manager: { name, printPid }, query }: Machine): Promise<number> =>
+export const servicePid = async ({ manager: { name, printPid }, query }: InstalledNode): Promise<number> =>
   Number(await query(`get the process ID of service ${name}`, printPid.text, printPid.args));
 
 /** Requires that a node without a data directory has no running service, in case `host.dataDir` is wrong. */
-async function requireIdle(host: Machine, { supervisor }: LaunchSpec): Promise<void> {
+async function requireIdle(host: InstalledNode, { supervisor }: LaunchSpec): Promise<void> {
   if ((await servicePid(host)) === 0) return;
   // On a joining node, the supervisor runs before it creates the data directory.
   const mode = supervisor && (await readMode(host))?.mode;
@@ -65,7 +65,7 @@ async function requireIdle(host: Machine, { supervisor }: LaunchSpec): Promise<v
   );
 }
 
-function parseProcess(host: Machine, launch: LaunchSpec, output: string): ProcessIdentity | undefined {
+function parseProcess(host: InstalledNode, launch: LaunchSpec, output: string): ProcessIdentity | undefined {
   const field = (key: string): string | undefined => taggedValues(output, key).at(-1);
   const stat = field('stat');
   if (stat === undefined) return undefined;
@@ -83,23 +83,23 @@ function parseProcess(host: Machine, launch: LaunchSpec, output: string): Proces
 }
 
 /** Returns true if rollgate stopped the server and nothing has started it since. */
-async function wasStoppedByRollgate(host: Machine, launch: LaunchSpec): Promise<boolean> {
+async function wasStoppedByRollgate(host: InstalledNode, launch: LaunchSpec): Promise<boolean> {
   const startFile = `${host.dataDir}/${launch.startFile ?? '-'}`;
-  const args = [besides(host).journal, startFile];
+  const args = [statePaths(host).journal, startFile];
   const output = await host.queryAsOwner('read the .rollgate-journal file', lastStop, args);
   const [last] = taggedValues(output, 'last');
   const stoppedAt = last ? lastStopTime(parseJournal(`${last}\n`)) : undefined;
   return stoppedAt !== undefined && Number(taggedValues(output, 'started')[0] ?? '') * 1000 <= stoppedAt;
 }
 
-export async function statusOf(host: Machine, launch: LaunchSpec): Promise<HostStatus> {
+export async function readStatus(host: InstalledNode, launch: LaunchSpec): Promise<HostStatus> {
   const [server, ours] = await Promise.all([locate(host, launch), wasStoppedByRollgate(host, launch)]);
   if (!server) return { kind: 'stopped', ours };
   return { kind: 'running', pid: server.pid, startedAt: server.startedAt.toISOString() };
 }
 
 /** @throws HOST_UNKNOWN if the server is running. `action` completes the message "cannot ...". */
-export async function requireStopped(host: Machine, launch: LaunchSpec, action: string): Promise<void> {
+export async function requireStopped(host: InstalledNode, launch: LaunchSpec, action: string): Promise<void> {
   const server = await locate(host, launch);
   if (server) throw unknownHost(host.node, stillRunning(action, server.pid));
 }
@@ -115,7 +115,7 @@ const locateMs = 100;
  * until the process exits or `enough` returns true.
  */
 export async function stopNode(
-  host: Machine,
+  host: InstalledNode,
   launch: LaunchSpec,
   { timeoutMs, pollMs, enough }: StopOptions,
 ): Promise<void> {
@@ -125,7 +125,7 @@ export async function stopNode(
   const { manager } = host;
   const detail = { signal: launch.stopSignal, pid: target.pid, process: target.token };
   const runStopStep = (script: string, args: readonly string[]) =>
-    change(host, { action: 'stop', detail }, script, args);
+    applyChange(host, { action: 'stop', detail }, script, args);
   const journalScript = 'append_journal "$line" || exit';
   // An active supervisor shuts the server down when its own service stops.
   const stopTerminates =
@@ -137,7 +137,7 @@ export async function stopNode(
   const failures: RollgateError[] = [];
   const stopFailed = (reason: string) => unknownHost(host.node, `could not stop the service: ${reason}`);
   const stopping = stopsService
-    ? asLatest(host, manager.stop, timeoutMs).then(
+    ? runGuarded(host, manager.stop, timeoutMs).then(
         ({ code, stdout, stderr }) => {
           const output = `${stdout.toString().trim()} ${stderr}`.trim();
           if (code !== 0) failures.push(stopFailed(output || `exit code ${code}`));
@@ -188,7 +188,7 @@ export async function stopNode(
  * @returns The process that the service has started in the meantime, if any.
  */
 async function stopCrashLoop(
-  host: Machine,
+  host: InstalledNode,
   launch: LaunchSpec,
   timeoutMs: number,
 ): Promise<ProcessIdentity | undefined> {
@@ -196,7 +196,7 @@ async function stopCrashLoop(
   if (launch.pidFile !== undefined || launch.supervisor !== undefined) return undefined;
   const { isActive, stop } = host.manager;
   if (!(await succeeds(host, isActive))) return undefined;
-  must(host, 'stop the service', await asLatest(host, stop, timeoutMs));
+  requireSuccess(host, 'stop the service', await runGuarded(host, stop, timeoutMs));
   return locate(host, launch);
 }
 
@@ -204,9 +204,9 @@ async function stopCrashLoop(
  * Runs a script as the SSH user after checking the fencing token.
  * @throws EFFECT_OVERTAKEN
  */
-export async function asLatest(host: Machine, { text, args }: Script, timeoutMs: number): Promise<Answer> {
-  const allArgs = [...loginClaims(host), ...args];
-  return requireLatest(host, await host.asLogin(`${asOwnerClaims}\n${text}`, allArgs, timeoutMs));
+export async function runGuarded(host: InstalledNode, { text, args }: Script, timeoutMs: number): Promise<ScriptResult> {
+  const allArgs = [...loginClaimArgs(host), ...args];
+  return requireLatest(host, await host.asLogin(`${loginClaimPrelude}\n${text}`, allArgs, timeoutMs));
 }
 
 /** A service can run lengthy preparation steps before it starts the server. */
@@ -216,7 +216,7 @@ const pollMs = 20;
 /**
  * Rejects a server outside its supervisor. A package installation may have started another unit on the data.
  */
-async function requireSupervised(host: Machine, launch: LaunchSpec): Promise<void> {
+async function requireSupervised(host: InstalledNode, launch: LaunchSpec): Promise<void> {
   if (launch.supervisor !== 'active') return;
   const [obstacle] = await serviceObstacles(host, launch);
   if (obstacle && !(await isStarting(host)))
@@ -230,7 +230,7 @@ async function requireSupervised(host: Machine, launch: LaunchSpec): Promise<voi
 const pidFileDelayMs = 5000;
 
 /** Detects a unit with `Type=simple`, which counts as started before the server has written its PID file. */
-async function hasProcess({ manager, asLogin }: Machine): Promise<boolean> {
+async function hasProcess({ manager, asLogin }: InstalledNode): Promise<boolean> {
   if (manager.startDelayMs > 0) return false;
   const { stdout } = await asLogin(manager.printPid.text, manager.printPid.args);
   return Number(stdout.toString('utf8')) > 0;
@@ -242,13 +242,13 @@ async function hasProcess({ manager, asLogin }: Machine): Promise<boolean> {
  * may have overlapped with an earlier start or stop.
  * @throws HOST_START_FAILED
  */
-export async function startNode(host: Machine, launch: LaunchSpec): Promise<void> {
+export async function startNode(host: InstalledNode, launch: LaunchSpec): Promise<void> {
   if (await locate(host, launch)) return requireSupervised(host, launch);
   requireStartable(host, await readMode(host));
   const { manager } = host;
   // systemd merges this start into one in progress, which may fail for a cause that has since been fixed.
   const wasStarting = await succeeds(host, manager.isActive);
-  let attempt = await asLatest(host, manager.start, startTimeoutMs);
+  let attempt = await runGuarded(host, manager.start, startTimeoutMs);
   const deadline = performance.now() + startTimeoutMs;
   const pidFileDeadline = performance.now() + pidFileDelayMs;
   const graceMs = launch.supervisor === undefined ? manager.startDelayMs : startTimeoutMs;
@@ -259,7 +259,7 @@ export async function startNode(host: Machine, launch: LaunchSpec): Promise<void
     const server = await locate(host, launch);
     if (server) {
       const detail = { pid: server.pid, process: server.token };
-      await change(host, { action: 'start', detail }, 'append_journal "$line"', []);
+      await applyChange(host, { action: 'start', detail }, 'append_journal "$line"', []);
       return;
     }
     const starting = await isStarting(host);
@@ -271,7 +271,7 @@ export async function startNode(host: Machine, launch: LaunchSpec): Promise<void
     if (hasFailed && canRetry) {
       // A custom start command may also have mistaken the exiting process for a running server.
       canRetry = false;
-      attempt = await asLatest(host, manager.start, startTimeoutMs);
+      attempt = await runGuarded(host, manager.start, startTimeoutMs);
       graceDeadline = performance.now() + graceMs;
     } else if (hasFailed || performance.now() >= deadline) break;
     await sleep(pollMs, host.ctx.signal);

@@ -1,8 +1,8 @@
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import type { ServiceSettings } from '../settings.js';
 
-const startUnit = program(import.meta.url, './start-unit.sh');
-const runCommand = program(import.meta.url, './run-command.sh');
+const startUnit = loadScript(import.meta.url, './start-unit.sh');
+const runCommand = loadScript(import.meta.url, './run-command.sh');
 
 /** A POSIX shell script and its arguments. It runs as the SSH user and can call `as_root`. */
 export interface Script {

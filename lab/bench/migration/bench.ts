@@ -1,5 +1,5 @@
 import { shop } from '../../postgres/shop.js';
-import { median, pauses, rate } from '../figures.js';
+import { median, formatDurations, rate } from '../figures.js';
 import { compareCommits } from './commits.js';
 import { intervalMs, measurePauses, type Pauses, writers } from './pauses.js';
 import { installDataDiff } from './plain-work.js';
@@ -73,18 +73,18 @@ function printRates({ copy, validation, locateMs, dataDiff }: Rates, size: strin
       ? `  validation by data-diff, two threads      data-diff ${rate(median(dataDiff.rates))}   ratio ${median(speedups).toFixed(1)}`
       : `  validation by data-diff: SKIPPED, ${dataDiff.skipReason}`,
   );
-  console.log(`  time to locate one mismatched row in the largest table   ${pauses(locateMs)}`);
+  console.log(`  time to locate one mismatched row in the largest table   ${formatDurations(locateMs)}`);
 }
 
 function printCuts({ cuts, gapsAtCuts }: Pauses, size: string): void {
   console.log(`${writers} writers with ${intervalMs} ms between writes, ${size}`);
-  console.log(`  validation write pause           ${pauses(cuts)}`);
-  console.log(`  as measured by the writers       ${pauses(gapsAtCuts)}`);
+  console.log(`  validation write pause           ${formatDurations(cuts)}`);
+  console.log(`  as measured by the writers       ${formatDurations(gapsAtCuts)}`);
 }
 
 function printSwitches({ cutovers, cutBacks, reportedGaps }: Pauses, size: string): void {
   console.log(`${writers} writers with ${intervalMs} ms between writes, ${size}`);
-  console.log(`  cutover write gap         ${pauses(cutovers)}`);
-  console.log(`  rollback write gap        ${pauses(cutBacks)}`);
-  console.log(`  as reported by rollgate   ${pauses(reportedGaps)}`);
+  console.log(`  cutover write gap         ${formatDurations(cutovers)}`);
+  console.log(`  rollback write gap        ${formatDurations(cutBacks)}`);
+  console.log(`  as reported by rollgate   ${formatDurations(reportedGaps)}`);
 }

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { sendShoppers } from '../../postgres/shoppers.js';
+import { startShoppers } from '../../postgres/shoppers.js';
 import { median } from '../figures.js';
-import { describeLoad, type Spent, spentOn } from '../processors.js';
+import { describeLoad, type CpuSample, measureCpu } from '../processors.js';
 import { startRun } from './pauses.js';
 import type { BenchPair, BenchStage } from './stage.js';
 
@@ -20,7 +20,7 @@ const modes = {
   },
 };
 
-interface Commits extends Spent {
+interface Commits extends CpuSample {
   readonly mode: string;
   readonly count: number;
   readonly perSecond: number;
@@ -75,12 +75,12 @@ async function measureCommits(
   { signal }: BenchStage,
   { sides }: BenchPair,
   count: number,
-): Promise<Spent & { perSecond: number }> {
-  const shoppers = sendShoppers([sides.source, sides.destination], { count, pauseMs: 0 });
+): Promise<CpuSample & { perSecond: number }> {
+  const shoppers = startShoppers([sides.source, sides.destination], { count, pauseMs: 0 });
   try {
     await delay(warmUpMs, undefined, { signal });
     const before = shoppers.confirmed();
-    const spent = await spentOn(() => delay(measuredMs, undefined, { signal }));
+    const spent = await measureCpu(() => delay(measuredMs, undefined, { signal }));
     return { ...spent, perSecond: (1000 * (shoppers.confirmed() - before)) / spent.ms };
   } finally {
     const lost = await shoppers.finish();

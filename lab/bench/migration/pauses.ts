@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { stat } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RunHandle } from '../../../client/index.js';
@@ -153,7 +153,7 @@ export async function startRun(
       const state = await status(handle);
       if (state && predicate(state)) return state;
       if (state && (state.status.kind === 'blocked' || state.status.kind === 'ended')) {
-        const failure = failedWith(state);
+        const failure = currentFailure(state);
         throw new Error(
           `expected state was not reached: ${description}; ${failure?.code ?? outcomeOf(state)}: ${failure?.message ?? ''}`,
         );
@@ -163,11 +163,11 @@ export async function startRun(
   };
   const approve = async (state: RunState): Promise<void> => {
     const { plan } = state;
-    const waiting = waitsFor(state);
+    const waiting = awaitedApproval(state);
     if (waiting && plan) await handle.approve({ by, step: waiting.step, planHash: plan.hash });
   };
   const untilWaiting = () =>
-    until('the cutover waits', (s) => waitsFor(s)?.step.startsWith('cutover') === true);
+    until('the cutover waits', (s) => awaitedApproval(s)?.step.startsWith('cutover') === true);
   return {
     handle,
     until,
@@ -175,12 +175,12 @@ export async function startRun(
     async cutOver() {
       for (let state = await untilWaiting(); migrationIn(state)?.phase !== 'observing';) {
         await approve(state);
-        const waiting = waitsFor(state);
+        const waiting = awaitedApproval(state);
         state = await until(
           'the target accepts writes',
           (s) =>
             migrationIn(s)?.phase === 'observing' ||
-            (waitsFor(s)?.since ?? waiting?.since) !== waiting?.since,
+            (awaitedApproval(s)?.since ?? waiting?.since) !== waiting?.since,
         );
       }
     },
@@ -188,7 +188,7 @@ export async function startRun(
       await handle.rollback({ by });
       await until(
         'the source accepts writes',
-        (s) => migrationIn(s)?.authority === 'source' && waitsFor(s)?.step.startsWith('cutover') === true,
+        (s) => migrationIn(s)?.authority === 'source' && awaitedApproval(s)?.step.startsWith('cutover') === true,
       );
     },
     async discard() {
@@ -196,7 +196,7 @@ export async function startRun(
       const state = await handle.wait({ signal });
       if (outcomeOf(state) !== 'rolled-back' || state.leftUndone.length > 0) {
         throw new Error(
-          `the run is ${outcomeOf(state)}: ${failedWith(state)?.message ?? 'cleanup is incomplete'}`,
+          `the run is ${outcomeOf(state)}: ${currentFailure(state)?.message ?? 'cleanup is incomplete'}`,
         );
       }
       return state;

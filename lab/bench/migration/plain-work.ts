@@ -6,8 +6,8 @@ import { pipeline } from 'node:stream/promises';
 import type { ClientConfig } from 'pg';
 import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
 import { messageOf } from '../../../core/index.js';
-import { columnsOf, rowHash } from '../../../systems/postgres/major/validation/row-hash.js';
-import { benchTables, createTables, keysOf, rowsOf, session, type Sides } from './stage.js';
+import { readColumns, rowHash } from '../../../systems/postgres/major/validation/row-hash.js';
+import { benchTables, createTables, keysOf, rowsOf, session, type PairConnections } from './stage.js';
 
 /*
  * Baselines for the major upgrade benchmark: a copy and a hash scan without checks, bookkeeping or
@@ -41,7 +41,7 @@ async function splitTables(config: ClientConfig, count: number, signal: AbortSig
  * Hashes every row of both clusters as a validation does, and returns the elapsed milliseconds.
  * @param sessions the number of sessions per cluster
  */
-export async function plainHash(sides: Sides, sessions: number, signal: AbortSignal): Promise<number> {
+export async function plainHash(sides: PairConnections, sessions: number, signal: AbortSignal): Promise<number> {
   const work = await Promise.all(
     [sides.source, sides.destination].map(async (config) => ({
       config,
@@ -55,7 +55,7 @@ export async function plainHash(sides: Sides, sessions: number, signal: AbortSig
         session(config, signal, async (client) => {
           await client.query('SET jit = off; SET max_parallel_workers_per_gather = 0');
           for (const [i, table] of benchTables.entries()) {
-            const hash = rowHash(await columnsOf(client, `${schema}.${table}`));
+            const hash = rowHash(await readColumns(client, `${schema}.${table}`));
             await client.query(
               `SELECT count(*), sum(${hash}) FROM ${schema}.${table} AS t WHERE ${wheres[i] ?? ''}`,
             );
@@ -71,7 +71,7 @@ export async function plainHash(sides: Sides, sessions: number, signal: AbortSig
  * Pipes `COPY TO` into `COPY FROM` on tables without keys, and returns the elapsed milliseconds.
  * @param streams the number of concurrent streams
  */
-export async function plainCopy(sides: Sides, streams: number, signal: AbortSignal): Promise<number> {
+export async function plainCopy(sides: PairConnections, streams: number, signal: AbortSignal): Promise<number> {
   const into = 'plain';
   await session(sides.destination, signal, (client) => client.query(createTables(into)));
   try {
@@ -119,7 +119,7 @@ export interface DataDiff {
    * @param threads the number of threads per database
    * @returns the elapsed milliseconds, excluding process startup
    */
-  compare(sides: Sides, threads: number, signal: AbortSignal): Promise<number>;
+  compare(sides: PairConnections, threads: number, signal: AbortSignal): Promise<number>;
   /** Returns how many rows data-diff compares, given the total row count. */
   rows(all: number): number;
 }

@@ -6,7 +6,7 @@ import { Client, type ClientConfig } from 'pg';
 import { createRollgateClient, type RollgateClient } from '../../../client/index.js';
 import type { ClusterSpec } from '../../../core/index.js';
 import { connectTemporal } from '../../../temporal/connection.js';
-import { wire } from '../../../worker/wiring.js';
+import { wireDependencies } from '../../../worker/wiring.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';
 import { createSamplePair } from '../../postgres/sample-pair.js';
@@ -19,7 +19,7 @@ import { superviseWorker } from '../../worker-process.js';
 export interface BenchPair {
   readonly cluster: ClusterSpec;
   readonly destination: ClusterSpec;
-  readonly sides: Sides;
+  readonly sides: PairConnections;
   /** The total table size, excluding indexes. */
   readonly bytes: number;
 }
@@ -66,7 +66,7 @@ export async function onBenchStage<T>(
       onDeath: (how) => signal.aborted || say(`the worker died: ${how}`),
     });
     cleanUp.push(() => worker.stop());
-    const { probe } = wire({ artifacts, temporal: namespace });
+    const { probe } = wireDependencies({ artifacts, temporal: namespace });
     return await body({
       work,
       artifacts,
@@ -99,7 +99,7 @@ async function withPair<T>(
       source: pair.source.connection(pair.source.cluster.nodes[0]?.id ?? ''),
       destination: pair.destination.connection(pair.destination.cluster.nodes[0]?.id ?? ''),
     };
-    const bytes = await filled(sides.source, fill, signal);
+    const bytes = await populateSource(sides.source, fill, signal);
     return await use({
       cluster: withPgDump(pair.source.cluster),
       destination: withPgDump(pair.destination.cluster),
@@ -113,7 +113,7 @@ async function withPair<T>(
 }
 
 /** Populates the source cluster and returns the total table size in bytes. */
-export async function filled(source: ClientConfig, fill: Fill, signal: AbortSignal): Promise<number> {
+export async function populateSource(source: ClientConfig, fill: Fill, signal: AbortSignal): Promise<number> {
   const run = (sql: string) => session(source, signal, (client) => client.query(sql));
   for (const step of fill) await Promise.all([step].flat().map(run));
   // Set hint bits and gather statistics, as a long-lived table would have them.
@@ -245,7 +245,7 @@ const finishTables = (schema: string): string => `
 
 /** Connection settings for the source and target clusters. */
 
-export interface Sides {
+export interface PairConnections {
   readonly source: ClientConfig;
   readonly destination: ClientConfig;
 }

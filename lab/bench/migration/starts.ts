@@ -1,15 +1,15 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { nodeSpec, waitsFor } from '../../../core/index.js';
+import { nodeSpec, awaitedApproval } from '../../../core/index.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { samplePgDump } from '../../postgres/binaries.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import { createEmptyDestination } from '../../postgres/empty-destination.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
-import { pauses } from '../figures.js';
+import { formatDurations } from '../figures.js';
 import { acknowledgedAt, gapsOf, intervalMs, startRun, writers } from './pauses.js';
-import { benchData, type BenchStage, benchSettings, filled, onBenchStage, session } from './stage.js';
+import { benchData, type BenchStage, benchSettings, populateSource, onBenchStage, session } from './stage.js';
 
 const single = { nodes: 1, synchronous: null, logical: true, artifacts: [] } as const;
 
@@ -25,7 +25,7 @@ export async function benchStarts(signal: AbortSignal): Promise<void> {
     const source = await createSampleCluster({ ...single, name: 'source', version: '14.23', directory });
     try {
       stage.say(`Generating ${10 * rows} rows`);
-      const bytes = await filled(source.connection('pg-1'), benchData(10 * rows), signal);
+      const bytes = await populateSource(source.connection('pg-1'), benchData(10 * rows), signal);
       console.log(
         `${(bytes / 1e9).toFixed(2)} GB without indexes; ${writers} writers with ${intervalMs} ms between writes`,
       );
@@ -65,7 +65,7 @@ async function measure(
       probe: { writers, interval: `${intervalMs}ms` },
     },
   );
-  const { plan } = await run.until('the export waits', (s) => waitsFor(s)?.step === 'export');
+  const { plan } = await run.until('the export waits', (s) => awaitedApproval(s)?.step === 'export');
   const sampleCpu = async () => ({ at: Date.now(), cpuMs: await readCpuMs(source) });
   const before = await sampleCpu();
   await delay(baselineMs, undefined, { signal });
@@ -99,8 +99,8 @@ async function measure(
   console.log(`  oldest snapshot on the source        ${seconds(peak.snapshotMs)}`);
   console.log(`  peak WAL retained                    ${Math.round(peak.keptBytes / 2 ** 20)} MiB`);
   console.log(`  commit rate relative to baseline     ${rate.toFixed(2)}`);
-  console.log(`  cutover write gap                    ${pauses(gapsOf(state, 'forward', times))}`);
-  console.log(`  rollback write gap                   ${pauses(gapsOf(state, 'back', times))}`);
+  console.log(`  cutover write gap                    ${formatDurations(gapsOf(state, 'forward', times))}`);
+  console.log(`  rollback write gap                   ${formatDurations(gapsOf(state, 'back', times))}`);
   console.log(`  ${times.length} writes acknowledged, 0 lost`);
 }
 

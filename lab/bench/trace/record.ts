@@ -9,7 +9,7 @@ import type { Context } from '@temporalio/activity';
 import type { WorkerInterceptors } from '@temporalio/worker';
 import { Client, type QueryConfig } from 'pg';
 import { effectInProgress } from '../../../activities/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { scriptChannel, type ScriptRun } from '../../../shell/scripts.js';
 import { inCheckout } from '../../checkout.js';
 import type { Span } from './spans.js';
@@ -113,7 +113,7 @@ function watchHttp(startSpan: StartSpan): void {
 function watchProcesses(startSpan: StartSpan): void {
   const files = readdirSync(inCheckout('dist'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.sh'))
-    .map((path) => ({ name: basename(path), text: program(import.meta.url, inCheckout(`dist/${path}`)) }))
+    .map((path) => ({ name: basename(path), text: loadScript(import.meta.url, inCheckout(`dist/${path}`)) }))
     .sort((a, b) => b.text.length - a.text.length);
   const describeScript = (script: string, args: readonly string[]): string =>
     [

@@ -10,19 +10,19 @@ export interface Span {
   readonly to: number;
 }
 
-export type Stretch = Pick<Span, 'from' | 'to'>;
+export type TimeRange = Pick<Span, 'from' | 'to'>;
 
 /** All spans with the same label. Times are milliseconds from the start of the displayed range. */
 export interface Row {
   readonly kind: Span['kind'];
   readonly label: string;
-  readonly parts: readonly Stretch[];
+  readonly parts: readonly TimeRange[];
 }
 
 const labelLength = 58;
 
 /** Clips spans to the range `shown` and groups them into rows, ordered by start time. */
-export function rowsOf(spans: readonly Span[], shown: Stretch): Row[] {
+export function rowsOf(spans: readonly Span[], shown: TimeRange): Row[] {
   const inside = spans.filter((s) => s.to > shown.from && s.from < shown.to).sort((a, b) => a.from - b.from);
   const labelOf = ({ where, what }: Span): string =>
     `${where} ${what}`.replaceAll(/\s+/g, ' ').trim().slice(0, labelLength);
@@ -60,7 +60,7 @@ const [labels, scale, sums, line, top] = [400, 440, 110, 16, 52];
 const escaped = (text: string): string => text.replaceAll(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
 
 /** Renders an SVG for light and dark themes. */
-export function asPicture(title: string, rows: readonly Row[], totalMs: number): string {
+export function renderSvg(title: string, rows: readonly Row[], totalMs: number): string {
   const x = (ms: number): number => Math.round((labels + (ms / totalMs) * scale) * 10) / 10;
   const [width, height] = [labels + scale + sums, top + rows.length * line + 6];
   const tickMs = 10 ** Math.floor(Math.log10(totalMs / 2));

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RunState } from '../../../core/index.js';
 import { withTemporal } from '../stage.js';
-import { asPicture, asText, rowsOf, type Span, type Stretch } from './spans.js';
+import { renderSvg, asText, rowsOf, type Span, type TimeRange } from './spans.js';
 
 /** The margin shown before and after the switchover. */
 const marginMs = 10;
@@ -55,7 +55,7 @@ function printTimelines(title: string, { writes, spec, nodes }: RunState, spans:
   console.log(`${title}\n${asText(rows, lengthOf(switchover))}`);
   const chartPath = process.env['ROLLGATE_BENCH_PICTURE'];
   if (chartPath !== undefined)
-    writeFileSync(chartPath, asPicture(`${title}, ms`, rows, lengthOf(switchover)));
+    writeFileSync(chartPath, renderSvg(`${title}, ms`, rows, lengthOf(switchover)));
 
   const times = nodes.flatMap((n) => [n.startedAt ?? [], n.endedAt ?? []].flat()).sort();
   const [first, last] = [times[0], times.at(-1)];
@@ -68,5 +68,5 @@ function printTimelines(title: string, { writes, spec, nodes }: RunState, spans:
   console.log(`\nActivities, from the first node to the last\n${asText(activities, lengthOf(roll))}`);
 }
 
-const parseRange = (from: string, to: string): Stretch => ({ from: Date.parse(from), to: Date.parse(to) });
-const lengthOf = ({ from, to }: Stretch): number => to - from;
+const parseRange = (from: string, to: string): TimeRange => ({ from: Date.parse(from), to: Date.parse(to) });
+const lengthOf = ({ from, to }: TimeRange): number => to - from;

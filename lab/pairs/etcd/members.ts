@@ -12,8 +12,8 @@ import { prepareEtcd, prepareGoTool } from '../../etcd/binaries.js';
 import { freePort } from '../../free-port.js';
 import { until } from '../../postgres/sample-cluster.js';
 import type { Change } from '../generate.js';
-import type { Changed } from '../run.js';
-import { leftBehind, together } from '../together.js';
+import type { ChangedCluster } from '../run.js';
+import { findBrokenDependents, mergeRecords } from '../together.js';
 import { keepWriting } from '../writer.js';
 
 /* Builds and verifies the etcd clusters of the pairwise test (`../main.ts`). */
@@ -75,7 +75,7 @@ const prefixRange = (prefix: string): object => ({
 export async function makeMembers(
   changes: readonly EtcdChange[],
   { name, directory }: { name: string; directory: string },
-): Promise<Changed> {
+): Promise<ChangedCluster> {
   await mkdir(directory);
   const releases: Record<string, string> = {};
   for (const version of versions) {
@@ -155,7 +155,7 @@ export async function makeMembers(
   const isHealthy = async (member: Member): Promise<boolean> =>
     (await send(member, '/health')).health === 'true';
 
-  const flagsOf = (m: Member): Flags => together(changes.map((c) => c.flags?.(m, etcd)));
+  const flagsOf = (m: Member): Flags => mergeRecords(changes.map((c) => c.flags?.(m, etcd)));
   const host = changes.find((c) => c.host)?.host ?? '127.0.0.1';
   const scheme = changes.some((c) => c.peerTls) ? 'https' : 'http';
   const peerOf = (m: Member): string => `${scheme}://${host}:${m.peer}`;
@@ -174,7 +174,7 @@ export async function makeMembers(
       'initial-advertise-peer-urls': peerOf(member),
       'initial-cluster': members.map((m) => `${m.name}=${peerOf(m)}`).join(),
       'initial-cluster-token': name,
-      ...together(certificates),
+      ...mergeRecords(certificates),
       ...extraFlags,
     };
     const set = Object.entries(flags).flatMap(([flag, value]) =>
@@ -260,7 +260,7 @@ export async function makeMembers(
         await until('the cluster is healthy', hasNoProblems, 20_000).catch(() => undefined);
         return problems;
       },
-      checkDependents: () => leftBehind(changes, etcd),
+      checkDependents: () => findBrokenDependents(changes, etcd),
     };
   } catch (error) {
     await destroy();

@@ -2,11 +2,11 @@ import { parse, stringify } from 'yaml';
 import { type ClusterSpec, messageOf } from '../../../core/index.js';
 import { onMachine } from '../../machines/machine.js';
 import { machineOf } from '../../machines/postgres-cluster.js';
-import { sendClients } from '../../patroni/clients.js';
+import { startClients } from '../../patroni/clients.js';
 import {
-  askPatroni,
+  callPatroniApi,
   createPatroniCluster,
-  leftOfOurs,
+  findRunLeftovers,
   type PatroniCluster,
   unit,
   versionsOf,
@@ -14,8 +14,8 @@ import {
 import { routerMachine } from '../../patroni/routers.js';
 import { until } from '../../postgres/sample-cluster.js';
 import type { Change } from '../generate.js';
-import type { Changed } from '../run.js';
-import { leftBehind } from '../together.js';
+import type { ChangedCluster } from '../run.js';
+import { findBrokenDependents } from '../together.js';
 import type { Writer } from '../writer.js';
 
 export interface PatroniChange extends Change {
@@ -38,7 +38,7 @@ export interface PatroniChange extends Change {
 export async function makeManaged(
   changes: readonly PatroniChange[],
   where: { name: string; directory: string },
-): Promise<Changed> {
+): Promise<ChangedCluster> {
   const sample = await createPatroniCluster(where);
   for (const { id } of sample.cluster.nodes) {
     const number = machineOf(id);
@@ -47,11 +47,11 @@ export async function makeManaged(
     const after = changes.reduce((all, { member }) => deepMerge(all, member?.(number) ?? {}), before);
     await onMachine(number, `cat > ${file} <<'X'\n${stringify(after)}X\nsystemctl reload ${unit}`);
   }
-  for (const { dynamic } of changes) if (dynamic) await askPatroni('n1', 'config', dynamic);
+  for (const { dynamic } of changes) if (dynamic) await callPatroniApi('n1', 'config', dynamic);
   const changedAt = Date.now() / 1000;
   // Patroni publishes tags and selects synchronous standbys in the next iteration of its HA loop.
   await until('every member has run its HA loop', async () => {
-    const statuses = await Promise.all(sample.cluster.nodes.map(({ id }) => askPatroni(id, 'patroni')));
+    const statuses = await Promise.all(sample.cluster.nodes.map(({ id }) => callPatroniApi(id, 'patroni')));
     return statuses.every((status) => (status as { dcs_last_seen: number }).dcs_last_seen > changedAt + 1);
   });
   const hasSyncStandby = async (): Promise<boolean> =>
@@ -75,7 +75,7 @@ export async function makeManaged(
         problems = await findProblems(sample);
         const versions = await versionsOf(sample);
         if (versions.some((v) => v !== version)) problems.push(`the servers have ${versions.join(', ')}`);
-        problems.push(...(await leftOfOurs()).map((item) => `left: ${item}`));
+        problems.push(...(await findRunLeftovers()).map((item) => `left: ${item}`));
         return problems.length === 0;
       };
       await until('the cluster is healthy', hasNoProblems, 40_000).catch((error: unknown) => {
@@ -83,13 +83,13 @@ export async function makeManaged(
       });
       return problems;
     },
-    checkDependents: () => leftBehind(changes, sample),
+    checkDependents: () => findBrokenDependents(changes, sample),
     destroy: () => sample.destroy(),
   };
 }
 
 async function startWriter(): Promise<Writer> {
-  const clients = await sendClients({ writers: 3, readers: 3, pauseMs: 100 });
+  const clients = await startClients({ writers: 3, readers: 3, pauseMs: 100 });
   return {
     async finish() {
       const { writes, lost, writeGapMs, errors } = await clients.finish();

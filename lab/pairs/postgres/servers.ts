@@ -5,7 +5,7 @@ import { Client, type ClientConfig } from 'pg';
 import { type ClusterSpec, messageOf, type NodeId, nodeSpec } from '../../../core/index.js';
 import { createLocalHost } from '../../../hosts/local/host.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
-import { ownerOf, type ProcessOwner } from '../../../hosts/local/run-as.js';
+import { resolveOwner, type ProcessOwner } from '../../../hosts/local/run-as.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../postgres/cluster.js';
 import { replicationUser, slotOf } from '../../postgres/configuration.js';
 import {
@@ -16,8 +16,8 @@ import {
   until,
 } from '../../postgres/sample-cluster.js';
 import type { Change } from '../generate.js';
-import type { Changed } from '../run.js';
-import { leftBehind, together } from '../together.js';
+import type { ChangedCluster } from '../run.js';
+import { findBrokenDependents, mergeRecords } from '../together.js';
 import { keepWriting, type Writer } from '../writer.js';
 
 /*
@@ -89,7 +89,7 @@ const formatSettings = (settings: Settings): string =>
 export async function makeServers(
   changes: readonly PostgresChange[],
   where: { name: string; directory: string },
-): Promise<Changed> {
+): Promise<ChangedCluster> {
   const sample = await createSampleCluster({
     ...changes.reduce((all, { sample: overrides }) => ({ ...all, ...overrides }), {}),
     ...where,
@@ -142,7 +142,7 @@ export async function makeServers(
       port: portOf,
       ids: all.nodes.map((n) => n.id),
       node: (number) => all.nodes[number - 1]?.id ?? '',
-      owner: await ownerOf(layoutOf(first)),
+      owner: await resolveOwner(layoutOf(first)),
       data: (id, ...path) => join(layoutOf(nodeSpec(all, id)).dataDir, ...path),
       async open(id, user) {
         const client = await connect(id, user);
@@ -174,7 +174,7 @@ export async function makeServers(
       destroy,
       write: () => startWriter(servers),
       verify: (version) => verifyCluster(servers, cluster, version, { before, changes }),
-      checkDependents: () => leftBehind(changes, servers),
+      checkDependents: () => findBrokenDependents(changes, servers),
     };
   } catch (error) {
     await destroy();
@@ -195,7 +195,7 @@ async function apply(
   );
   for (const change of changes) await change.prepare?.(servers);
   await sample.stop();
-  const conninfo = together<string | undefined>([
+  const conninfo = mergeRecords<string | undefined>([
     { host: all.nodes[0]?.address.split(':')[0], port: servers.port(first), user: replicationUser },
     { passfile: join(sample.directory, 'replication.pgpass') },
     ...changes.map((c) => c.conninfo?.(servers)),
@@ -207,12 +207,12 @@ async function apply(
     const settings = changes.map(({ settings: value }) =>
       typeof value === 'function' ? value(servers, id) : value,
     );
-    const overrides = together([{ listen_addresses: host, port }, ...settings]);
+    const overrides = mergeRecords([{ listen_addresses: host, port }, ...settings]);
     await appendFile(servers.data(id, 'postgresql.conf'), formatSettings(overrides));
     const hba = await readFile(servers.data(id, 'pg_hba.conf'), 'utf8');
     await writeFile(servers.data(id, 'pg_hba.conf'), hba.replaceAll('127.0.0.1/32', '127.0.0.0/8'));
     if (id === first) continue;
-    const pairs = Object.entries(together([{ application_name: id }, conninfo])).flatMap(([key, value]) =>
+    const pairs = Object.entries(mergeRecords([{ application_name: id }, conninfo])).flatMap(([key, value]) =>
       value === undefined ? [] : `${key}='${value.replaceAll(/['\\]/g, '\\$&')}'`,
     );
     await writeFile(servers.data(id, 'postgresql.auto.conf'), '');

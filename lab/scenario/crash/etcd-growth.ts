@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { nodeSpec, waitsFor } from '../../../core/index.js';
+import { nodeSpec, awaitedApproval } from '../../../core/index.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { type EtcdCrash, hasData, onEtcd, withData } from './etcd.js';
 import type { CrashScenario } from './scenario.js';
@@ -51,7 +51,7 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
       growth: { add, probe, approvals: { before: add.map((node) => `restart/${node}`) } },
       before: withData,
       async during({ until, handle }) {
-        await until('all have joined', (s) => waitsFor(s)?.step.startsWith('restart/') === true);
+        await until('all have joined', (s) => awaitedApproval(s)?.step.startsWith('restart/') === true);
         await handle.rollback({ by: 'the test' });
       },
       after: hasData('etcd-1'),

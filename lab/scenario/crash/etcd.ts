@@ -1,18 +1,18 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { chmod, cp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ChangingActivities, type ClusterSpec, valueOf, waitsFor } from '../../../core/index.js';
+import { type ChangingActivities, type ClusterSpec, valueOf, awaitedApproval } from '../../../core/index.js';
 import { digestDirectory } from '../../../hosts/artifact-digest.js';
 import { inspectMembers } from '../../etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../etcd/sample-cluster.js';
 import { type EtcdScenario, runEtcdScenario } from '../etcd.js';
 import type { ScenarioContext, ScenarioResult } from '../run.js';
-import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+import { type CrashExpectation, crashScenario, type CrashScenario, type Expect } from './scenario.js';
 
 type Activity = keyof ChangingActivities;
 
 /** An etcd crash scenario (see `scenario.ts`) and its expected final state. */
-export interface EtcdCrash extends CrashEnd {
+export interface EtcdCrash extends CrashExpectation {
   readonly scenario: EtcdScenario;
   /** The final server version of every member. `level` is the final cluster version. */
   readonly version: string;
@@ -86,7 +86,7 @@ const crashes: Readonly<Record<string, EtcdCrash>> = {
       during: async ({ until, handle }) => {
         await until(
           'the feature level is downgraded',
-          (s) => waitsFor(s)?.step.startsWith('replace/') === true,
+          (s) => awaitedApproval(s)?.step.startsWith('replace/') === true,
         );
         await handle.abort({ by: 'the test' });
       },

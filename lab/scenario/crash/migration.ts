@@ -1,10 +1,10 @@
 import { Client, type ClientConfig } from 'pg';
-import { waitsFor, migrationIn, type Outcome, type Side } from '../../../core/index.js';
+import { awaitedApproval, migrationIn, type Outcome, type Side } from '../../../core/index.js';
 import { createLocalHost } from '../../../hosts/local/host.js';
 import { type SampleCluster, sampleContext, sampleLaunch } from '../../postgres/sample-cluster.js';
 import { type MigrationSample, type MigrationScenario, runMigrationScenario } from '../migration.js';
 import type { ScenarioContext, ScenarioResult } from '../run.js';
-import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+import { type CrashExpectation, crashScenario, type CrashScenario, type Expect } from './scenario.js';
 
 /** Returns the crash scenarios (see `scenario.ts`) for PostgreSQL major upgrades. */
 export const migrationCrashes = (): Record<string, CrashScenario> =>
@@ -13,7 +13,7 @@ export const migrationCrashes = (): Record<string, CrashScenario> =>
   );
 
 /** The expected final state of a major upgrade, regardless of injected faults. */
-export interface MigrationEnd extends Partial<CrashEnd> {
+export interface MigrationEnd extends Partial<CrashExpectation> {
   readonly outcome: Outcome;
   /** The number of completed cutovers and rollbacks. */
   readonly switches: number;
@@ -65,7 +65,7 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
       migration: { observe: { for: '1s', acceptance: true } },
       during: async ({ until, handle }) => {
         const decide = async (step: string) => {
-          const { plan } = await until(`${step} waits`, (s) => waitsFor(s)?.step === step);
+          const { plan } = await until(`${step} waits`, (s) => awaitedApproval(s)?.step === step);
           return { by: 'the test', step, planHash: plan?.hash };
         };
         await decide('accept');
@@ -84,7 +84,7 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
     scenario: {
       migration: { cutover: { approval: true, maxWritePause: '10s' }, timeouts: { switchover: '2s' } },
       during: async ({ until, handle, sample }) => {
-        const { plan } = await until('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
+        const { plan } = await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
         const release = await holdWriteTransaction(sample.pair.source);
         try {
           await handle.approve({ by: 'the test', planHash: plan?.hash });
@@ -124,7 +124,7 @@ const crashes: Readonly<Record<string, MigrationEnd & { readonly scenario: Migra
     scenario: {
       migration: { observe: { for: '1s', acceptance: true } },
       during: async ({ until, handle, sample }) => {
-        await until('the acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+        await until('the acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
         // Use IDs that the source's sequence has not issued.
         await insertCustomers(sample.pair.destination, 5);
         await loseDestination(sample);

@@ -1,5 +1,5 @@
-import { errorsBesideReads } from '../../patroni/clients.js';
-import { untilAlone, versionsOf } from '../../patroni/cluster.js';
+import { unexpectedErrors } from '../../patroni/clients.js';
+import { untilCleanedUp, versionsOf } from '../../patroni/cluster.js';
 import { runPatroniScenario, type ServedCluster } from '../patroni.js';
 import { upgradeActivities } from './postgres.js';
 import { crashScenario, type CrashScenario } from './scenario.js';
@@ -18,11 +18,11 @@ export const patroniCrashes = (): Record<string, CrashScenario> => ({
       // the switchover counts against its time limit, and a busy host restarts workers slowly.
       run: (steps) => runPatroniScenario({ ...steps, workers: 2 }, { timeouts: { switchover: '2m' } }),
       async judge(expect, { sample }) {
-        await untilAlone(sample);
+        await untilCleanedUp(sample);
         expect('versions', await versionsOf(sample), ['17.10', '17.10', '17.10']);
         const report = await sample.clients.finish();
         expect('writes that clients have lost', report.lost, 0);
-        expect('errors of clients', errorsBesideReads(report), []);
+        expect('errors of clients', unexpectedErrors(report), []);
       },
     },
   ),

@@ -1,5 +1,5 @@
 import { readdir } from 'node:fs/promises';
-import { waitsFor } from '../../../core/index.js';
+import { awaitedApproval } from '../../../core/index.js';
 import { withOnly } from '../../../core/with-only.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { readMode } from '../../../hosts/local/mode.js';
@@ -9,9 +9,9 @@ import { withSpareNodes } from '../../postgres/spare-nodes.js';
 import { inspectNodes } from '../leftovers.js';
 import { sampleGrowth } from '../postgres-growth.js';
 import { runOn, type ScenarioSteps } from '../run.js';
-import { type CrashEnd, crashScenario, type CrashScenario } from './scenario.js';
+import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
 
-interface GrowthCrash extends CrashEnd, Pick<ScenarioSteps, 'during'> {
+interface GrowthCrash extends CrashExpectation, Pick<ScenarioSteps, 'during'> {
   readonly growth: {
     readonly add: readonly string[];
     readonly rebuild: readonly string[];
@@ -39,7 +39,7 @@ const crashes: Readonly<Record<string, GrowthCrash>> = {
     activities: ['withdrawNode'],
     growth: { add, rebuild: [], approvals: { before: ['restart/pg-2'] } },
     during: async ({ until, handle }) => {
-      await until('both are members', (s) => waitsFor(s) !== undefined);
+      await until('both are members', (s) => awaitedApproval(s) !== undefined);
       await handle.rollback({ by: 'the test', reason: 'to be a single node again' });
     },
     outcome: 'rolled-back',

@@ -1,14 +1,14 @@
 import { readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf, waitsFor } from '../../../core/index.js';
+import { messageOf, awaitedApproval } from '../../../core/index.js';
 import { StorageChangeSpec } from '../../../core/spec.js';
 import { createSampleCluster } from '../../postgres/cluster.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
-import { checkPages, dataOf, leftOfChange, newDisk } from '../../postgres/storage.js';
+import { checkPages, dataOf, findStorageLeftovers, newDisk } from '../../postgres/storage.js';
 import { inspectNodes } from '../leftovers.js';
 import { runOn, type ScenarioSteps } from '../run.js';
 import {
-  type CrashEnd,
+  type CrashExpectation,
   crashScenario,
   type CrashScenario,
   type Expect,
@@ -40,7 +40,7 @@ export const postgresStorageCrashes = (
   ),
 });
 
-function scenario(end: CrashEnd, nodes: readonly string[] | undefined): CrashScenario {
+function scenario(end: CrashExpectation, nodes: readonly string[] | undefined): CrashScenario {
   const completes = end.outcome === 'completed';
   return crashScenario<SampleCluster>(end, {
     run: (steps) =>
@@ -52,7 +52,7 @@ function scenario(end: CrashEnd, nodes: readonly string[] | undefined): CrashSce
           // down.
           for (let count = 1; count <= (nodes?.length ?? 3); count++)
             await until(`${count} have changed`, (s) => 'changed' in s && s.changed.length >= count);
-          const { plan } = await until('the change waits to be accepted', (s) => waitsFor(s) !== undefined);
+          const { plan } = await until('the change waits to be accepted', (s) => awaitedApproval(s) !== undefined);
           if (completes) {
             await context.handle.approve({ by: 'the test', planHash: plan?.hash });
             return;
@@ -61,7 +61,7 @@ function scenario(end: CrashEnd, nodes: readonly string[] | undefined): CrashSce
           await context.handle.abort({ by: 'the test' });
           await context.handle.result();
           await context.startAgain();
-          await until('the second run waits for approval', (s) => waitsFor(s) !== undefined);
+          await until('the second run waits for approval', (s) => awaitedApproval(s) !== undefined);
           await context.handle.rollback({ by: 'the test', reason: 'to go back from the last step' });
         },
       }),
@@ -111,7 +111,7 @@ async function judge(expect: Expect, sample: SampleCluster, moved: readonly stri
   await sample.stop();
   for (const { id, ours, idleSlots } of facts) {
     const data = dataOf(sample, id);
-    expect(`left on ${id}`, [...ours, ...idleSlots, ...(await leftOfChange(sample, id))], []);
+    expect(`left on ${id}`, [...ours, ...idleSlots, ...(await findStorageLeftovers(sample, id))], []);
     expect(`data of ${id}`, await realpath(data), moved.includes(id) ? join(disk, id) : data);
     const pages = await checkPages(sample, id).catch(
       (error: unknown) => /not enabled/.exec(messageOf(error))?.[0] ?? messageOf(error),

@@ -1,9 +1,9 @@
 import { Client } from 'pg';
-import { waitsFor, failedWith, type ChangingActivities, type NodeId } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, type ChangingActivities, type NodeId } from '../../../core/index.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
 import { inspectNodes } from '../leftovers.js';
 import { runScenario, type Scenario, type ScenarioContext, type ScenarioResult } from '../run.js';
-import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+import { type CrashExpectation, crashScenario, type CrashScenario, type Expect } from './scenario.js';
 
 type Activity = keyof ChangingActivities;
 
@@ -19,7 +19,7 @@ export const postgresCrashes = (): Record<string, CrashScenario> =>
     ]),
   );
 
-interface PostgresCrash extends CrashEnd {
+interface PostgresCrash extends CrashExpectation {
   readonly scenario: Scenario;
   readonly version: string;
   /** The expected number of promotions. */
@@ -92,10 +92,10 @@ const crashes: Readonly<Record<string, PostgresCrash>> = {
       // The timeout includes the replacement of a killed or frozen worker.
       upgrade: { approvals: { before: ['switchover'] }, timeouts: { switchover: '30s' }, onFailure: 'wait' },
       during: async ({ until, handle, sample }) => {
-        const waiting = await until('the switchover waits', (s) => waitsFor(s) !== undefined);
+        const waiting = await until('the switchover waits', (s) => awaitedApproval(s) !== undefined);
         const resume = await pauseReplayAtFence(sample, ['pg-2', 'pg-3']);
         await handle.approve({ by: 'the test', planHash: waiting.plan?.hash });
-        await until('no candidate is found', (s) => failedWith(s)?.code === 'CANDIDATE_BEHIND');
+        await until('no candidate is found', (s) => currentFailure(s)?.code === 'CANDIDATE_BEHIND');
         await resume();
         await until('the switchover is undone', (s) => s.status.kind === 'blocked');
         await handle.abort({ by: 'the test' });

@@ -1,6 +1,6 @@
 import {
   type ChangingActivities,
-  failedWith,
+  currentFailure,
   type GroupId,
   type MigrationChangingActivities,
   type NodeId,
@@ -17,12 +17,12 @@ import type { Sample, ScenarioContext, ScenarioResult, ScenarioSteps } from '../
  */
 
 /** The points of a run at which faults are injected. */
-export interface Disturbed {
+export interface FaultPoints {
   readonly activities: readonly (keyof ChangingActivities | keyof MigrationChangingActivities)[];
   /** The original primary of the first switchover, and the steps that its `settlePrimary` activity takes. */
   readonly switchover?: { readonly from: NodeId; readonly steps: readonly SwitchoverStep['kind'][] };
   /** Activities that get another fault at their first call in a later replication group. */
-  readonly again?: { readonly group: GroupId; readonly activities: Disturbed['activities'] };
+  readonly again?: { readonly group: GroupId; readonly activities: FaultPoints['activities'] };
 }
 
 export const storageActivities = [
@@ -35,7 +35,7 @@ export const storageActivities = [
 ] as const;
 
 /** A runnable scenario and its fault points. */
-export interface CrashScenario extends Disturbed {
+export interface CrashScenario extends FaultPoints {
   readonly title: string;
   /** Runs the scenario. `objections` lists the violated expectations and is empty on success. */
   run(faults: readonly PlannedFault[]): Promise<{ result: ScenarioResult; objections: readonly string[] }>;
@@ -45,7 +45,7 @@ export interface CrashScenario extends Disturbed {
 export type Expect = (label: string, actual: unknown, expected: unknown) => void;
 
 /** The title, fault points and expected outcome that every scenario declares. */
-export interface CrashEnd extends Disturbed {
+export interface CrashExpectation extends FaultPoints {
   readonly title: string;
   readonly outcome: Outcome;
 }
@@ -56,7 +56,7 @@ export interface CrashEnd extends Disturbed {
  * cleanup remains.
  */
 export const crashScenario = <S extends Sample>(
-  { title, activities, switchover, again, outcome }: CrashEnd,
+  { title, activities, switchover, again, outcome }: CrashExpectation,
   options: {
     run(steps: Pick<ScenarioSteps<S>, 'faults' | 'after'>): Promise<ScenarioResult>;
     judge(expect: Expect, context: ScenarioContext<S>, result: ScenarioResult): Promise<void>;
@@ -81,7 +81,7 @@ export const crashScenario = <S extends Sample>(
       after: async (context, ended) => {
         const { state } = ended;
         // Include the cause, because the cluster is destroyed before the failure can be investigated.
-        const cause = state.cause ?? failedWith(state);
+        const cause = state.cause ?? currentFailure(state);
         expect(
           `outcome${cause ? ` (${cause.step ?? ''} ${cause.code}: ${cause.message})` : ''}`,
           outcomeOf(state),
@@ -108,7 +108,7 @@ export const crashScenario = <S extends Sample>(
  * Returns faults that kill the worker before and after each activity's first call, and at each switchover
  * step.
  */
-export const everyBoundary = (points: Disturbed): PlannedFault[] =>
+export const everyBoundary = (points: FaultPoints): PlannedFault[] =>
   firstCalls(points).flatMap((call) => [
     { ...call, at: 'before' as const },
     ...(call.activity === 'settlePrimary' ? (points.switchover?.steps ?? []) : []).map((step) => ({
@@ -120,11 +120,11 @@ export const everyBoundary = (points: Disturbed): PlannedFault[] =>
   ]);
 
 /** Returns faults that lose the reply of each activity's first call after it has taken effect. */
-export const everyReply = (points: Disturbed): PlannedFault[] =>
+export const everyReply = (points: FaultPoints): PlannedFault[] =>
   firstCalls(points).map((call) => ({ ...call, at: 'reply' as const }));
 
 /** Returns faults that freeze the worker in each activity's first call, and before each switchover step. */
-export const everyFreeze = (points: Disturbed): PlannedFault[] =>
+export const everyFreeze = (points: FaultPoints): PlannedFault[] =>
   firstCalls(points).flatMap((call) =>
     call.activity === 'settlePrimary' && points.switchover
       ? points.switchover.steps.map((step) => ({ ...call, step, at: 'frozen' as const }))
@@ -132,7 +132,7 @@ export const everyFreeze = (points: Disturbed): PlannedFault[] =>
   );
 
 /** For `settlePrimary`, selects the call that performs the switchover, because earlier calls only observe. */
-const firstCalls = ({ activities, switchover, again }: Disturbed) => [
+const firstCalls = ({ activities, switchover, again }: FaultPoints) => [
   ...activities.map((activity) => ({
     activity,
     nth: 1,

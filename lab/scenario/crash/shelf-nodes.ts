@@ -1,9 +1,9 @@
-import { type NodeId, waitsFor } from '../../../core/index.js';
+import { type NodeId, awaitedApproval } from '../../../core/index.js';
 import type { ShelfCluster } from '../../shelf/cluster.js';
 import { runShelfScenario, type ShelfScenario } from '../shelf.js';
-import { type CrashEnd, crashScenario, type CrashScenario } from './scenario.js';
+import { type CrashExpectation, crashScenario, type CrashScenario } from './scenario.js';
 
-interface NodeCrash extends CrashEnd {
+interface NodeCrash extends CrashExpectation {
   readonly scenario: ShelfScenario;
   /** The number of calls of each activity to skip before injecting faults. */
   readonly passed?: Readonly<Record<string, number>>;
@@ -18,7 +18,7 @@ const joining = ['clearNode', 'fillNode', 'startJoiner', 'admitNode'] as const;
 const rollBackAt =
   (step: string): ShelfScenario['during'] =>
   async ({ until, handle }) => {
-    await until(`the run waits before ${step}`, (s) => waitsFor(s)?.step === step);
+    await until(`the run waits before ${step}`, (s) => awaitedApproval(s)?.step === step);
     await handle.rollback({ by: 'the test' });
   };
 

@@ -3,18 +3,18 @@ import {
   groupsIn,
   type NodeId,
   type RunState,
-  waitsFor,
+  awaitedApproval,
 } from '../../../core/index.js';
 import type { ShelfCluster } from '../../shelf/cluster.js';
 import { runShelfScenario, type ShelfScenario } from '../shelf.js';
-import { type CrashEnd, crashScenario, type CrashScenario, type Expect } from './scenario.js';
+import { type CrashExpectation, crashScenario, type CrashScenario, type Expect } from './scenario.js';
 
 /*
  * Crash scenarios (see `scenario.ts`) for upgrades, version switches and drains of shelf, the sample custom
  * service.
  */
 
-interface ShelfCrash extends CrashEnd {
+interface ShelfCrash extends CrashExpectation {
   readonly scenario: ShelfScenario;
   /** The final version of every node. `level` is the final cluster-wide feature level. */
   readonly version: string;
@@ -85,7 +85,7 @@ const crashes: Readonly<Record<string, ShelfCrash>> = {
       sample: { version: '2.0.0' },
       versionSwitch: { approvals: { before: ['finish'] } },
       during: async ({ until, handle }) => {
-        await until('the feature level has changed', (s) => waitsFor(s)?.step === 'finish');
+        await until('the feature level has changed', (s) => awaitedApproval(s)?.step === 'finish');
         await handle.rollback({ by: 'the test' });
       },
     },

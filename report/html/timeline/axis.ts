@@ -11,7 +11,7 @@ import {
   rect,
   svgGroup,
   svgText,
-  type Time,
+  type TimeToX,
   tooltip,
   verticalLine,
 } from '../svg.js';
@@ -68,7 +68,7 @@ export const writesHeight = 96;
 export const separator = (y: number, classes = 'lane'): Markup =>
   html`<line class="${classes}" x1="0" x2="${right}" y1="${y}" y2="${y}" />`;
 
-export function stepBar(step: Summary['steps'][number], x: Time, end: string): Markup {
+export function stepBar(step: Summary['steps'][number], x: TimeToX, end: string): Markup {
   const { id, startedAt: from, endedAt: to = end, result } = step;
   const box = {
     x: x(from),
@@ -92,7 +92,7 @@ interface StatusSpan {
 }
 
 /** Draws a lane of consecutive statuses or phases. */
-export function statusLane(spans: readonly StatusSpan[], x: Time, top: number): Content {
+export function statusLane(spans: readonly StatusSpan[], x: TimeToX, top: number): Content {
   const bars = spans.map((span) => {
     const box = { ...extent(x, span, span.color === 's-failed' ? 4 : 1.5), y: top + 4, height: barHeight };
     const title = `${span.title ?? span.label}, ${formatElapsed(span.from, span.to)} from ${formatClock(span.from)}`;
@@ -104,7 +104,7 @@ export function statusLane(spans: readonly StatusSpan[], x: Time, top: number): 
 /** Shades the period of a switchover, with lines at the fencing, the promotion and the end. */
 export function switchoverBand(
   s: Summary['switchovers'][number],
-  x: Time,
+  x: TimeToX,
   end: string,
   { top, bottom, hasLabel }: { top: number; bottom: number; hasLabel: boolean },
 ): Markup {
@@ -150,7 +150,7 @@ export const eventLegendEntry = (kind: EventKind, label: string): Markup =>
   legendEntry(kind, label, html`<path d="${eventShapes[kind]}" />`);
 
 /** Returns a function that draws an event at height `y`. Faults and failures get a line down to `bottom`. */
-export function eventMarker(x: Time, y: number, bottom: number) {
+export function eventMarker(x: TimeToX, y: number, bottom: number) {
   return (kind: EventKind, at: string, title: string): Markup => {
     const line = kind !== 'decision' && verticalLine(x(at), kind === 'failure' ? lanesTop : y, bottom);
     return svgGroup(kind, line, marker(eventShapes[kind], x(at), y), tooltip(title));
@@ -158,7 +158,7 @@ export function eventMarker(x: Time, y: number, bottom: number) {
 }
 
 /** Draws the lane of failures, injected faults and operator requests. */
-export function events(summary: Summary, x: Time, top: number, bottom: number): Content {
+export function eventsLane(summary: Summary, x: TimeToX, top: number, bottom: number): Content {
   const mark = eventMarker(x, top + 9, bottom);
   return [
     separator(top - 10),

@@ -8,7 +8,7 @@ import { legendEntry } from '../svg.js';
 import { eventLegendEntry, failuresOf } from './axis.js';
 import { milestoneShapes, milestonesOf } from './milestones.js';
 import { nodeSpans } from './nodes.js';
-import { authoritySpans, noticeable, noticeableMs } from './writes.js';
+import { activeClusterSpans, noticeableGaps, noticeableMs } from './writes.js';
 
 /** The legend of a run's timeline. It lists only the colors and marks that this run's chart contains. */
 export function timelineLegend(summary: Summary, state: RunState): Markup {
@@ -97,7 +97,7 @@ function eventEntries(summary: Summary): Content[] {
 function rateEntries({ migration, run, asOf }: Summary, { writes }: RunState): Markup[] {
   const hasRate = writes !== undefined && writes.buckets.length > 0;
   if (!migration) return hasRate ? [legendEntry('rate', 'Acknowledged probe writes per second')] : [];
-  return unique(authoritySpans(migration, run.startedAt, asOf).map((span) => span.side)).map((side) =>
+  return unique(activeClusterSpans(migration, run.startedAt, asOf).map((span) => span.side)).map((side) =>
     legendEntry(`span a-${side}`, `Writes go to ${migration[side]} (${sideLabel(side)})`),
   );
 }
@@ -106,7 +106,7 @@ function gapEntries(summary: Summary): Markup[] {
   const { writes } = summary;
   if (!writes) return [];
   const lanes = writes.groups ? shardsOf(summary).map((id) => gapsOf(summary, id)) : [writes.gaps];
-  const count = Math.max(0, ...lanes.map((gaps) => noticeable(gaps).length));
+  const count = Math.max(0, ...lanes.map((gaps) => noticeableGaps(gaps).length));
   return [
     legendEntry('gap', `Longest write gap${writes.groups ? ' per shard' : ''} (no probe write acknowledged)`),
     legendEntry('gap shorter', `Next-longest write gaps (${noticeableMs} ms or more)`),

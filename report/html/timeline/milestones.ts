@@ -1,9 +1,9 @@
 import { capitalized, counted } from '../../../core/format.js';
 import { formatClock } from '../../format.js';
-import { formatEquality, formatMove } from '../../migration-text.js';
+import { formatEquality, formatCutover } from '../../migration-text.js';
 import type { MigrationSummary, Summary } from '../../summary-schema.js';
 import type { Content } from '../markup.js';
-import { marker, svgGroup, svgText, type Time, tooltip, verticalLine } from '../svg.js';
+import { marker, svgGroup, svgText, type TimeToX, tooltip, verticalLine } from '../svg.js';
 import { lanesTop, right, separator } from './axis.js';
 
 /*
@@ -62,7 +62,7 @@ function switchMilestones(change: Summary['switches'][number]): OptionalMileston
 const cutoverMilestones = (migration: MigrationSummary): OptionalMilestone[] =>
   migration.switches.map((s) => {
     const name = s.direction === 'forward' ? 'cutover' : 'rollback';
-    const title = `${capitalized(name)} ${formatMove(s, migration)}`;
+    const title = `${capitalized(name)} ${formatCutover(s, migration)}`;
     if (s.result === 'undone')
       return { at: s.startedAt, kind: 'given-up', name: 'canceled', title: `${title} canceled` };
     const gap = s.measuredGapMs ?? s.writeGapMs;
@@ -85,7 +85,7 @@ const validationMilestones = ({ cuts }: MigrationSummary): Milestone[] =>
 const maxRows = 6;
 const rowHeight = 15;
 
-export const heightOf = (placed: readonly PlacedMilestone[]): number =>
+export const milestonesHeight = (placed: readonly PlacedMilestone[]): number =>
   placed.length === 0 ? 0 : (Math.max(...placed.map((p) => p.row)) + 1) * rowHeight + 14;
 
 interface PlacedMilestone extends Milestone {
@@ -98,7 +98,7 @@ interface PlacedMilestone extends Milestone {
  * Assigns each milestone to the first row with space for its label, estimated at 6.1 units per character. If
  * all rows are occupied, the marker gets no label.
  */
-export function placed(milestones: readonly Milestone[], x: Time): PlacedMilestone[] {
+export function placeMilestones(milestones: readonly Milestone[], x: TimeToX): PlacedMilestone[] {
   const rowEnds = Array.from({ length: maxRows }, () => 0);
   return milestones.map((milestone) => {
     const middle = x(milestone.at);
@@ -135,7 +135,7 @@ const clusterWideKinds: readonly Milestone['kind'][] = [
 ];
 
 /** Draws the lane. The vertical lines are drawn first, so that they do not cover labels. */
-export function milestonesLane(marks: readonly PlacedMilestone[], x: Time, top: number): Content {
+export function milestonesLane(marks: readonly PlacedMilestone[], x: TimeToX, top: number): Content {
   const heightAt = (row: number): number => top + 5 + row * rowHeight;
   const lines = marks
     .filter(({ kind }) => clusterWideKinds.includes(kind))

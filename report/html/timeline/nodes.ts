@@ -4,17 +4,17 @@ import type { NodeStatus, RunState } from '../../../core/index.js';
 import { msBetween } from '../../format.js';
 import { withStructuredFields } from '../../legacy-events.js';
 import { type Content, html, type Markup } from '../markup.js';
-import { svgText, type Time } from '../svg.js';
+import { svgText, type TimeToX } from '../svg.js';
 import { barHeight, laneHeight, left, right, statusLane } from './axis.js';
 
 /**
  * Draws one node's lane in the timeline of the HTML report: a bar of its statuses above a curve of its
  * replication lag.
  */
-export function lane(
+export function nodeLane(
   state: RunState,
   node: string,
-  layout: { top: number; x: Time; end: string; maxLag: number },
+  layout: { top: number; x: TimeToX; end: string; maxLag: number },
 ): Content {
   const spans = nodeSpans(state, node, layout.end).map(({ status, from, to }) => ({
     from,
@@ -33,7 +33,7 @@ export function lane(
 function lagCurve(
   state: RunState,
   node: string,
-  { top, x, maxLag }: { top: number; x: Time; maxLag: number },
+  { top, x, maxLag }: { top: number; x: TimeToX; maxLag: number },
 ): Content {
   const samples = state.samples.filter((s) => s.node === node);
   const floor = top + laneHeight - 12;

@@ -1,7 +1,7 @@
 import { gapsOf, nodesByShard, shardsOf } from '../../shards.js';
 import type { Summary } from '../../summary-schema.js';
 import type { Content } from '../markup.js';
-import type { Time } from '../svg.js';
+import type { TimeToX } from '../svg.js';
 import { laneHeight, lanesTop, separator } from './axis.js';
 import { gapBars } from './writes.js';
 
@@ -18,7 +18,7 @@ interface Lanes {
  * Computes the vertical positions of the node lanes in the HTML report's timeline. Nodes are grouped by
  * shard, each shard under a header.
  */
-export function lanesOf(summary: Summary): Lanes {
+export function layOutLanes(summary: Summary): Lanes {
   const ids = shardsOf(summary);
   // A major upgrade does not change node statuses, so it has lanes for its phases and active cluster instead.
   const nodes = (summary.migration ? [] : nodesByShard(summary)).map((node, i) => ({
@@ -33,6 +33,6 @@ export function lanesOf(summary: Summary): Lanes {
 }
 
 /** Draws a shard's header, which shows the intervals in which the shard acknowledged no writes. */
-export function shardHead(summary: Summary, { id, top }: Lanes['shards'][number], x: Time): Content {
+export function shardHeader(summary: Summary, { id, top }: Lanes['shards'][number], x: TimeToX): Content {
   return [separator(top, 'shard'), gapBars(gapsOf(summary, id), x, top + 5, headerHeight - 10)];
 }

@@ -2,10 +2,10 @@ import type { RunState } from '../../../core/index.js';
 import { formatRole } from '../../format.js';
 import type { Summary } from '../../summary-schema.js';
 import { html, type Markup } from '../markup.js';
-import type { Time } from '../svg.js';
+import type { TimeToX } from '../svg.js';
 import {
   axis,
-  events,
+  eventsLane,
   lanesTop,
   left,
   stepBar,
@@ -16,9 +16,9 @@ import {
   writesHeight,
 } from './axis.js';
 import { timelineLegend } from './legend.js';
-import { heightOf, milestonesLane, milestonesOf, placed } from './milestones.js';
-import { lane } from './nodes.js';
-import { lanesOf, shardHead } from './shards.js';
+import { milestonesHeight, milestonesLane, milestonesOf, placeMilestones } from './milestones.js';
+import { nodeLane } from './nodes.js';
+import { layOutLanes, shardHeader } from './shards.js';
 import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
 
 /**
@@ -29,13 +29,13 @@ import { migrationLaneHeight, migrationLanes, writesLane } from './writes.js';
 function timeline(summary: Summary, state: RunState): Markup {
   const end = summary.run.endedAt ?? summary.asOf;
   const scale = timeScale(summary.run.startedAt, end, left);
-  const x: Time = (iso) => scale(Date.parse(iso));
+  const x: TimeToX = (iso) => scale(Date.parse(iso));
   const { migration } = summary;
-  const { nodes, shards, end: nodesEnd } = lanesOf(summary);
+  const { nodes, shards, end: nodesEnd } = layOutLanes(summary);
   const lanesEnd = nodesEnd + (migration ? 2 * migrationLaneHeight : 0);
-  const milestones = placed(milestonesOf(summary), x);
+  const milestones = placeMilestones(milestonesOf(summary), x);
   const milestonesTop = lanesEnd + 8;
-  const eventsTop = milestones.length > 0 ? milestonesTop + heightOf(milestones) : lanesEnd + 6;
+  const eventsTop = milestones.length > 0 ? milestonesTop + milestonesHeight(milestones) : lanesEnd + 6;
   const writesTop = eventsTop + 34;
   const bottom = writesTop + (state.writes ? writesHeight : 26);
   const height = bottom + 34;
@@ -71,12 +71,12 @@ function timeline(summary: Summary, state: RunState): Markup {
         aria-label="Timeline of the run: ${summary.nodes.map((n) => n.id).join(', ')}"
       >
         ${axis(scale, stepsTop, bottom)}
-        ${summary.switchovers.map((s) => switchoverBand(s, x, end, bandOf(s.group)))}${shards.map((shard) => shardHead(summary, shard, x))}
+        ${summary.switchovers.map((s) => switchoverBand(s, x, end, bandOf(s.group)))}${shards.map((shard) => shardHeader(summary, shard, x))}
         ${summary.steps.map((s) => stepBar(s, x, end))}
-        ${nodes.map(({ node, top }) => lane(state, node.id, { top, x, end, maxLag }))}
+        ${nodes.map(({ node, top }) => nodeLane(state, node.id, { top, x, end, maxLag }))}
         ${migration && migrationLanes(migration, x, summary.run.startedAt, end)}
         ${milestones.length > 0 && milestonesLane(milestones, x, milestonesTop)}
-        ${events(summary, x, eventsTop, bottom)} ${writesLane(summary, state, x, writesTop)}
+        ${eventsLane(summary, x, eventsTop, bottom)} ${writesLane(summary, state, x, writesTop)}
       </svg>
       <div class="chart-labels" aria-hidden="true">
         ${labels.map(

@@ -6,7 +6,7 @@ import { phaseSpans } from '../../migration-text.js';
 import type { WriteGap } from '../../shards.js';
 import type { MigrationSummary, Summary } from '../../summary-schema.js';
 import { type Content, html, type Markup } from '../markup.js';
-import { extent, rect, svgGroup, svgText, type Time } from '../svg.js';
+import { extent, rect, svgGroup, svgText, type TimeToX } from '../svg.js';
 import { lanesTop, left, right, separator, statusLane, writesHeight } from './axis.js';
 
 /*
@@ -20,10 +20,10 @@ export const noticeableMs = 50;
  * Keeps the longest gap and all gaps that a client would notice. The rest are normal latency. `gaps` must be
  * sorted in descending order.
  */
-export const noticeable = <T extends { readonly ms: number }>(gaps: readonly T[]): T[] =>
+export const noticeableGaps = <T extends { readonly ms: number }>(gaps: readonly T[]): T[] =>
   gaps.filter((gap, i) => i === 0 || gap.ms >= noticeableMs);
 
-export function writesLane(summary: Summary, state: RunState, x: Time, top: number): Markup {
+export function writesLane(summary: Summary, state: RunState, x: TimeToX, top: number): Markup {
   const { writes } = state;
   const rule = separator(top - 6);
   if (!writes || writes.buckets.length === 0) {
@@ -42,7 +42,7 @@ export function writesLane(summary: Summary, state: RunState, x: Time, top: numb
     .y1((p) => y(p.rate))
     .curve(curveStepAfter);
   const areas = summary.migration
-    ? authoritySpans(summary.migration, summary.run.startedAt, writes.endedAt).map(
+    ? activeClusterSpans(summary.migration, summary.run.startedAt, writes.endedAt).map(
         (span) => html`<path class="rate a-${span.side}" d="${shape(pointsWithin(points, span)) ?? ''}" />`,
       )
     : html`<path class="rate" d="${shape(points) ?? ''}" />`;
@@ -53,8 +53,8 @@ export function writesLane(summary: Summary, state: RunState, x: Time, top: numb
 }
 
 /** Draws the noticeable write gaps. The longest is drawn last, so that no other gap covers its label. */
-export function gapBars(gaps: readonly WriteGap[], x: Time, y: number, height: number): Markup[] {
-  const bars = noticeable(gaps).map((gap, i) => {
+export function gapBars(gaps: readonly WriteGap[], x: TimeToX, y: number, height: number): Markup[] {
+  const bars = noticeableGaps(gaps).map((gap, i) => {
     const box = { ...extent(x, gap, 2), y, height };
     const title = `Write gap of ${Math.round(gap.ms)} ms ${formatDuring(gap.during, gap.group)}, starting at ${formatClock(gap.from)}`;
     if (i > 0) return svgGroup('gap shorter', rect(box, title));
@@ -98,14 +98,14 @@ function ratesOf(buckets: readonly ProbeBucket[], end: string): RatePoint[] {
 export const migrationLaneHeight = 36;
 
 /** Draws the phases of a major upgrade and, below them, the active cluster. */
-export function migrationLanes(migration: MigrationSummary, x: Time, start: string, end: string): Content {
+export function migrationLanes(migration: MigrationSummary, x: TimeToX, start: string, end: string): Content {
   const phases = phaseSpans(migration, end).map((span) => ({
     from: span.from,
     to: span.to ?? end,
     label: span.phase,
     color: `m-${span.phase}`,
   }));
-  const sides = authoritySpans(migration, start, end).map(({ side, from, to }) => ({
+  const sides = activeClusterSpans(migration, start, end).map(({ side, from, to }) => ({
     from,
     to,
     label: migration[side],
@@ -126,7 +126,7 @@ interface ActiveSpan {
  * Returns the periods in which each cluster accepted writes. The source is active first, and each completed
  * cutover or rollback starts a new period.
  */
-export function authoritySpans({ switches }: MigrationSummary, start: string, end: string): ActiveSpan[] {
+export function activeClusterSpans({ switches }: MigrationSummary, start: string, end: string): ActiveSpan[] {
   const changes = switches.flatMap((s): { side: Side; at: string }[] =>
     s.openedAt === undefined ? [] : [{ side: receiverOf(s.direction), at: s.openedAt }],
   );

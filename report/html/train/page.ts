@@ -1,25 +1,25 @@
 import { counted, formatCount, formatMs } from '../../../core/format.js';
 import type { RunState } from '../../../core/index.js';
 import type { Tone, ViewLine } from '../../../core/run/view-block.js';
-import { type Train, type TrainStatus, whyOf } from '../../../core/train/state.js';
+import { type Train, type TrainStatus, attentionReason } from '../../../core/train/state.js';
 import {
   clustersOf,
   headline,
   isOnTarget,
   otherCounts,
-  outlook,
+  forecastLines,
   type ShownCluster,
-  standingOf,
+  clusterStatusLine,
   waitLines,
   waitsOf,
   waveState,
   waveTally,
-  waveTerms,
-  writesOf,
+  describeWaveSettings,
+  sumProbeResults,
 } from '../../../core/train/view.js';
-import { clusterStatusLabels, some } from '../../../core/train/words.js';
+import { clusterStatusLabels, shortList } from '../../../core/train/words.js';
 import { chip } from '../../table.js';
-import { durationTile, keyFigures, lostTile, span, tile } from '../head.js';
+import { durationTile, keyFigures, lostTile, periodText, tile } from '../head.js';
 import {
   callout,
   caption,
@@ -65,7 +65,7 @@ export function renderTrainHtml(train: Train, asOf: string, faults: RunState['fa
       </h1>
       <p class="outcome o-${statusColors[progress.status]}"><b>${headline(train)}</b></p>
       <p class="meta">
-        ${span({ startedAt, endedAt: progress.endedAt }, asOf)} · train <code>${train.id}</code>
+        ${periodText({ startedAt, endedAt: progress.endedAt }, asOf)} · train <code>${train.id}</code>
       </p>
     </header>
     ${lossAlarm(train, clusters)} ${waitsBox(train)} ${figures(train, clusters, asOf)}
@@ -84,7 +84,7 @@ function lossAlarm({ progress: { lost = 0 } }: Train, clusters: readonly ShownCl
   const affected = clusters.filter((c) => (c.lost ?? 0) > 0).map((c) => c.name);
   const where =
     affected.length > 0
-      ? `Writes were lost on ${some(affected, 9)}`
+      ? `Writes were lost on ${shortList(affected, 9)}`
       : 'Writes were lost in an earlier run on a cluster that has since been retried';
   const text = `${where}. Preserve all data directories for analysis. The report of each affected run lists the lost writes.`;
   return lost > 0 && callout('alarm', `${counted(lost, 'acknowledged write')} lost`, text);
@@ -95,7 +95,7 @@ const paragraph = ({ text }: ViewLine): Markup =>
   text.startsWith(' ') ? html`<p><code>${text.trim()}</code></p>` : html`<p>${text}</p>`;
 
 function waitsBox(train: Train): Markup | false {
-  const lines = [...waitsOf(train).flatMap(waitLines), ...outlook(train)];
+  const lines = [...waitsOf(train).flatMap(waitLines), ...forecastLines(train)];
   const boxClass =
     train.progress.status === 'halted'
       ? 'failure-box'
@@ -111,7 +111,7 @@ function waitsBox(train: Train): Markup | false {
 
 function figures(train: Train, clusters: readonly ShownCluster[], asOf: string): Markup {
   const { spec, progress, startedAt } = train;
-  const writes = writesOf(train);
+  const writes = sumProbeResults(train);
   const upgradedCount = clusters.filter(isOnTarget).length;
   const behind = otherCounts(clusters).join(', ');
   const measured = writes
@@ -139,7 +139,7 @@ function wavesSection(train: Train, clusters: readonly ShownCluster[]): Markup {
       Wave: wave.name,
       Status: waveState(train, wave, members).text,
       Clusters: waveTally(members),
-      Settings: waveTerms(wave),
+      Settings: describeWaveSettings(wave),
       Started: begunAt && time(begunAt),
       Finished: doneAt && time(doneAt),
     };
@@ -161,15 +161,15 @@ const toneColors: Readonly<Record<Tone, string>> = {
 /** The explanation that follows a cluster's status label, if the label needs one. */
 function statusDetail(train: Train, cluster: ShownCluster): string {
   const { name, status, why, waits, busySince } = cluster;
-  if (status === 'failed' || status === 'refused') return whyOf(name, cluster);
+  if (status === 'failed' || status === 'refused') return attentionReason(name, cluster);
   if (status === 'skipped' || (status === 'pending' && busySince !== undefined))
-    return standingOf(train, cluster).text;
+    return clusterStatusLine(train, cluster).text;
   return waits?.why ?? why ?? '';
 }
 
 function clusterRow(train: Train, cluster: ShownCluster): Record<string, Content> {
   const { name, wave, status, attempt = 1, startedAt, tookMs, acknowledged, lost, gapMs, runId } = cluster;
-  const { tone } = standingOf(train, cluster);
+  const { tone } = clusterStatusLine(train, cluster);
   const detail = [statusDetail(train, cluster), attempt > 1 ? `attempt ${attempt}` : '']
     .filter((part) => part !== '')
     .join('; ');

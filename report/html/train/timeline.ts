@@ -1,9 +1,9 @@
 import type { RunState } from '../../../core/index.js';
-import { isInProgress, own, type Train, type TrainSpan } from '../../../core/train/state.js';
+import { isInProgress, getOwn, type Train, type TrainSpan } from '../../../core/train/state.js';
 import type { ShownCluster } from '../../../core/train/view.js';
 import { formatElapsed, formatSpan, formatTime } from '../../format.js';
 import { type Content, html, list, type Markup } from '../markup.js';
-import { extent, fit, rect, svgText, swatch, type Time } from '../svg.js';
+import { extent, fitLabel, rect, svgText, swatch, type TimeToX } from '../svg.js';
 import { axis, eventLegendEntry, eventMarker, separator, timeScale, width } from '../timeline/axis.js';
 
 /* The timeline chart in the HTML report of a release train, which upgrades a fleet of clusters in waves. */
@@ -53,7 +53,7 @@ export function trainTimeline(
 ): Markup {
   const end = train.progress.endedAt ?? asOf;
   const scale = timeScale(train.startedAt, end, left);
-  const x: Time = (iso) => scale(Date.parse(iso));
+  const x: TimeToX = (iso) => scale(Date.parse(iso));
   const lanes = buildLanes(train, clusters);
   const bottom = lanes.reduce((y, lane) => y + lane.height, top);
   let y = top;
@@ -102,7 +102,7 @@ function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]
     bars: trainSpans.filter((span) => span.kind === kind),
   }));
   const waves = spec.waves.flatMap(({ name, soak }, i): Lane[] => {
-    const { doneAt: from, soakedAt } = own(progress.waves, name) ?? {};
+    const { doneAt: from, soakedAt } = getOwn(progress.waves, name) ?? {};
     // Draw the configured soak time (the wait after a wave), because a halt may have delayed `soakedAt`.
     const soaks =
       from === undefined || soak === 0
@@ -137,19 +137,19 @@ function runBars(cluster: ShownCluster): Bar[] {
   ];
 }
 
-function drawLane({ name, isHeading, height, bars }: Lane, y: number, x: Time, end: string): Content {
+function drawLane({ name, isHeading, height, bars }: Lane, y: number, x: TimeToX, end: string): Content {
   const isThin = height < laneHeight;
   const drawn = bars.map(({ kind, from, to = end }) => {
     const title = `${name === barLabels[kind] ? '' : `${name}: `}${barLabels[kind]}, ${formatSpan(from, to)}, ${formatElapsed(from, to)}`;
     const shape = isThin ? { y, height } : { y: y + 4, height: height - 8, rx: 3 };
     return rect({ class: `t-${kind}`, ...extent(x, { from, to }, 3), ...shape }, title);
   });
-  const label = fit(name, left - 12);
+  const label = fitLabel(name, left - 12);
   if (isHeading) return [separator(y), svgText(label, 6, y + 16, 'start', 'heading'), drawn];
   return [!isThin && svgText(label, 16, y + 16), drawn];
 }
 
-function drawMarkers({ requests }: Train, faults: RunState['faults'], x: Time, bottom: number): Content {
+function drawMarkers({ requests }: Train, faults: RunState['faults'], x: TimeToX, bottom: number): Content {
   const accepted = requests.filter((r) => r.accepted);
   const y = top - 12;
   // Nearby markers share a label. A character is about 6.4 units wide.

@@ -10,15 +10,15 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { sleep } from '../../../util/poll.js';
-import { keptBackup, publishBackup } from '../../backup-file.js';
+import { findExistingBackup, publishBackup } from '../../backup-file.js';
 import { orUnknown } from '../../failures.js';
 import type { EtcdContext, EtcdDeps, EtcdOperation } from '../context.js';
-import { readAsPrimary } from '../membership/change.js';
+import { readLeaderView } from '../membership/change.js';
 import { type MemberStatus, readStatus } from '../status.js';
-import { catchUp, hashText, type KvHash, readHash, readRevision, sameHash } from './kv-hash.js';
+import { catchUp, formatHash, type KvHash, readHash, readRevision, sameHash } from './kv-hash.js';
 import { fetchSnapshot } from './snapshot-file.js';
-import { missingPrograms } from './missing-programs.js';
-import { type Source, unverified, verifyRestore } from './verify-restore.js';
+import { checkRestoreBinaries } from './missing-programs.js';
+import { type SnapshotSource, unverified, verifyRestore } from './verify-restore.js';
 
 /**
  * A compaction during verification makes it inconclusive. Three in a row indicate that compaction is too
@@ -34,14 +34,14 @@ const maxSnapshots = 3;
 export function createBackup(deps: EtcdDeps): BackupFacet {
   return {
     save: (cluster, path, ctx) => save({ ...deps, cluster, ctx }, path),
-    rehearse: (cluster, versions, ctx) => missingPrograms({ ...deps, cluster, ctx }, versions),
+    rehearse: (cluster, versions, ctx) => checkRestoreBinaries({ ...deps, cluster, ctx }, versions),
     compare: (cluster, ctx, excluded = []) => compareVoters({ ...deps, cluster, ctx }, excluded),
   };
 }
 
 async function save(etcd: EtcdOperation, path: string): Promise<Backup> {
   const { cluster, ctx } = etcd;
-  const existing = await keptBackup(cluster, path, ctx);
+  const existing = await findExistingBackup(cluster, path, ctx);
   if (existing !== undefined) return existing;
   try {
     return await saveAndVerify(etcd, path);
@@ -78,8 +78,8 @@ async function saveAndVerify(etcd: EtcdOperation, path: string): Promise<Backup>
 }
 
 /** Selects a healthy voter. Followers are preferred, because a snapshot reads the entire database. */
-async function chooseSource(etcd: EtcdOperation): Promise<Source> {
-  const { members } = await readAsPrimary(etcd);
+async function chooseSource(etcd: EtcdOperation): Promise<SnapshotSource> {
+  const { members } = await readLeaderView(etcd);
   const healthy: { node: string; status: MemberStatus }[] = [];
   const problems: string[] = [];
   for (const { node, role } of members) {
@@ -139,7 +139,7 @@ async function compareOnce(
   const { cluster, ctx } = etcd;
   try {
     const wholeCluster = { ...cluster, nodes: [...cluster.nodes, ...excluded] };
-    const { members } = await readAsPrimary({ ...etcd, cluster: wholeCluster });
+    const { members } = await readLeaderView({ ...etcd, cluster: wholeCluster });
     const voters = members.filter((m) => m.role === 'voter' && !excluded.some((n) => n.id === m.node));
     const nodes = voters.flatMap((m): NodeId[] => (m.node === undefined ? [] : [m.node]));
     if (nodes.length < voters.length) {
@@ -159,13 +159,13 @@ async function compareOnce(
 function compareHashes(hashes: readonly { node: NodeId; value: KvHash }[]): Comparison {
   const [first, ...others] = hashes;
   if (first === undefined) return inconclusive('the member list contains no voting members');
-  const observed = hashes.map(({ node, value }) => `${node}: ${hashText(value)}`).join('; ');
+  const observed = hashes.map(({ node, value }) => `${node}: ${formatHash(value)}`).join('; ');
   const equal = others.map(({ value }) => sameHash(first.value, value));
   if (equal.includes(undefined)) return inconclusive(observed);
   if (equal.includes(false)) return { verdict: 'hold', observed, required };
   return {
     verdict: 'pass',
-    observed: `${hashText(first.value)} on ${hashes.map(({ node }) => node).join(', ')}`,
+    observed: `${formatHash(first.value)} on ${hashes.map(({ node }) => node).join(', ')}`,
     required,
   };
 }

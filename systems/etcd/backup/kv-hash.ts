@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { NodeId } from '../../../core/index.js';
-import { encode } from '../client.js';
+import { toBase64 } from '../client.js';
 import { type EtcdContext, post } from '../context.js';
 import { decodeMessage, encodeMessage } from '../protobuf.js';
 import { EtcdError, grpcCode } from '../refusal.js';
@@ -67,7 +67,7 @@ export async function readHash(etcd: EtcdContext, node: NodeId, revision: number
   };
 }
 
-export const hashText = ({ hash, revision, compactRevision }: KvHash): string =>
+export const formatHash = ({ hash, revision, compactRevision }: KvHash): string =>
   `hash ${hash} at revision ${revision}, ${compactRevision < 0 ? 'never compacted' : `compacted at ${compactRevision}`}`;
 
 /** Parses the output of {@link formatHash}. Returns undefined for any other text. */
@@ -98,7 +98,7 @@ export async function readRevision(etcd: EtcdContext, node: NodeId): Promise<num
 const Range = z.looseObject({ count: z.coerce.number().int().default(0) });
 
 /** The range that covers all keys. See https://etcd.io/docs/v3.6/learning/api/#range. */
-const everyKey = { key: encode('\0'), range_end: encode('\0') };
+const everyKey = { key: toBase64('\0'), range_end: toBase64('\0') };
 /** Counting may scan every key. */
 const readMs = 60_000;
 
@@ -116,7 +116,7 @@ export async function countKeys(etcd: EtcdContext, node: NodeId, revision: numbe
  * call.
  */
 export async function catchUp(etcd: EtcdContext, node: NodeId): Promise<void> {
-  const body = { key: encode('\0'), count_only: true };
+  const body = { key: toBase64('\0'), count_only: true };
   await post(etcd, node, '/v3/kv/range', body, Range, { timeoutMs: readMs });
 }
 
@@ -133,7 +133,7 @@ export async function compactCopy(copy: PrivateMember, revision: number): Promis
  * `target.compactRevision` (see {@link readHash}), its current hash is used instead, provided that the
  * revision matches.
  */
-export async function hashAt(
+export async function readHashAt(
   etcd: EtcdContext,
   node: NodeId,
   target: { revision: number; compactRevision: number },

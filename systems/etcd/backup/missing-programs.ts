@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
 import type { Obstacle } from '../../../core/index.js';
 import type { EtcdOperation } from '../context.js';
-import { askStatuses, seriesOf } from '../status.js';
-import { programNames } from './verify-restore.js';
+import { readStatuses, seriesOf } from '../status.js';
+import { binaryNames } from './verify-restore.js';
 
 /**
  * Checks during planning that the worker can obtain the binaries for the test restore of a backup. The
@@ -13,14 +13,14 @@ import { programNames } from './verify-restore.js';
  * cluster version changes, so targets in another release series are needed too. Versions with a declared
  * directory are skipped, because the artifact check covers them.
  */
-export async function missingPrograms(
+export async function checkRestoreBinaries(
   etcd: EtcdOperation,
   targets: readonly string[],
 ): Promise<readonly Obstacle[]> {
   const { cluster, ctx, host } = etcd;
   const node = cluster.nodes.find((n) => host(n).lifecycle.usesServiceConfig);
   if (!node) return [];
-  const running = (await askStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
+  const running = (await readStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
   const otherSeries = targets.filter((target) =>
     running.some((version) => seriesOf(version) !== seriesOf(target)),
   );
@@ -30,7 +30,7 @@ export async function missingPrograms(
     if (artifact?.path !== undefined) continue;
     const directory = await mkdtemp(join(tmpdir(), 'rollgate-programs-'));
     try {
-      await host(node).scratch.fetchBinaries(version, artifact, { names: programNames, directory }, ctx);
+      await host(node).scratch.fetchBinaries(version, artifact, { names: binaryNames, directory }, ctx);
     } catch (error) {
       ctx.signal.throwIfAborted();
       obstacles.push(asObstacle(error));

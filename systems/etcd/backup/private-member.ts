@@ -197,7 +197,7 @@ async function freePorts(count: number): Promise<readonly number[]> {
  * directory directly, so it must run on the same host.
  * @throws HOST_UNKNOWN if the directory cannot be created or the worker cannot access it.
  */
-export async function scratchDirectory(host: NodeHost, ctx: EffectContext): Promise<string> {
+export async function ensureScratchDirectory(host: NodeHost, ctx: EffectContext): Promise<string> {
   await host.data.create(ctx);
   const path = (await host.data.inspect(ctx))?.path;
   try {
@@ -223,15 +223,15 @@ const inaccessible = (scratch: NodeSpec, reason: string, cause?: unknown): Rollg
  * Copies a file into `directory` for the directory's owner, flushes it and returns its path. The target must
  * not exist.
  */
-export async function placeFile(from: string, directory: string, name: string): Promise<string> {
+export async function copyIntoDirectory(from: string, directory: string, name: string): Promise<string> {
   const to = join(directory, name);
   await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-  await giveAway(to, directory);
+  await chownToDirectoryOwner(to, directory);
   return to;
 }
 
 /** Changes the owner of a file to the owner of its directory, and flushes the file. */
-export async function giveAway(path: string, directory: string): Promise<void> {
+export async function chownToDirectoryOwner(path: string, directory: string): Promise<void> {
   // The node's user controls the directory and could replace the file with a symbolic link to gain another
   // file.
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);

@@ -123,7 +123,7 @@ type DbStatus = z.infer<typeof DbStatus>;
  * https://etcd.io/docs/v3.6/op-guide/recovery/#snapshotting-the-keyspace.
  * @throws SYSTEM_REFUSED if the file is corrupt, or HOST_UNKNOWN on a timeout or host failure.
  */
-export async function dbStatus(
+export async function checkDatabase(
   tool: Etcdutl,
   path: string,
   timeoutMs: number,

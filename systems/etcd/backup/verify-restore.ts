@@ -3,14 +3,14 @@ import { type EffectContext, type NodeId, nodeSpec } from '../../../core/index.j
 import { RollgateError } from '../../../core/index.js';
 import type { EtcdOperation } from '../context.js';
 import { EtcdError, grpcCode } from '../refusal.js';
-import { compactCopy, countKeys, hashAt, hashText, readHash, sameHash } from './kv-hash.js';
+import { compactCopy, countKeys, readHashAt, formatHash, readHash, sameHash } from './kv-hash.js';
 import type { PrivateMember } from './private-member.js';
-import { placeFile, scratchDirectory, stopPrivateMember, withPrivateMember } from './private-member.js';
+import { copyIntoDirectory, ensureScratchDirectory, stopPrivateMember, withPrivateMember } from './private-member.js';
 import type { Etcdutl, SnapshotFile } from './snapshot-file.js';
-import { dbStatus, restoreSnapshot, toolTimeoutMs } from './snapshot-file.js';
+import { checkDatabase, restoreSnapshot, toolTimeoutMs } from './snapshot-file.js';
 
 /** The live member from which a snapshot was taken. */
-export interface Source extends EtcdOperation {
+export interface SnapshotSource extends EtcdOperation {
   readonly node: NodeId;
   readonly version: string;
 }
@@ -21,7 +21,7 @@ type RestoreResult =
   /** The live member was compacted after the snapshot, so only a new snapshot can be compared. */
   | { readonly kind: 'inconclusive'; readonly reason: string };
 
-export const programNames = ['etcd', 'etcdutl'] as const;
+export const binaryNames = ['etcd', 'etcdutl'] as const;
 
 /** A placeholder identity for the restored copy. No peer ever connects to this address. */
 const identity = { name: 'restored', peerUrl: 'http://127.0.0.1:2380', token: 'rollgate-restored' };
@@ -33,7 +33,7 @@ const identity = { name: 'restored', peerUrl: 'http://127.0.0.1:2380', token: 'r
  * @throws SYSTEM_REFUSED with etcdutl's output, HOST_START_FAILED or HOST_UNKNOWN.
  */
 export async function verifyRestore(
-  source: Source,
+  source: SnapshotSource,
   snapshot: SnapshotFile & { readonly path: string },
 ): Promise<RestoreResult> {
   const { client, host: hostOf, version, ctx } = source;
@@ -48,8 +48,8 @@ export async function verifyRestore(
   };
   await cleanUp(ctx);
   try {
-    const directory = await scratchDirectory(files, ctx);
-    const copy = { names: programNames, directory: join(directory, 'programs') };
+    const directory = await ensureScratchDirectory(files, ctx);
+    const copy = { names: binaryNames, directory: join(directory, 'programs') };
     const binaries = await origin.scratch.fetchBinaries(
       version,
       source.cluster.artifacts[version],
@@ -58,12 +58,12 @@ export async function verifyRestore(
     );
     const cluster = { ...source.cluster, artifacts: { [version]: binaries } };
     const tool: Etcdutl = { host: files, cluster, version };
-    const path = await placeFile(snapshot.path, directory, 'snapshot.db');
-    const dataDir = await scratchDirectory(scratch, ctx);
+    const path = await copyIntoDirectory(snapshot.path, directory, 'snapshot.db');
+    const dataDir = await ensureScratchDirectory(scratch, ctx);
     const timeoutMs = toolTimeoutMs(snapshot.bytes);
     await restoreSnapshot(tool, { path, dataDir, timeoutMs, ...identity }, ctx);
-    const saved = await dbStatus(tool, path, timeoutMs, ctx);
-    const restored = await dbStatus(tool, `${dataDir}/member/snap/db`, timeoutMs, ctx);
+    const saved = await checkDatabase(tool, path, timeoutMs, ctx);
+    const restored = await checkDatabase(tool, `${dataDir}/member/snap/db`, timeoutMs, ctx);
     if (saved.revision !== restored.revision) {
       const reason = `the snapshot is at revision ${saved.revision}, but the restored copy is at revision ${restored.revision}`;
       return { kind: 'different', reason };
@@ -77,7 +77,7 @@ export async function verifyRestore(
   }
 }
 
-async function compare(source: Source, copy: PrivateMember, lastRevision: number): Promise<RestoreResult> {
+async function compare(source: SnapshotSource, copy: PrivateMember, lastRevision: number): Promise<RestoreResult> {
   try {
     const first = await readHash(copy, copy.node, 0);
     // Use the file's revision, because expiring leases can advance the running copy. The file reports the
@@ -85,14 +85,14 @@ async function compare(source: Source, copy: PrivateMember, lastRevision: number
     // a final deletion.
     const revision = Math.max(1, lastRevision, first.compactRevision);
     const { compactRevision } = first;
-    const live = await hashAt(source, source.node, { revision, compactRevision });
+    const live = await readHashAt(source, source.node, { revision, compactRevision });
     const keys = await countKeys(copy, copy.node, revision);
     if (live.compactRevision > compactRevision) {
       await compactCopy(copy, live.compactRevision);
     }
     const at = { revision, compactRevision: live.compactRevision };
-    const restored = await hashAt(copy, copy.node, at);
-    const reason = `${source.node} has ${hashText(live)}, but the restored snapshot has ${hashText(restored)}`;
+    const restored = await readHashAt(copy, copy.node, at);
+    const reason = `${source.node} has ${formatHash(live)}, but the restored snapshot has ${formatHash(restored)}`;
     switch (sameHash(live, restored)) {
       case true:
         return { kind: 'same', content: `revision ${revision}, ${keys} keys` };

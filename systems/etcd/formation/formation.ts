@@ -1,7 +1,7 @@
 import type { FormationFacet, NodeSpec } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { stopPrivateMember } from '../backup/private-member.js';
-import { dbStatus, toolTimeoutMs } from '../backup/snapshot-file.js';
+import { checkDatabase, toolTimeoutMs } from '../backup/snapshot-file.js';
 import { settingsOf } from '../client.js';
 import type { EtcdDeps } from '../context.js';
 import { launch, peerUrl } from '../launch.js';
@@ -9,11 +9,11 @@ import { inspectStandalone } from './inspect.js';
 import {
   filesDirectory,
   finalizing,
-  forgetMilestone,
+  deleteMilestone,
   hasData,
-  missing,
-  type Places,
-  placesOf,
+  missingError,
+  type Workspace,
+  openWorkspace,
   readMilestone,
   seedRestored,
   snapshotTaken,
@@ -21,7 +21,7 @@ import {
 } from './places.js';
 import { restoreSeed, verifySeed } from './seed.js';
 import { fingerprint, requireStopped, takeSnapshot } from './snapshot.js';
-import { databaseOf, readStored } from './stored.js';
+import { databasePath, readStoredState } from './stored.js';
 
 /**
  * Creates the operations of cluster formation, which turns a standalone etcd into the first member (the seed)
@@ -50,10 +50,10 @@ export function createFormation(deps: EtcdDeps): FormationFacet {
 const finalizeSeed =
   (deps: EtcdDeps): FormationFacet['finalize'] =>
   async (cluster, seed, version, ctx) => {
-    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const { host, node } = workspace;
     const files = await filesDirectory(workspace);
-    if (files === undefined) throw missing(workspace, 'the snapshot');
+    if (files === undefined) throw missingError(workspace, 'the snapshot');
     const { suffix, kept } =
       (await readMilestone(files, finalizing)) ?? (await beginFinalize(workspace, files, version));
 
@@ -69,7 +69,7 @@ const finalizeSeed =
  * Rechecks all preconditions before the standalone data is moved, then records where that data will be kept.
  */
 async function beginFinalize(
-  workspace: Places,
+  workspace: Workspace,
   files: string,
   version: string,
 ): Promise<{ suffix: string; kept: string }> {
@@ -78,11 +78,11 @@ async function beginFinalize(
   const restored = await readMilestone(files, seedRestored);
   const seedFacts = await workspace.seed.data.inspect(ctx);
   if (snapshot === undefined || restored?.sha256 !== snapshot.sha256 || seedFacts === undefined) {
-    throw missing(workspace, 'the restored data for the first member');
+    throw missingError(workspace, 'the restored data for the first member');
   }
   await requireStopped(workspace);
   const standalone = await host.data.inspect(ctx);
-  if (standalone === undefined) throw missing(workspace, "the standalone node's data");
+  if (standalone === undefined) throw missingError(workspace, "the standalone node's data");
   if ((await fingerprint(standalone.path)) !== snapshot.fingerprint) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -91,7 +91,7 @@ async function beginFinalize(
     );
   }
   const tool = { host: workspace.files, cluster, version };
-  await dbStatus(tool, databaseOf(seedFacts.path), toolTimeoutMs(seedFacts.bytes), ctx);
+  await checkDatabase(tool, databasePath(seedFacts.path), toolTimeoutMs(seedFacts.bytes), ctx);
   const suffix = `standalone-${ctx.runId}`;
   const record = { suffix, kept: `${standalone.path}.${suffix}` };
   await writeMilestone(files, finalizing, record);
@@ -99,9 +99,9 @@ async function beginFinalize(
 }
 
 /** Verifies that the node's data directory now lists the seed as its only member. */
-async function requireSeed({ cluster, host, node, ctx }: Places): Promise<void> {
+async function requireSeed({ cluster, host, node, ctx }: Workspace): Promise<void> {
   const path = (await host.data.inspect(ctx))?.path ?? '';
-  const stored = await readStored(path);
+  const stored = await readStoredState(path);
   const [member] = stored.members;
   const url = peerUrl(settingsOf(cluster), node.id);
   if (stored.alone && member?.name === node.id && member.peerUrls.includes(url)) return;
@@ -119,7 +119,7 @@ async function requireSeed({ cluster, host, node, ctx }: Places): Promise<void> 
 const discardSeed =
   (deps: EtcdDeps): FormationFacet['discard'] =>
   async (cluster, seed, ctx) => {
-    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const { host, node } = workspace;
     const files = await filesDirectory(workspace);
     const record = await readMilestone(files, finalizing);
@@ -127,7 +127,7 @@ const discardSeed =
       const isInPlace = await hasData(host, ctx);
       if (isInPlace && !(await hasData(workspace.seed, ctx))) return;
       if (!isInPlace) await deps.host(withDataDir(node, record.kept)).copies.moveTo(node, ctx);
-      await forgetMilestone(files, finalizing);
+      await deleteMilestone(files, finalizing);
     }
     for (const scratch of [workspace.snapshotCopy, workspace.seedCopy, workspace.inspectionCopy])
       await stopPrivateMember(scratch, ctx);

@@ -2,14 +2,14 @@ import type { FormationFacet, NodeId, Observed, StandaloneView } from '../../../
 import { known, messageOf, unknown } from '../../../core/index.js';
 import { countKeys, readHash, readRevision } from '../backup/kv-hash.js';
 import { stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
-import { dbStatus, toolTimeoutMs } from '../backup/snapshot-file.js';
+import { checkDatabase, toolTimeoutMs } from '../backup/snapshot-file.js';
 import type { EtcdContext, EtcdDeps } from '../context.js';
 import { launch } from '../launch.js';
 import { readMembers } from '../member-list.js';
 import { compareSeries, readClusterLevel, readStatus, seriesOf } from '../status.js';
-import { type Places, placesOf } from './places.js';
-import { answers, bytesForCopy } from './snapshot.js';
-import { databaseOf, readStored, type Stored } from './stored.js';
+import { type Workspace, openWorkspace } from './places.js';
+import { isResponding, bytesForCopy } from './snapshot.js';
+import { databasePath, readStoredState, type StoredState } from './stored.js';
 
 /**
  * The findings about the data: its release series, its members, whether it is intact (`coherent`), and a
@@ -25,7 +25,7 @@ type Content = Pick<StandaloneView, 'series' | 'members' | 'coherent' | 'content
 export const inspectStandalone =
   (deps: EtcdDeps): FormationFacet['inspect'] =>
   async (cluster, seed, ctx) => {
-    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const { host } = workspace;
     const record = await host.data.readMode(ctx);
     const facts = await host.data.inspect(ctx);
@@ -42,15 +42,15 @@ export const inspectStandalone =
     };
   };
 
-async function isRunning(workspace: Places): Promise<Observed<boolean>> {
+async function isRunning(workspace: Workspace): Promise<Observed<boolean>> {
   const { cluster, node, host, ctx } = workspace;
   const status = await host.lifecycle.status(launch(cluster, node.id), ctx);
-  if (status.kind === 'running' || (await answers(workspace, node.id))) return known(true);
+  if (status.kind === 'running' || (await isResponding(workspace, node.id))) return known(true);
   return status.kind === 'unknown' ? unknown(status.reason) : known(false);
 }
 
 async function inspectContent(
-  workspace: Places,
+  workspace: Workspace,
   running: Observed<boolean>,
   facts: DirectoryFacts | undefined,
 ): Promise<Content> {
@@ -100,9 +100,9 @@ async function inspectRunning(etcd: EtcdContext, node: NodeId): Promise<Content>
  * Inspects a stopped node. A copy is started only if the data lists no other member, which the copy could
  * otherwise contact.
  */
-async function inspectStopped(workspace: Places, facts: DirectoryFacts): Promise<Content> {
+async function inspectStopped(workspace: Workspace, facts: DirectoryFacts): Promise<Content> {
   const { cluster, host, node, ctx } = workspace;
-  const stored = await readStored(facts.path);
+  const stored = await readStoredState(facts.path);
   const version = selectVersion(
     Object.keys(cluster.artifacts),
     stored.series,
@@ -128,7 +128,7 @@ async function inspectStopped(workspace: Places, facts: DirectoryFacts): Promise
     return unverified(files, `copying the data requires another ${missingBytes} bytes of free disk space`);
   try {
     const tool = { host, cluster, version };
-    await dbStatus(tool, databaseOf(facts.path), toolTimeoutMs(facts.bytes), ctx);
+    await checkDatabase(tool, databasePath(facts.path), toolTimeoutMs(facts.bytes), ctx);
     await stopPrivateMember(workspace.inspectionCopy, ctx);
     await host.copies.copyTo(workspace.inspectionCopy.node, launch(cluster, node.id), ctx);
     const options = { version, name: node.id };
@@ -150,7 +150,7 @@ const unverified = (files: Content, reason: string): Content => ({
   content: unknown(reason),
 });
 
-const whyNotStarted = ({ members }: Stored): string =>
+const whyNotStarted = ({ members }: StoredState): string =>
   members.length === 1
     ? 'the node was removed from a cluster and is missing from its own member list'
     : `the data was not checked because it belongs to a cluster with ${members.length} members`;

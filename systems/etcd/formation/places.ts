@@ -6,7 +6,7 @@ import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { readJson, writeJson } from '../../backup-file.js';
 import { settingsOf } from '../client.js';
 import type { EtcdContext, EtcdOperation } from '../context.js';
-import { requireLogInside } from '../membership/start-member.js';
+import { requireWalInDataDir } from '../membership/start-member.js';
 
 /*
  * The temporary directories and progress records of cluster formation, which turns a standalone etcd into the
@@ -15,7 +15,7 @@ import { requireLogInside } from '../membership/start-member.js';
  */
 
 /** The node that becomes the seed, and the scratch nodes used to build its data. */
-export interface Places extends EtcdContext {
+export interface Workspace extends EtcdContext {
   readonly node: NodeSpec;
   readonly host: NodeHost;
   /** A copy of the standalone data, from which the snapshot is taken. */
@@ -31,8 +31,8 @@ export interface Places extends EtcdContext {
 }
 
 /** @throws SYSTEM_REFUSED if the WAL is stored outside the data directory. */
-export function placesOf(etcd: EtcdOperation, seed: NodeId): Places {
-  requireLogInside(settingsOf(etcd.cluster));
+export function openWorkspace(etcd: EtcdOperation, seed: NodeId): Workspace {
+  requireWalInDataDir(settingsOf(etcd.cluster));
   const node = nodeSpec(etcd.cluster, seed);
   const host = etcd.host(node);
   const scratch = (name: string) => etcd.host(host.scratch.node(name));
@@ -99,11 +99,11 @@ export const readMilestone = async <T>(
 export const writeMilestone = <T>(directory: string, step: Milestone<T>, record: T): Promise<void> =>
   writeJson(recordPath(directory, step), record);
 
-export const forgetMilestone = (directory: string, step: { name: string }): Promise<void> =>
+export const deleteMilestone = (directory: string, step: { name: string }): Promise<void> =>
   rm(recordPath(directory, step), { force: true });
 
 /** Returns the directory of the snapshot and the milestones, or undefined if it does not exist. */
-export const filesDirectory = async (workspace: Places): Promise<string | undefined> =>
+export const filesDirectory = async (workspace: Workspace): Promise<string | undefined> =>
   (await workspace.files.data.inspect(workspace.ctx))?.path;
 
 export async function hasData(host: NodeHost, ctx: EffectContext): Promise<boolean> {
@@ -111,7 +111,7 @@ export async function hasData(host: NodeHost, ctx: EffectContext): Promise<boole
   return facts !== undefined && !facts.empty;
 }
 
-export const missing = (workspace: Places, item: string): RollgateError =>
+export const missingError = (workspace: Workspace, item: string): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
     `cannot continue forming cluster ${workspace.cluster.name} on ${workspace.node.id}: ${item} is missing`,

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { type FormationFacet, messageOf, RollgateError } from '../../../core/index.js';
 import { digestFile } from '../../backup-file.js';
-import { countKeys, hashAt, hashText, type KvHash, parseHash, sameHash } from '../backup/kv-hash.js';
+import { countKeys, readHashAt, formatHash, type KvHash, parseHash, sameHash } from '../backup/kv-hash.js';
 import type { PrivateMember } from '../backup/private-member.js';
-import { scratchDirectory, stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
+import { ensureScratchDirectory, stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
 import { restoreSnapshot, toolTimeoutMs } from '../backup/snapshot-file.js';
 import { settingsOf } from '../client.js';
 import type { EtcdDeps } from '../context.js';
@@ -12,10 +12,10 @@ import { readMembers } from '../member-list.js';
 import {
   filesDirectory,
   finalizing,
-  forgetMilestone,
+  deleteMilestone,
   hasData,
-  missing,
-  placesOf,
+  missingError,
+  openWorkspace,
   readMilestone,
   seedRestored,
   writeMilestone,
@@ -33,9 +33,9 @@ import {
 export const restoreSeed =
   (deps: EtcdDeps): FormationFacet['restore'] =>
   async (cluster, seed, { version, snapshot, token }, ctx) => {
-    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const files = await filesDirectory(workspace);
-    if (files === undefined) throw missing(workspace, 'the snapshot');
+    if (files === undefined) throw missingError(workspace, 'the snapshot');
     const url = peerUrl(settingsOf(cluster), seed);
     const wanted = { sha256: snapshot.sha256, version, token, peerUrl: url };
     const restored = await readMilestone(files, seedRestored);
@@ -45,11 +45,11 @@ export const restoreSeed =
       if ((await readMilestone(files, finalizing)) !== undefined) return;
     }
     if ((await digestFile(snapshot.path, ctx)) !== snapshot.sha256) {
-      throw missing(workspace, `snapshot ${snapshot.path} with digest ${snapshot.sha256}`);
+      throw missingError(workspace, `snapshot ${snapshot.path} with digest ${snapshot.sha256}`);
     }
-    await forgetMilestone(files, seedRestored);
+    await deleteMilestone(files, seedRestored);
     await workspace.seed.copies.removeScratch(ctx);
-    const dataDir = await scratchDirectory(workspace.seed, ctx);
+    const dataDir = await ensureScratchDirectory(workspace.seed, ctx);
     const timeoutMs = toolTimeoutMs(snapshot.bytes);
     await restoreSnapshot(
       { host: workspace.files, cluster, version },
@@ -68,7 +68,7 @@ export const verifySeed =
   async (cluster, seed, { version, snapshot }, ctx) => {
     const url = peerUrl(settingsOf(cluster), seed);
     const required = `${snapshot.hash}; ${seed} (${url}) as the only member; a successful linearizable read`;
-    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const expected = parseHash(snapshot.hash);
     if (expected === undefined || !(await hasData(workspace.seed, ctx))) {
       const observed =
@@ -90,7 +90,7 @@ export const verifySeed =
       const same = sameHash(actual.hash, expected);
       const alone = actual.members === `${seed} (${url})`;
       const verdict = same === undefined ? 'unknown' : same && alone ? 'pass' : 'hold';
-      const observed = `${hashText(actual.hash)}; members: ${actual.members}; key count from a linearizable read: ${actual.keys}`;
+      const observed = `${formatHash(actual.hash)}; members: ${actual.members}; key count from a linearizable read: ${actual.keys}`;
       return { verdict, observed, required };
     } catch (error) {
       ctx.signal.throwIfAborted();
@@ -103,7 +103,7 @@ async function readSeedState(
   member: PrivateMember,
   expected: KvHash,
 ): Promise<{ hash: KvHash; members: string; keys: number }> {
-  const hash = await hashAt(member, member.node, expected);
+  const hash = await readHashAt(member, member.node, expected);
   const keys = await countKeys(member, member.node, expected.revision);
   const members = await readMembers(member, member.node);
   const text = members.map((m) => `${m.name} (${m.peerUrls.join(', ')})`).join('; ');

@@ -2,16 +2,16 @@ import { createHash } from 'node:crypto';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FormationFacet, type NodeId, RollgateError, type SeedSnapshot } from '../../../core/index.js';
-import { digestFile, publish } from '../../backup-file.js';
+import { digestFile, renameDurably } from '../../backup-file.js';
 import { isUnreachable } from '../../failures.js';
-import { countKeys, hashText, readHash } from '../backup/kv-hash.js';
+import { countKeys, formatHash, readHash } from '../backup/kv-hash.js';
 import {
-  giveAway,
-  scratchDirectory,
+  chownToDirectoryOwner,
+  ensureScratchDirectory,
   stopPrivateMember,
   withPrivateMember,
 } from '../backup/private-member.js';
-import { dbStatus, fetchSnapshot, toolTimeoutMs } from '../backup/snapshot-file.js';
+import { checkDatabase, fetchSnapshot, toolTimeoutMs } from '../backup/snapshot-file.js';
 import type { EtcdContext, EtcdDeps } from '../context.js';
 import { launch } from '../launch.js';
 import { processUnknown } from '../process.js';
@@ -19,15 +19,15 @@ import { readStatus } from '../status.js';
 import {
   filesDirectory,
   finalizing,
-  forgetMilestone,
-  type Places,
-  placesOf,
+  deleteMilestone,
+  type Workspace,
+  openWorkspace,
   readMilestone,
   seedRestored,
   snapshotTaken,
   writeMilestone,
 } from './places.js';
-import { databaseOf, requireAlone } from './stored.js';
+import { databasePath, requireStandalone } from './stored.js';
 
 /**
  * Takes the snapshot of a stopped standalone etcd from which a new cluster is formed (see formation.ts). The
@@ -37,23 +37,23 @@ import { databaseOf, requireAlone } from './stored.js';
 export const takeSnapshot =
   (deps: EtcdDeps): FormationFacet['snapshot'] =>
   async (cluster, seed, version, ctx) => {
-    const workspace = placesOf({ ...deps, cluster, ctx }, seed);
+    const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const existing = await findReusableSnapshot(workspace);
     if (existing !== undefined) return existing;
 
     await requireStopped(workspace);
     const { host } = workspace;
     const dataDir = await requireSpaceForCopy(workspace);
-    await requireAlone(seed, dataDir);
+    await requireStandalone(seed, dataDir);
     // This check blocks if a running etcd has locked the file, and detects corruption before anything is
     // copied.
     const bytes = (await host.data.inspect(ctx))?.bytes ?? 0;
-    await dbStatus({ host, cluster, version }, databaseOf(dataDir), toolTimeoutMs(bytes), ctx);
+    await checkDatabase({ host, cluster, version }, databasePath(dataDir), toolTimeoutMs(bytes), ctx);
 
     const dataFingerprint = await fingerprint(dataDir);
     await stopPrivateMember(workspace.snapshotCopy, ctx);
     await host.copies.copyTo(workspace.snapshotCopy.node, launch(cluster, seed), ctx);
-    const files = await scratchDirectory(workspace.files, ctx);
+    const files = await ensureScratchDirectory(workspace.files, ctx);
     const snapshot = await withPrivateMember(
       workspace,
       workspace.snapshotCopy,
@@ -61,7 +61,7 @@ export const takeSnapshot =
       (member) => saveSnapshot(member, member.node, files),
     );
     await workspace.snapshotCopy.copies.removeScratch(ctx);
-    await forgetMilestone(files, seedRestored);
+    await deleteMilestone(files, seedRestored);
     await writeMilestone(files, snapshotTaken, { ...snapshot, fingerprint: dataFingerprint, version });
     return snapshot;
   };
@@ -73,16 +73,16 @@ async function saveSnapshot(etcd: EtcdContext, node: NodeId, files: string): Pro
   const keys = await countKeys(etcd, node, hash.revision);
   const file = await fetchSnapshot(etcd, node, partial);
   // etcdutl reads the snapshot as the node's user.
-  await giveAway(partial, files);
-  await publish(partial, path);
-  return { path, ...file, content: `revision ${hash.revision}, ${keys} keys`, hash: hashText(hash) };
+  await chownToDirectoryOwner(partial, files);
+  await renameDurably(partial, path);
+  return { path, ...file, content: `revision ${hash.revision}, ${keys} keys`, hash: formatHash(hash) };
 }
 
 /**
  * Returns an earlier attempt's snapshot if it is intact, and either the data is unchanged or finalization has
  * started.
  */
-async function findReusableSnapshot(workspace: Places): Promise<SeedSnapshot | undefined> {
+async function findReusableSnapshot(workspace: Workspace): Promise<SeedSnapshot | undefined> {
   const { ctx } = workspace;
   const files = await filesDirectory(workspace);
   const record = await readMilestone(files, snapshotTaken);
@@ -119,7 +119,7 @@ export const bytesForCopy = (dataBytes: number): number => dataBytes + walBytes;
  * Returns the path of the standalone data.
  * @throws SYSTEM_REFUSED if there is no data or not enough free disk space for a copy.
  */
-async function requireSpaceForCopy(workspace: Places): Promise<string> {
+async function requireSpaceForCopy(workspace: Workspace): Promise<string> {
   const { host, node, ctx } = workspace;
   const facts = await host.data.inspect(ctx);
   if (facts === undefined || facts.empty) {
@@ -138,7 +138,7 @@ async function requireSpaceForCopy(workspace: Places): Promise<string> {
 }
 
 /** Returns whether any etcd responds at the node's address, even one that rollgate did not start. */
-export async function answers(etcd: EtcdContext, node: NodeId): Promise<boolean> {
+export async function isResponding(etcd: EtcdContext, node: NodeId): Promise<boolean> {
   try {
     await readStatus(etcd, node);
     return true;
@@ -154,14 +154,14 @@ export async function answers(etcd: EtcdContext, node: NodeId): Promise<boolean>
  * address is checked too. The database lock provides a further check when etcdutl reads the file.
  * @throws SYSTEM_REFUSED or HOST_UNKNOWN.
  */
-export async function requireStopped(workspace: Places): Promise<void> {
+export async function requireStopped(workspace: Workspace): Promise<void> {
   const { cluster, node, host, ctx } = workspace;
   const status = await host.lifecycle.status(launch(cluster, node.id), ctx);
   if (status.kind === 'unknown') throw processUnknown(node.id, status.reason);
   const evidence =
     status.kind === 'running'
       ? `${node.id} is still running as process ${status.pid}`
-      : (await answers(workspace, node.id))
+      : (await isResponding(workspace, node.id))
         ? `etcd is still responding at ${node.address}, the address of ${node.id}`
         : undefined;
   if (evidence === undefined) return;

@@ -2,7 +2,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { messageOf, type NodeId, RollgateError } from '../../../core/index.js';
-import { memberIn } from '../same-server.js';
+import { readWalMemberId } from '../same-server.js';
 import { seriesOf } from '../status.js';
 
 /*
@@ -11,7 +11,7 @@ import { seriesOf } from '../status.js';
  * for bbolt, etcd's database format.
  */
 
-export interface Stored extends StoredMembership {
+export interface StoredState extends StoredMembership {
   /** Whether the member list contains only the member that owns this data. */
   readonly alone: boolean;
 }
@@ -19,15 +19,15 @@ export interface Stored extends StoredMembership {
 /**
  * Returns the path of the database file. See https://etcd.io/docs/v3.6/learning/persistent-storage-files/.
  */
-export const databaseOf = (dataDir: string): string => join(dataDir, 'member', 'snap', 'db');
+export const databasePath = (dataDir: string): string => join(dataDir, 'member', 'snap', 'db');
 
 /**
  * Reads the membership from a stopped member's database and WAL.
  * @throws Error if either cannot be read.
  */
-export async function readStored(dataDir: string): Promise<Stored> {
-  const stored = await readStoredMembership(databaseOf(dataDir));
-  const ownerId = await memberIn(join(dataDir, 'member', 'wal'));
+export async function readStoredState(dataDir: string): Promise<StoredState> {
+  const stored = await readStoredMembership(databasePath(dataDir));
+  const ownerId = await readWalMemberId(join(dataDir, 'member', 'wal'));
   const [first, ...others] = stored.members;
   return { ...stored, alone: others.length === 0 && first?.id === ownerId };
 }
@@ -37,10 +37,10 @@ export async function readStored(dataDir: string): Promise<Stored> {
  * because it would respond to its peers under the original's identity.
  * @throws SYSTEM_REFUSED
  */
-export async function requireAlone(seed: NodeId, dataDir: string): Promise<Stored> {
-  let stored: Stored;
+export async function requireStandalone(seed: NodeId, dataDir: string): Promise<StoredState> {
+  let stored: StoredState;
   try {
-    stored = await readStored(dataDir);
+    stored = await readStoredState(dataDir);
   } catch (error) {
     throw new RollgateError(
       'SYSTEM_REFUSED',

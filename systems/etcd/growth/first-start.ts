@@ -1,9 +1,9 @@
 import { type EffectContext, type NodeHost, RollgateError, type ToolRun } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { DataDirectory } from '../../data-directory.js';
-import { type UnitStart, withSettings } from './unit-settings.js';
+import { type UnitConfig, withSettings } from './unit-settings.js';
 
-const script = program(import.meta.url, './first-start.sh');
+const script = loadScript(import.meta.url, './first-start.sh');
 
 /** Describes each subcommand of the script for error messages. */
 const scriptActions = {
@@ -26,7 +26,7 @@ export const idleSeconds = 120;
  * directory and with the unit's other settings. Once data exists, etcd ignores the unit's `initial-*`
  * settings. See https://etcd.io/docs/v3.6/op-guide/configuration/#clustering.
  */
-export function firstStartOn(host: NodeHost, ctx: EffectContext) {
+export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
   const dataDir = DataDirectory.parse(host.node.host) ?? '';
   type RunOptions = Partial<Pick<ToolRun, 'args' | 'env' | 'input'>>;
   const run = async (
@@ -54,7 +54,7 @@ export function firstStartOn(host: NodeHost, ctx: EffectContext) {
   };
   return {
     /** Starts etcd in the background, where it continues even if the worker exits. */
-    begin(id: string, unit: UnitStart, initialCluster: string): Promise<void> {
+    begin(id: string, unit: UnitConfig, initialCluster: string): Promise<void> {
       const staging = `${dataDir}/rollgate-joining-${id}`;
       const { args, env, file } = withSettings(unit, {
         'data-dir': `${staging}/data`,

@@ -4,10 +4,10 @@ import { growthByMembership } from '../../growth-by-membership.js';
 import type { EtcdDeps } from '../context.js';
 import { launch } from '../launch.js';
 import { createMembership } from '../membership/membership.js';
-import { unlist } from '../membership/remove-member.js';
+import { removeFromList } from '../membership/remove-member.js';
 import { observe } from '../observe.js';
 import { inspectGrowth } from './inspect.js';
-import { bar, join, leave, liftBar } from './under-unit.js';
+import { startBlocker, joinCluster, leaveCluster, unblockUnit } from './under-unit.js';
 
 /**
  * Implements `rollgate grow` for etcd. If rollgate starts the node itself, the node joins the cluster on its
@@ -21,24 +21,24 @@ export function createGrowth(deps: EtcdDeps): GrowthFacet {
   return growthByMembership({
     host: deps.host,
     launch,
-    startBlocker: bar,
+    startBlocker,
     observe: (cluster, ctx) => observe({ ...deps, cluster, ctx }),
     inspect: (cluster, wanted, _state, ctx) => inspectGrowth({ ...deps, cluster, ctx }, wanted),
     membership: {
       ...direct,
       addLearner(cluster, node, ctx) {
         const unit = asUnitNode(cluster, node, ctx);
-        return unit ? join(unit) : direct.addLearner(cluster, node, ctx);
+        return unit ? joinCluster(unit) : direct.addLearner(cluster, node, ctx);
       },
       async startMember(cluster, node, ctx) {
         const unit = asUnitNode(cluster, node, ctx);
-        if (unit) await liftBar(unit);
+        if (unit) await unblockUnit(unit);
         await direct.startMember(cluster, node, ctx);
       },
       // `growthByMembership` stops the node and moves its data aside afterward.
       async removeMember(cluster, node, _limits, ctx) {
         const unit = asUnitNode(cluster, node, ctx);
-        await (unit ? leave(unit) : unlist({ ...deps, cluster, ctx }, node));
+        await (unit ? leaveCluster(unit) : removeFromList({ ...deps, cluster, ctx }, node));
       },
     },
   });

@@ -9,21 +9,21 @@ import {
   type Obstacle,
   RollgateError,
 } from '../../../core/index.js';
-import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import type { GrowthPreflight, GrowthRequest } from '../../../core/ports/growth.js';
 import { withOnly } from '../../../core/with-only.js';
 import { settingsOf } from '../client.js';
 import { type EtcdOperation, post } from '../context.js';
 import { isLoopback } from '../discover.js';
 import { peerUrl } from '../launch.js';
 import { hex, withoutScheme } from '../member-list.js';
-import { memberOf, type PrimaryView, readAsPrimary } from '../membership/change.js';
-import { requireLogInside } from '../membership/start-member.js';
-import { textOf } from '../process.js';
+import { memberOf, type LeaderView, readLeaderView } from '../membership/change.js';
+import { requireWalInDataDir } from '../membership/start-member.js';
+import { runOnHost } from '../process.js';
 import { unitObstacles } from './unit-obstacles.js';
 
 interface Inspection extends EtcdOperation {
-  readonly wanted: WantedGrowth;
-  readonly list: PrimaryView;
+  readonly wanted: GrowthRequest;
+  readonly list: LeaderView;
 }
 
 /**
@@ -32,10 +32,10 @@ interface Inspection extends EtcdOperation {
  */
 export async function inspectGrowth(
   etcd: EtcdOperation,
-  wanted: WantedGrowth,
-): Promise<Pick<GrowthProspect, 'obstacles' | 'effects'>> {
+  wanted: GrowthRequest,
+): Promise<Pick<GrowthPreflight, 'obstacles' | 'effects'>> {
   const existing = withOnly(etcd.cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
-  const list = await readAsPrimary({ ...etcd, cluster: existing });
+  const list = await readLeaderView({ ...etcd, cluster: existing });
   const check = { ...etcd, wanted, list };
   const joiners = [...wanted.rebuild, ...wanted.add];
   const obstacles = await Promise.all(joiners.map((node) => joinerObstacles(check, node)));
@@ -89,7 +89,7 @@ async function joinerObstacles(check: Inspection, node: NodeId): Promise<Obstacl
     ...cluster.nodes.map((n) => n.id).filter((id) => id !== node),
   ];
   try {
-    requireLogInside(settingsOf(cluster));
+    requireWalInDataDir(settingsOf(cluster));
     return [
       ...(host.lifecycle.usesServiceConfig ? await unitObstacles(host, cluster, names, ctx) : []),
       ...(await networkObstacles(check, node)),
@@ -191,4 +191,4 @@ async function diskObstacles(check: Inspection, node: NodeId): Promise<Obstacle[
  * directory will be created.
  */
 const readParentFreeBytes = async (host: NodeHost, ctx: EffectContext): Promise<number> =>
-  Number((await textOf(host, ['df', '-B1', '--output=avail', '.'], ctx)).split('\n')[1]);
+  Number((await runOnHost(host, ['df', '-B1', '--output=avail', '.'], ctx)).split('\n')[1]);

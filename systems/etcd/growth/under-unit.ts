@@ -4,13 +4,13 @@ import { settingsOf } from '../client.js';
 import type { EtcdOperation } from '../context.js';
 import { launch, peerUrl } from '../launch.js';
 import { hex } from '../member-list.js';
-import { memberOf, readAsPrimary } from '../membership/change.js';
+import { memberOf, readLeaderView } from '../membership/change.js';
 import { addLearner } from '../membership/membership.js';
-import { unlist } from '../membership/remove-member.js';
-import { initialCluster, joinOf, notAMember, recordJoin } from '../membership/start-member.js';
+import { removeFromList } from '../membership/remove-member.js';
+import { initialCluster, readJoinRecord, notAMember, writeJoinRecord } from '../membership/start-member.js';
 import { readStatus } from '../status.js';
-import { firstStartOn, idleSeconds } from './first-start.js';
-import { memberNameOf, unitStartOf } from './unit-settings.js';
+import { initialSyncOn, idleSeconds } from './first-start.js';
+import { memberNameOf, readUnitConfig } from './unit-settings.js';
 
 /*
  * Adds or removes an etcd member that a systemd unit starts, for `rollgate grow`. To join, rollgate blocks
@@ -24,7 +24,7 @@ import { memberNameOf, unitStartOf } from './unit-settings.js';
  * directory, for example after a reboot. etcd never starts if its data directory contains a regular file with
  * this name (`identifyDataDirOrDie` in https://github.com/etcd-io/etcd/blob/main/server/etcdmain/etcd.go).
  */
-export const bar = 'proxy';
+export const startBlocker = 'proxy';
 const blockerText =
   'rollgate is adding or rebuilding this member. This file prevents etcd from starting until the initial sync is complete.\n';
 
@@ -37,29 +37,29 @@ interface UnitNode extends EtcdOperation {
 
 function openNode({ host, cluster, node, ctx }: UnitNode) {
   const spec = nodeSpec(cluster, node);
-  return { spec, ctx, host: host(spec), sync: firstStartOn(host(spec), ctx) };
+  return { spec, ctx, host: host(spec), sync: initialSyncOn(host(spec), ctx) };
 }
 
-const readMember = async (unit: UnitNode) => memberOf(await readAsPrimary(unit), unit.node);
+const readMember = async (unit: UnitNode) => memberOf(await readLeaderView(unit), unit.node);
 
 async function blockUnit(unit: UnitNode): Promise<void> {
   const { host, ctx } = openNode(unit);
   await host.data.create(ctx);
-  await host.files.write(bar, blockerText, ctx);
+  await host.files.write(startBlocker, blockerText, ctx);
 }
 
 /**
  * Blocks the unit and removes the node from the member list. Blocking comes first, because if the member has
  * lost its data, only its entry in the list keeps the unit from bootstrapping a cluster.
  */
-export async function leave(unit: UnitNode): Promise<void> {
+export async function leaveCluster(unit: UnitNode): Promise<void> {
   const { host, sync, ctx } = openNode(unit);
   await blockUnit(unit);
   try {
-    await unlist(unit, unit.node);
+    await removeFromList(unit, unit.node);
   } catch (error) {
     // If the node remains a voter, it must be able to restart.
-    if ((await readMember(unit))?.role === 'voter') await host.files.remove(bar, ctx);
+    if ((await readMember(unit))?.role === 'voter') await host.files.remove(startBlocker, ctx);
     throw error;
   }
   await sync.dropAll();
@@ -69,11 +69,11 @@ export async function leave(unit: UnitNode): Promise<void> {
  * Makes the node a learner with a complete copy of the data, and leaves it stopped and blocked.
  * @throws HOST_START_FAILED
  */
-export async function join(unit: UnitNode): Promise<void> {
+export async function joinCluster(unit: UnitNode): Promise<void> {
   const { host, sync, ctx } = openNode(unit);
   const member = await readMember(unit);
   if (member?.role === 'voter') return;
-  if (member && (await joinOf(host, ctx)) === member.id) return sync.commit(member.id);
+  if (member && (await readJoinRecord(host, ctx)) === member.id) return sync.commit(member.id);
   const isSyncing = member !== undefined && (await sync.status(member.id)).state === 'works';
   const id = isSyncing ? member.id : await startSync(unit);
   try {
@@ -83,7 +83,7 @@ export async function join(unit: UnitNode): Promise<void> {
     if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await sync.dropAll();
     throw error;
   }
-  await recordJoin(host, id, ctx);
+  await writeJoinRecord(host, id, ctx);
   await sync.commit(id);
 }
 
@@ -94,15 +94,15 @@ export async function join(unit: UnitNode): Promise<void> {
 async function startSync(unit: UnitNode): Promise<string> {
   const { cluster, node } = unit;
   const { host, sync, ctx } = openNode(unit);
-  const config = await unitStartOf(host, ctx);
-  await leave(unit);
+  const config = await readUnitConfig(host, ctx);
+  await leaveCluster(unit);
   await host.lifecycle.stop(launch(cluster, node), stopLimits, ctx);
   await addLearner(unit, node);
-  const view = await readAsPrimary(unit);
+  const view = await readLeaderView(unit);
   const member = memberOf(view, node);
   if (member === undefined) throw notAMember(node);
   // The unit may have run and created data before it was blocked.
-  await host.data.moveAside(`replaced-${hex(member.id)}`, launch(cluster, node), ctx, bar);
+  await host.data.moveAside(`replaced-${hex(member.id)}`, launch(cluster, node), ctx, startBlocker);
   const url = peerUrl(settingsOf(cluster), node);
   await sync.begin(member.id, config, initialCluster(view.members, member, memberNameOf(config), url));
   return member.id;
@@ -153,12 +153,12 @@ const responseTimeoutMs = 1_800_000;
  * Allows the unit to start.
  * @throws SYSTEM_REFUSED if the initial sync has not completed.
  */
-export async function liftBar(unit: UnitNode): Promise<void> {
+export async function unblockUnit(unit: UnitNode): Promise<void> {
   const { host, sync, ctx } = openNode(unit);
   const member = await readMember(unit);
   if (member === undefined) throw notAMember(unit.node);
   if (member.role === 'voter') return;
-  if ((await joinOf(host, ctx)) !== member.id) {
+  if ((await readJoinRecord(host, ctx)) !== member.id) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `the data directory of ${unit.node} does not belong to member ${hex(member.id)}`,
@@ -166,5 +166,5 @@ export async function liftBar(unit: UnitNode): Promise<void> {
     );
   }
   await sync.commit(member.id);
-  await host.files.remove(bar, ctx);
+  await host.files.remove(startBlocker, ctx);
 }

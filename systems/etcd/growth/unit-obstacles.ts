@@ -6,16 +6,16 @@ import { settingsOf } from '../client.js';
 import { isLoopback } from '../discover.js';
 import { peerUrl } from '../launch.js';
 import { withoutScheme } from '../member-list.js';
-import { founderOf } from '../next-version/next-version.js';
-import { settingsRefused } from '../next-version/settings-refused.js';
-import { textOf } from '../process.js';
-import { memberNameOf, settingOf, type UnitStart, unitStartOf } from './unit-settings.js';
+import { forceNewClusterObstacles } from '../next-version/next-version.js';
+import { whyConfigRejected } from '../next-version/settings-refused.js';
+import { runOnHost } from '../process.js';
+import { memberNameOf, settingOf, type UnitConfig, readUnitConfig } from './unit-settings.js';
 
 interface Joiner {
   readonly host: NodeHost;
   readonly cluster: ClusterSpec;
   readonly node: NodeSpec;
-  readonly unit: UnitStart;
+  readonly unit: UnitConfig;
   readonly ctx: EffectContext;
 }
 
@@ -36,7 +36,7 @@ export async function unitObstacles(
   names: readonly string[],
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const unit = await unitStartOf(host, ctx);
+  const unit = await readUnitConfig(host, ctx);
   const joiner = { host, cluster, node: host.node, unit, ctx };
   const settings = settingsOf(cluster);
   const peer = peerUrl(settings, host.node.id);
@@ -66,7 +66,7 @@ export async function unitObstacles(
     remedy: specificRemedy ?? remedy,
     message: `etcd setting ${name} on ${host.node.id} is ${settingOf(unit, name) || 'not set'}, but must be ${needed}`,
   }));
-  const rejection = await settingsRefused(
+  const rejection = await whyConfigRejected(
     host,
     { artifact: '', executable: unit.program, args: [] },
     unit,
@@ -76,23 +76,23 @@ export async function unitObstacles(
     const message = `etcd rejects the configuration of ${host.node.id}: ${rejection}`;
     obstacles.push({ code: 'JOINER_SETTINGS', node: host.node.id, message, remedy });
   }
-  return [...obstacles, ...founderOf(host.node, unit)];
+  return [...obstacles, ...forceNewClusterObstacles(host.node, unit)];
 }
 
 /** Evaluates a shell condition on the node's host, with `arg` as `$1`. */
 const testOnHost = async ({ host, ctx }: Joiner, test: string, arg: string): Promise<boolean> =>
-  (await textOf(host, ['sh', '-c', `if ${test}; then echo yes; fi`, 'sh', arg], ctx)) !== '';
+  (await runOnHost(host, ['sh', '-c', `if ${test}; then echo yes; fi`, 'sh', arg], ctx)) !== '';
 
 async function checkDirectories(joiner: Joiner): Promise<Problem[]> {
   const { host, node, unit, ctx } = joiner;
   const declared = DataDirectory.parse(node.host) ?? '';
   const configured = settingOf(unit, 'data-dir');
-  const realPath = (path: string) => textOf(host, ['readlink', '-m', path], ctx);
+  const realPath = (path: string) => runOnHost(host, ['readlink', '-m', path], ctx);
   const problems: Problem[] = [];
   if (!configured.startsWith('/') || (await realPath(configured)) !== (await realPath(declared)))
     problems.push(['data-dir', declared]);
   else if (!(await testOnHost(joiner, '[ -w "$1" ] || { [ ! -e "$1" ] && [ -w "${1%/*}/" ]; }', declared))) {
-    const user = (await textOf(host, ['id', '-un'], ctx)).trim();
+    const user = (await runOnHost(host, ['id', '-un'], ctx)).trim();
     const remedy = `Run as root on the host: install -d -o ${user} -m 700 ${declared}`;
     problems.push(['data-dir', `a directory that user ${user} can write to`, remedy]);
   }
@@ -147,7 +147,7 @@ async function checkTlsFiles(
   if (problems.length > 0) return problems;
   // Read only the certificate. The file may also contain the private key, which must not leave the host.
   const certOnly = '/BEGIN CERTIFICATE/,/END CERTIFICATE/p';
-  const x509 = new X509Certificate(await textOf(host, ['sed', '-n', certOnly, settingOf(unit, cert)], ctx));
+  const x509 = new X509Certificate(await runOnHost(host, ['sed', '-n', certOnly, settingOf(unit, cert)], ctx));
   if (Date.parse(x509.validTo) < Date.now())
     return [[cert, `a valid certificate (this one expired on ${x509.validTo})`]];
   if (url === undefined) return [];

@@ -1,7 +1,7 @@
 import type { EffectContext, NodeHost } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { type Given, isEtcd, settingsIn, variableOf, withFile } from '../next-version/given.js';
-import { textOf } from '../process.js';
+import { type EtcdConfig, isEtcd, etcdVariables, envVariableName, withConfigFile } from '../next-version/given.js';
+import { runOnHost } from '../process.js';
 
 /*
  * Reads the configuration with which a systemd unit would start etcd. `rollgate grow` validates this
@@ -11,7 +11,7 @@ import { textOf } from '../process.js';
 /**
  * The binary (`program`) and configuration of a unit. Each flag is normalized to `--name` or `--name=value`.
  */
-export interface UnitStart extends Given {
+export interface UnitConfig extends EtcdConfig {
   readonly program: string;
 }
 
@@ -19,7 +19,7 @@ export interface UnitStart extends Given {
  * @throws SYSTEM_REFUSED if the configuration cannot be determined, HOST_UNKNOWN, or Error if the
  * configuration file is unreadable.
  */
-export async function unitStartOf(host: NodeHost, ctx: EffectContext): Promise<UnitStart> {
+export async function readUnitConfig(host: NodeHost, ctx: EffectContext): Promise<UnitConfig> {
   const undetermined = (reason: string, remedy: string) =>
     new RollgateError(
       'SYSTEM_REFUSED',
@@ -45,10 +45,10 @@ export async function unitStartOf(host: NodeHost, ctx: EffectContext): Promise<U
       unitRemedy,
     );
   // A wrapper script might ignore its arguments and start the real member during the configuration check.
-  const head = await textOf(host, ['sh', '-c', 'head -c 2 "$(command -v "$0")"', program], ctx);
+  const head = await runOnHost(host, ['sh', '-c', 'head -c 2 "$(command -v "$0")"', program], ctx);
   if (head === '#!') throw undetermined(`${program} is a script, not the etcd binary`, unitRemedy);
-  const config = { args: normalizeFlags(args), env: settingsIn(Object.entries(next.env)) };
-  return { program, ...(await withFile(host, config, ctx)) };
+  const config = { args: normalizeFlags(args), env: etcdVariables(Object.entries(next.env)) };
+  return { program, ...(await withConfigFile(host, config, ctx)) };
 }
 
 /**
@@ -84,14 +84,14 @@ const flagName = (flag: string): string => flag.slice('--'.length).replace(/=.*/
  * settings in `peer-transport-security` and `client-transport-security`. See
  * https://etcd.io/docs/v3.6/op-guide/configuration/.
  */
-export function settingOf({ args, env, file }: Given, name: string): string {
+export function settingOf({ args, env, file }: EtcdConfig, name: string): string {
   if (file === undefined) {
     const flag = args.findLast((arg) => flagName(arg) === name);
-    return flag === undefined ? (env[variableOf(name)] ?? '') : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
+    return flag === undefined ? (env[envVariableName(name)] ?? '') : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
   }
   const [, peer, key] = /^(peer-)?(.*-file|auto-tls)$/.exec(name) ?? [];
   const section = key === undefined ? file : file[`${peer ? 'peer' : 'client'}-transport-security`];
-  const value = (section as Given['file'])?.[key ?? name];
+  const value = (section as EtcdConfig['file'])?.[key ?? name];
   return typeof value === 'string' || typeof value === 'number' || value === true ? String(value) : '';
 }
 
@@ -100,9 +100,9 @@ export function settingOf({ args, env, file }: Given, name: string): string {
  * rejects them in combination with the `initial-cluster` that the caller sets.
  */
 export function withSettings(
-  { args, env, file }: Given,
+  { args, env, file }: EtcdConfig,
   values: Readonly<Record<string, string | boolean | readonly string[]>>,
-): Given {
+): EtcdConfig {
   const isKept = (name: string): boolean => !(name in values) && !name.startsWith('discovery');
   if (file) {
     const kept = Object.entries(file).filter(([name]) => isKept(name));
@@ -119,4 +119,4 @@ export function withSettings(
   };
 }
 
-export const memberNameOf = (config: Given): string => settingOf(config, 'name') || 'default';
+export const memberNameOf = (config: EtcdConfig): string => settingOf(config, 'name') || 'default';

@@ -6,8 +6,8 @@ import { isUnreachable } from '../../failures.js';
 import { settingsOf } from '../client.js';
 import { type EtcdContext, type EtcdOperation, post } from '../context.js';
 import { hex, type ListedMember, readMembers } from '../member-list.js';
-import { asRollgateError, authRemedy, EtcdError, isAuthRefusal, isTransient } from '../refusal.js';
-import { askStatuses } from '../status.js';
+import { asRollgateError, authRemedy, EtcdError, isAuthError, isTransient } from '../refusal.js';
+import { readStatuses } from '../status.js';
 import { claimHosts } from '../../claim-hosts.js';
 
 /*
@@ -26,9 +26,9 @@ interface Change {
   readonly action: string;
   readonly remedy: string;
   /** Returns whether the member list already reflects the change. */
-  isApplied(view: PrimaryView): boolean;
+  isApplied(view: LeaderView): boolean;
   /** Builds the request from the current member list. It may throw to reject the change. */
-  request(view: PrimaryView): { readonly path: string; readonly body: unknown };
+  request(view: LeaderView): { readonly path: string; readonly body: unknown };
   /** Matches additional etcd errors that must not be retried. */
   readonly permanentErrors?: RegExp;
 }
@@ -47,13 +47,13 @@ const retryableErrors =
  * @throws SYSTEM_REFUSED with etcd's message, SYSTEM_UNREACHABLE, EFFECT_OVERTAKEN, or any error from
  * `change`.
  */
-export async function changeMembers(etcd: EtcdOperation, change: Change): Promise<PrimaryView> {
+export async function changeMembers(etcd: EtcdOperation, change: Change): Promise<LeaderView> {
   const { ctx } = etcd;
   const deadline = Date.now() + retryForMs;
   let lastError: unknown;
   for (;;) {
     try {
-      const view = await readAsPrimary(etcd);
+      const view = await readLeaderView(etcd);
       if (change.isApplied(view)) return view;
       if (lastError !== undefined && Date.now() >= deadline) throw changeFailed(change, lastError);
       await sendChange(etcd, view, change);
@@ -72,7 +72,7 @@ export async function changeMembers(etcd: EtcdOperation, change: Change): Promis
   }
 }
 
-async function sendChange(etcd: EtcdOperation, view: PrimaryView, change: Change): Promise<void> {
+async function sendChange(etcd: EtcdOperation, view: LeaderView, change: Change): Promise<void> {
   const { cluster, ctx, host } = etcd;
   const { path, body } = change.request(view);
   const timeoutMs = Math.max(changeTimeoutMs, settingsOf(cluster).requestTimeout);
@@ -83,7 +83,7 @@ async function sendChange(etcd: EtcdOperation, view: PrimaryView, change: Change
 
 function isPermanent(change: Change, error: unknown): boolean {
   if (!(error instanceof EtcdError)) return false;
-  if (change.permanentErrors?.test(error.message) === true || isAuthRefusal(error)) return true;
+  if (change.permanentErrors?.test(error.message) === true || isAuthError(error)) return true;
   return !isTransient(error) && !retryableErrors.test(error.message);
 }
 
@@ -92,13 +92,13 @@ function changeFailed(change: Change, error: unknown): unknown {
   return new RollgateError(
     'SYSTEM_REFUSED',
     `could not ${change.action}: ${messageOf(error)}`,
-    isAuthRefusal(error) ? authRemedy : change.remedy,
+    isAuthError(error) ? authRemedy : change.remedy,
     { cause: error },
   );
 }
 
 /** The current leader and its member list, as confirmed by a quorum. */
-export interface PrimaryView {
+export interface LeaderView {
   readonly leader: NodeId;
   readonly clusterId: string;
   readonly members: readonly ListedMember[];
@@ -109,9 +109,9 @@ export interface PrimaryView {
  * because a joining node may have bootstrapped a cluster of its own.
  * @throws SYSTEM_UNREACHABLE or SYSTEM_REFUSED.
  */
-export async function readAsPrimary(etcd: EtcdContext): Promise<PrimaryView> {
+export async function readLeaderView(etcd: EtcdContext): Promise<LeaderView> {
   const { cluster, ctx } = etcd;
-  const statuses = await askStatuses(etcd);
+  const statuses = await readStatuses(etcd);
   const responses = statuses.flatMap(({ node, status }) => (status ? [{ id: node, status }] : []));
   ctx.signal.throwIfAborted();
   const leaders = responses.filter((a) => a.status.leads).sort((a, b) => b.status.term - a.status.term);
@@ -146,5 +146,5 @@ export async function readAsPrimary(etcd: EtcdContext): Promise<PrimaryView> {
   }
 }
 
-export const memberOf = (view: PrimaryView, node: NodeId): ListedMember | undefined =>
+export const memberOf = (view: LeaderView, node: NodeId): ListedMember | undefined =>
   view.members.find((m) => m.node === node);

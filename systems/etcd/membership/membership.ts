@@ -2,9 +2,9 @@ import { type MembershipFacet, type NodeId, nodeSpec, RollgateError } from '../.
 import { settingsOf } from '../client.js';
 import type { EtcdDeps, EtcdOperation } from '../context.js';
 import { peerUrl } from '../launch.js';
-import { changeMembers, memberOf, readAsPrimary } from './change.js';
+import { changeMembers, memberOf, readLeaderView } from './change.js';
 import { removeMember } from './remove-member.js';
-import { hasOwnUnit, promoteLearner, startMember } from './start-member.js';
+import { serviceManagedError, promoteLearner, startMember } from './start-member.js';
 
 /**
  * Creates the operations that add, start, promote and remove etcd members, for cluster growth and for
@@ -15,13 +15,13 @@ import { hasOwnUnit, promoteLearner, startMember } from './start-member.js';
 export function createMembership(deps: EtcdDeps): MembershipFacet {
   return {
     async members(cluster, ctx) {
-      const { members } = await readAsPrimary({ ...deps, cluster, ctx });
+      const { members } = await readLeaderView({ ...deps, cluster, ctx });
       return members.map(({ id, node, role, started }) => ({ id, node, role, started }));
     },
     obstacles(cluster, nodes) {
       const withUnit = nodes.filter((id) => deps.host(nodeSpec(cluster, id)).lifecycle.usesServiceConfig);
       if (withUnit.length === 0) return [];
-      const { message, remedy } = hasOwnUnit(withUnit);
+      const { message, remedy } = serviceManagedError(withUnit);
       return [{ code: 'STRATEGY_UNSUPPORTED', message, remedy }];
     },
     addLearner: (cluster, node, ctx) => addLearner({ ...deps, cluster, ctx }, node),

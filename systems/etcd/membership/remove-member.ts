@@ -5,8 +5,8 @@ import type { EtcdContext, EtcdOperation } from '../context.js';
 import { hex } from '../member-list.js';
 import { launch } from '../launch.js';
 import { statusIfReachable } from '../status.js';
-import { changeMembers, memberOf, type PrimaryView } from './change.js';
-import { joinOf } from './start-member.js';
+import { changeMembers, memberOf, type LeaderView } from './change.js';
+import { readJoinRecord } from './start-member.js';
 
 /**
  * Removes a member from the cluster and ensures that its process has stopped. etcd exits when it learns of
@@ -19,7 +19,7 @@ export async function removeMember(
   options: Parameters<MembershipFacet['removeMember']>[2],
 ): Promise<void> {
   const { cluster, ctx, host } = etcd;
-  const view = await unlist(etcd, node);
+  const view = await removeFromList(etcd, node);
   const spec = nodeSpec(cluster, node);
   const nodeHost = host(spec);
   const launchSpec = launch(cluster, node);
@@ -28,7 +28,7 @@ export async function removeMember(
   await requireNotListed(etcd, node, view);
   // Only a learner still has a join record. No write depends on its data, so move the data aside to let the
   // node join again.
-  const learnerId = await joinOf(nodeHost, ctx);
+  const learnerId = await readJoinRecord(nodeHost, ctx);
   if (learnerId !== undefined)
     await nodeHost.data.moveAside(`left-${ctx.runId}-${hex(learnerId)}`, launchSpec, ctx);
 }
@@ -37,7 +37,7 @@ export async function removeMember(
  * Removes the node from the member list without touching its process or data.
  * @throws NOT_PRIMARY if the node is the leader, or SYSTEM_REFUSED.
  */
-export async function unlist(etcd: EtcdOperation, node: NodeId): Promise<PrimaryView> {
+export async function removeFromList(etcd: EtcdOperation, node: NodeId): Promise<LeaderView> {
   const view = await changeMembers(etcd, {
     action: `remove ${node} from the member list`,
     remedy:
@@ -61,7 +61,7 @@ export async function unlist(etcd: EtcdOperation, node: NodeId): Promise<Primary
  * Verifies that no listed member has the node's name or responds at its address. Otherwise, a wrong peer
  * address in the cluster file would look like a completed removal, and an active member would be stopped.
  */
-async function requireNotListed(etcd: EtcdContext, node: NodeId, view: PrimaryView): Promise<void> {
+async function requireNotListed(etcd: EtcdContext, node: NodeId, view: LeaderView): Promise<void> {
   const status = await statusIfReachable(etcd, node);
   const listed = view.members.find((m) => m.id === status?.memberId || m.name === node);
   if (listed === undefined) return;

@@ -17,7 +17,7 @@ import { launch, peerUrl } from '../launch.js';
 import { hex, type ListedMember } from '../member-list.js';
 import type { EtcdSettings } from '../settings.js';
 import { type MemberStatus, readStatus, statusIfReachable } from '../status.js';
-import { changeMembers, memberOf, readAsPrimary } from './change.js';
+import { changeMembers, memberOf, readLeaderView } from './change.js';
 
 /*
  * Starts and promotes an etcd member that has been added as a learner. Until its promotion, a join record in
@@ -31,8 +31,8 @@ import { changeMembers, memberOf, readAsPrimary } from './change.js';
 export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<void> {
   const { cluster, ctx } = etcd;
   const settings = settingsOf(cluster);
-  requireLogInside(settings);
-  const view = await readAsPrimary(etcd);
+  requireWalInDataDir(settings);
+  const view = await readLeaderView(etcd);
   const member = memberOf(view, node);
   if (member === undefined) throw notAMember(node);
 
@@ -47,7 +47,7 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
     await requireMemberData(host, member, ctx);
     return host.lifecycle.start(launchSpec, ctx);
   }
-  if (host.lifecycle.usesServiceConfig) throw hasOwnUnit([node]);
+  if (host.lifecycle.usesServiceConfig) throw serviceManagedError([node]);
   await prepareDataDirectory(host, member, launchSpec, ctx);
   const peers = initialCluster(view.members, member, node, peerUrl(settings, node));
   await host.lifecycle.start(joinLaunch(launchSpec, peers), ctx);
@@ -57,7 +57,7 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
  * Returns the error for nodes that a service manager starts. With an empty directory, such a node follows its
  * own configuration and might bootstrap a separate cluster.
  */
-export const hasOwnUnit = (nodes: readonly NodeId[]): RollgateError =>
+export const serviceManagedError = (nodes: readonly NodeId[]): RollgateError =>
   new RollgateError(
     'SPEC_INVALID',
     `upgrading etcd by replacing members requires hosts of kind "local" for both old and new members (so that rollgate starts etcd itself), but ${nodes.join(', ')} ${plural(nodes.length, 'is', 'are')} started by a service manager`,
@@ -83,7 +83,7 @@ async function requireSameMember(etcd: EtcdContext, node: NodeId, member: Listed
 async function requireMemberData(host: NodeHost, member: ListedMember, ctx: EffectContext): Promise<void> {
   const facts = await host.data.inspect(ctx);
   const empty = facts === undefined || facts.empty;
-  const ownerId = empty ? undefined : await joinOf(host, ctx);
+  const ownerId = empty ? undefined : await readJoinRecord(host, ctx);
   if (!empty && (ownerId === undefined || ownerId === member.id)) return;
   const problem = ownerId === undefined ? 'is empty' : `belongs to member ${hex(ownerId)}`;
   throw new RollgateError(
@@ -105,12 +105,12 @@ async function prepareDataDirectory(
 ): Promise<void> {
   const facts = await host.data.inspect(ctx);
   if (facts !== undefined && !facts.empty) {
-    if ((await joinOf(host, ctx)) === member.id) return;
+    if ((await readJoinRecord(host, ctx)) === member.id) return;
     // The member ID makes the suffix unique, because a node can leave and rejoin several times in one run.
     await host.data.moveAside(`replaced-${ctx.runId}-${hex(member.id)}`, launchSpec, ctx);
   }
   await host.data.create(ctx);
-  await recordJoin(host, member.id, ctx);
+  await writeJoinRecord(host, member.id, ctx);
 }
 
 /**
@@ -150,19 +150,19 @@ function joinLaunch(launchSpec: LaunchSpec, peers: string): LaunchSpec {
 const joinRecordFile = 'rollgate-membership';
 
 /** Returns the member ID in the join record, or undefined if there is no record. */
-export async function joinOf(host: NodeHost, ctx: EffectContext): Promise<string | undefined> {
+export async function readJoinRecord(host: NodeHost, ctx: EffectContext): Promise<string | undefined> {
   // A node that has never been started has no data directory.
   if ((await host.data.inspect(ctx)) === undefined) return undefined;
   const content = await host.files.read(joinRecordFile, ctx);
   return content?.toString('utf8').trim();
 }
 
-export const recordJoin = (host: NodeHost, memberId: string, ctx: EffectContext): Promise<void> =>
+export const writeJoinRecord = (host: NodeHost, memberId: string, ctx: EffectContext): Promise<void> =>
   host.files.write(joinRecordFile, `${memberId}\n`, ctx);
 
 /** Deletes the join record. After promotion, the member list itself shows that the member has joined. */
 async function deleteJoinRecord(host: NodeHost, ctx: EffectContext): Promise<void> {
-  if ((await joinOf(host, ctx)) !== undefined) await host.files.remove(joinRecordFile, ctx);
+  if ((await readJoinRecord(host, ctx)) !== undefined) await host.files.remove(joinRecordFile, ctx);
 }
 
 export const notAMember = (node: NodeId): RollgateError =>
@@ -176,7 +176,7 @@ export const notAMember = (node: NodeId): RollgateError =>
  * Rejects `--wal-dir`. rollgate moves, copies and recreates the data directory as a whole, so a separate WAL
  * would stay behind and be applied to the new data.
  */
-export function requireLogInside({ args }: EtcdSettings): void {
+export function requireWalInDataDir({ args }: EtcdSettings): void {
   const separate = args.find((arg) => arg.startsWith('--wal-dir='));
   if (separate === undefined) return;
   throw new RollgateError(

@@ -3,7 +3,7 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import type { ClusterSpec, EffectContext, NodeHost, NextStart } from '../../../core/index.js';
 import { launch } from '../launch.js';
-import { processOf, textOf } from '../process.js';
+import { requireProcess, runOnHost } from '../process.js';
 
 /*
  * Determines the flags, environment and configuration file with which a member will start next, so that
@@ -11,7 +11,7 @@ import { processOf, textOf } from '../process.js';
  */
 
 /** The configuration with which an etcd process starts. */
-export interface Given {
+export interface EtcdConfig {
   readonly args: readonly string[];
   /** The `ETCD_*` environment variables. */
   readonly env: Readonly<Record<string, string>>;
@@ -19,13 +19,13 @@ export interface Given {
   readonly file?: Readonly<Record<string, unknown>>;
 }
 
-export interface Start {
-  readonly next: Given;
+export interface StartupConfigs {
+  readonly next: EtcdConfig;
   /**
    * The configuration of the running process, or undefined if its configuration file has changed since it
    * started.
    */
-  readonly current: Given | undefined;
+  readonly current: EtcdConfig | undefined;
   /** The reason why the next start may differ from `next`. */
   readonly caveat?: string;
 }
@@ -35,29 +35,29 @@ export interface Start {
  * from the running process and the service definition.
  * @throws Error if the configuration cannot be determined.
  */
-export async function nextStartOf(host: NodeHost, cluster: ClusterSpec, ctx: EffectContext): Promise<Start> {
+export async function readStartupConfigs(host: NodeHost, cluster: ClusterSpec, ctx: EffectContext): Promise<StartupConfigs> {
   if (host.lifecycle.usesServiceConfig === undefined) {
-    const config = await withFile(host, launch(cluster, host.node.id), ctx);
+    const config = await withConfigFile(host, launch(cluster, host.node.id), ctx);
     return { next: config, current: config };
   }
-  const { pid, startedAt } = await processOf(host, cluster, ctx);
+  const { pid, startedAt } = await requireProcess(host, cluster, ctx);
   const running = await readProcessConfig(host, pid, ctx);
   const { caveat, ...next } = predictConfig(running, await host.lifecycle.nextStart?.(ctx), startedAt);
   const file = configFilePath(running);
   const modifiedSeconds =
-    file === undefined ? 0 : Number(await textOf(host, ['stat', '-Lc', '%Y', file], ctx));
+    file === undefined ? 0 : Number(await runOnHost(host, ['stat', '-Lc', '%Y', file], ctx));
   return {
-    next: await withFile(host, next, ctx),
-    current: modifiedSeconds * 1000 > Date.parse(startedAt) ? undefined : await withFile(host, running, ctx),
+    next: await withConfigFile(host, next, ctx),
+    current: modifiedSeconds * 1000 > Date.parse(startedAt) ? undefined : await withConfigFile(host, running, ctx),
     ...(caveat !== undefined && { caveat }),
   };
 }
 
 /** Adds the current contents of the configuration file, which etcd reads on every start. */
-export async function withFile(host: NodeHost, config: Given, ctx: EffectContext): Promise<Given> {
+export async function withConfigFile(host: NodeHost, config: EtcdConfig, ctx: EffectContext): Promise<EtcdConfig> {
   const file = configFilePath(config);
   if (file === undefined) return config;
-  const text = await textOf(host, ['cat', file], ctx);
+  const text = await runOnHost(host, ['cat', file], ctx);
   // etcd parses YAML 1.1, in which `yes` is a boolean.
   return { ...config, file: z.record(z.string(), z.unknown()).parse(parse(text, { version: '1.1' }) ?? {}) };
 }
@@ -67,10 +67,10 @@ export async function withFile(host: NodeHost, config: Given, ctx: EffectContext
  * the definition is missing or partly unreadable.
  */
 function predictConfig(
-  running: Given,
+  running: EtcdConfig,
   next: NextStart | undefined,
   startedAt: string,
-): Given & Pick<Start, 'caveat'> {
+): EtcdConfig & Pick<StartupConfigs, 'caveat'> {
   if (next === undefined) return running;
   const { command, unread } = next;
   if (unread.length > 0) {
@@ -80,7 +80,7 @@ function predictConfig(
       ? running
       : { ...running, caveat: `${paths} could not be read and may have changed since etcd started` };
   }
-  const env = settingsIn(Object.entries(next.env));
+  const env = etcdVariables(Object.entries(next.env));
   // A wrapper may add flags or variables, so keep those of the running process.
   if (!isEtcd(command[0])) return { args: running.args, env: { ...running.env, ...env } };
   const args = command.slice(1);
@@ -89,27 +89,27 @@ function predictConfig(
 
 export const isEtcd = (binary = ''): boolean => basename(binary).startsWith('etcd');
 
-export const settingsIn = (env: readonly (readonly [string, string])[]): Record<string, string> =>
+export const etcdVariables = (env: readonly (readonly [string, string])[]): Record<string, string> =>
   Object.fromEntries(env.filter(([name]) => name.startsWith('ETCD_')));
 
-async function readProcessConfig(host: NodeHost, pid: number, ctx: EffectContext): Promise<Given> {
+async function readProcessConfig(host: NodeHost, pid: number, ctx: EffectContext): Promise<EtcdConfig> {
   const [binary = '', ...args] = await readNulSeparated(host, `/proc/${pid}/cmdline`, ctx);
   if (!isEtcd(binary)) throw new Error(`process ${pid} is ${binary}, not etcd`);
   const env = await readNulSeparated(host, `/proc/${pid}/environ`, ctx);
   const pairs = env.map(
     (entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)] as const,
   );
-  return { args, env: settingsIn(pairs) };
+  return { args, env: etcdVariables(pairs) };
 }
 
 /**
  * Reads a file of NUL-terminated strings. See https://man7.org/linux/man-pages/man5/proc_pid_cmdline.5.html.
  */
 const readNulSeparated = async (host: NodeHost, path: string, ctx: EffectContext): Promise<string[]> =>
-  (await textOf(host, ['cat', path], ctx)).replace(/\0$/, '').split('\0');
+  (await runOnHost(host, ['cat', path], ctx)).replace(/\0$/, '').split('\0');
 
 /** Returns the path of the configuration file, or undefined if etcd uses none. */
-function configFilePath({ args, env }: Given): string | undefined {
+function configFilePath({ args, env }: EtcdConfig): string | undefined {
   const flag = /^--?config-file(?:=(.*))?$/;
   const index = args.findLastIndex((arg) => flag.test(arg));
   const path = index < 0 ? env['ETCD_CONFIG_FILE'] : (flag.exec(args[index] ?? '')?.[1] ?? args[index + 1]);
@@ -120,12 +120,12 @@ function configFilePath({ args, env }: Given): string | undefined {
  * Returns whether a boolean setting is enabled. The file takes precedence, then the last flag, then the
  * environment variable.
  */
-export function isOn({ args, env, file }: Given, name: string): boolean {
+export function isEnabled({ args, env, file }: EtcdConfig, name: string): boolean {
   if (file) return file[name] === true;
   const flag = args.findLast((arg) => [`-${name}`, `--${name}`].includes(arg.replace(/=.*/s, '')));
-  const value = flag === undefined ? env[variableOf(name)] : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
+  const value = flag === undefined ? env[envVariableName(name)] : (/=(.*)/s.exec(flag)?.[1] ?? 'true');
   // These are the true values of https://pkg.go.dev/strconv#ParseBool.
   return ['1', 't', 'T', 'TRUE', 'true', 'True'].includes(value ?? '');
 }
 
-export const variableOf = (name: string): string => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
+export const envVariableName = (name: string): string => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;

@@ -7,12 +7,12 @@ import type {
   Obstacle,
 } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import type { EtcdOperation } from '../context.js';
-import { askStatuses, compareSeries, seriesOf } from '../status.js';
-import { type Given, isOn, nextStartOf, type Start, variableOf } from './given.js';
-import { type Program, settingsRefused } from './settings-refused.js';
-import { v2LeftOver } from './v2-left-over.js';
+import { readStatuses, compareSeries, seriesOf } from '../status.js';
+import { type EtcdConfig, isEnabled, readStartupConfigs, type StartupConfigs, envVariableName } from './given.js';
+import { type EtcdCommand, whyConfigRejected } from './settings-refused.js';
+import { v2DataObstacles } from './v2-left-over.js';
 
 /*
  * Read-only preflight checks that each etcd member could restart on the target versions. They run on the
@@ -20,13 +20,13 @@ import { v2LeftOver } from './v2-left-over.js';
  */
 
 const readVersions = async (etcd: EtcdOperation) =>
-  new Map((await askStatuses(etcd)).map((s) => [s.node, s.status?.version]));
+  new Map((await readStatuses(etcd)).map((s) => [s.node, s.status?.version]));
 
 /**
  * Checks that each member would rejoin its cluster and that the target versions accept its configuration. A
  * check that cannot run yields a note instead of a blocker.
  */
-export async function settingsOfNext(etcd: EtcdOperation, targets: readonly string[]): Promise<Dependents> {
+export async function checkNextConfig(etcd: EtcdOperation, targets: readonly string[]): Promise<Dependents> {
   const { cluster, ctx } = etcd;
   const versions = await readVersions(etcd);
   const results = await Promise.all(
@@ -36,7 +36,7 @@ export async function settingsOfNext(etcd: EtcdOperation, targets: readonly stri
 }
 
 /** Checks 3.5 members for v2 API data, which prevents etcd 3.6 from starting. */
-export async function logsOfNext(
+export async function checkV2Data(
   etcd: EtcdOperation,
   targets: readonly string[],
 ): Promise<readonly Obstacle[]> {
@@ -46,7 +46,7 @@ export async function logsOfNext(
   const results = cluster.nodes.map(async (node) => {
     const version = versions.get(node.id);
     return version !== undefined && seriesOf(version) === '3.5'
-      ? v2LeftOver(etcd.host(node), cluster, version, ctx)
+      ? v2DataObstacles(etcd.host(node), cluster, version, ctx)
       : [];
   });
   return (await Promise.all(results)).flat();
@@ -59,9 +59,9 @@ async function checkMember(
   targets: readonly string[],
   ctx: EffectContext,
 ): Promise<Dependents> {
-  let configs: Start;
+  let configs: StartupConfigs;
   try {
-    configs = await nextStartOf(host, cluster, ctx);
+    configs = await readStartupConfigs(host, cluster, ctx);
   } catch (error) {
     ctx.signal.throwIfAborted();
     const note = `skipped the configuration check for ${host.node.id} because its startup settings could not be determined: ${messageOf(error)}`;
@@ -74,9 +74,9 @@ async function checkMember(
       : [
           `the configuration check for ${host.node.id} used the settings of the running process, which may differ from those at the next start: ${caveat}`,
         ];
-  const obstacles = founderOf(host.node, next);
-  const whyRejected = (version: string, settings: Given): Promise<string | undefined> =>
-    settingsRefused(host, etcdCommand(cluster, version, runningVersion), settings, ctx);
+  const obstacles = forceNewClusterObstacles(host.node, next);
+  const whyRejected = (version: string, settings: EtcdConfig): Promise<string | undefined> =>
+    whyConfigRejected(host, etcdCommand(cluster, version, runningVersion), settings, ctx);
   for (const version of targets) {
     if (version === runningVersion) continue;
     // Another check rejects an undeclared version, unless the operator's own installer provides it.
@@ -114,19 +114,19 @@ const forceFlag = 'force-new-cluster';
  * Reports `force-new-cluster`, which makes a restarted member remove all other members from its list. See
  * `bootstrapWALFromSnapshot` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/bootstrap.go.
  */
-export const founderOf = ({ id }: NodeSpec, config: Given): Obstacle[] =>
-  isOn(config, forceFlag)
+export const forceNewClusterObstacles = ({ id }: NodeSpec, config: EtcdConfig): Obstacle[] =>
+  isEnabled(config, forceFlag)
     ? [
         {
           code: 'FORCES_NEW_CLUSTER',
           node: id,
           message: `${id} is configured with ${forceFlag}, so on its next start it would form a separate cluster and miss the writes acknowledged by the other members`,
-          remedy: `Remove the --${forceFlag} flag, the ${variableOf(forceFlag)} variable or the equivalent configuration file key from ${id}. Do not restart the member until you have done so.`,
+          remedy: `Remove the --${forceFlag} flag, the ${envVariableName(forceFlag)} variable or the equivalent configuration file key from ${id}. Do not restart the member until you have done so.`,
         },
       ]
     : [];
 
-const fromPackage = program(import.meta.url, './from-package.sh');
+const fromPackage = loadScript(import.meta.url, './from-package.sh');
 
 /**
  * Returns the command that runs an etcd version from its declared directory, from the installed package, or
@@ -137,7 +137,7 @@ function etcdCommand(
   { artifacts }: ClusterSpec,
   version: string,
   runningVersion: string | undefined,
-): Program {
+): EtcdCommand {
   const artifact = artifacts[version];
   if (artifact?.path !== undefined) return { artifact: artifact.path, executable: 'etcd', args: [] };
   if (artifact?.packages === undefined)

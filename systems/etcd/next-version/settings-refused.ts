@@ -1,5 +1,5 @@
 import type { EffectContext, NodeHost, ToolRun } from '../../../core/index.js';
-import { type Given, variableOf } from './given.js';
+import { type EtcdConfig, envVariableName } from './given.js';
 
 /*
  * Tests whether an etcd binary accepts a configuration, for preflight checks. The binary is started with an
@@ -7,7 +7,7 @@ import { type Given, variableOf } from './given.js';
  */
 
 /** A command that runs an etcd binary. etcd's own arguments are appended to `args`. */
-export type Program = Pick<ToolRun, 'artifact' | 'executable' | 'args'>;
+export type EtcdCommand = Pick<ToolRun, 'artifact' | 'executable' | 'args'>;
 
 /**
  * The exit codes for a binary that is not executable (126), not found (127), or missing from its packages
@@ -27,10 +27,10 @@ const overrides = { 'data-dir': impossiblePath, 'log-outputs': ['stderr'], 'enab
  * lists the data directory first.
  * @throws HOST_UNKNOWN, or Error if the binary could not be run.
  */
-export async function settingsRefused(
+export async function whyConfigRejected(
   host: NodeHost,
-  command: Program,
-  config: Given,
+  command: EtcdCommand,
+  config: EtcdConfig,
   ctx: EffectContext,
 ): Promise<string | undefined> {
   const dryRun = config.file ? overrideFile(config, config.file) : overrideFlags(config);
@@ -48,17 +48,17 @@ export async function settingsRefused(
  * Appends the overrides, since the last flag wins. Their variables are removed, because etcd rejects a
  * setting given both ways.
  */
-const overrideFlags = ({ args, env }: Given) => ({
+const overrideFlags = ({ args, env }: EtcdConfig) => ({
   args: [...args, ...Object.entries(overrides).map(([name, value]) => `--${name}=${String(value)}`)],
   env: Object.fromEntries(Object.entries(env).filter(([name]) => !overriddenVariables.includes(name))),
 });
-const overriddenVariables = Object.keys(overrides).map(variableOf);
+const overriddenVariables = Object.keys(overrides).map(envVariableName);
 
 /**
  * Passes a modified configuration file on standard input. etcd still parses the flags, but ignores their
  * values and the environment.
  */
-const overrideFile = ({ args }: Given, file: NonNullable<Given['file']>) => ({
+const overrideFile = ({ args }: EtcdConfig, file: NonNullable<EtcdConfig['file']>) => ({
   args: [...args, '--config-file=/dev/stdin'],
   input: JSON.stringify({ ...file, ...overrides }),
 });

@@ -4,7 +4,7 @@ import { messageOf } from '../../../core/index.js';
 import { hostUnreadable } from '../../../core/plan/refusals.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
 import { DataDirectory } from '../../data-directory.js';
-import { logOf, processOf, textOf } from '../process.js';
+import { findWalDirectory, requireProcess, runOnHost } from '../process.js';
 import { seriesOf } from '../status.js';
 
 /**
@@ -18,7 +18,7 @@ const v2Detected = /detected custom.*content/;
  * This procedure was tested with etcd 3.6. The keys must be deleted, because they are copied into every later
  * snapshot even with the v2 API disabled.
  */
-export const clearV2 =
+export const clearV2Remedy =
   'While the v2 API is enabled, delete all v2 keys (curl -X DELETE "MEMBER/v2/keys/NAME?recursive=true"). Restart the members one at a time with --snapshot-count=1 and without --enable-v2, and write any key to trigger a snapshot. Then restart them with the original snapshot count. See "V2 Store" in https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/.';
 
 /**
@@ -26,7 +26,7 @@ export const clearV2 =
  * not start on v2 API data. Such data outlasts the API being enabled, and a single `GET /health` was enough
  * to create it.
  */
-export async function v2LeftOver(
+export async function v2DataObstacles(
   host: NodeHost,
   cluster: ClusterSpec,
   version: string,
@@ -47,7 +47,7 @@ export async function v2LeftOver(
       const installRemedy = `Install etcdutl ${version} in the same directory as the etcd binary.`;
       return [unchecked(id, reason, installRemedy)];
     }
-    const walDir = await logOf(host, cluster, ctx).catch(() => undefined);
+    const walDir = await findWalDirectory(host, cluster, ctx).catch(() => undefined);
     const args = [
       'check',
       'v2store',
@@ -67,7 +67,7 @@ export async function v2LeftOver(
         code: 'V2_LEFT_OVER',
         node: id,
         message: `${id} still stores v2 API data (${custom}), which prevents etcd 3.6 from starting`,
-        remedy: clearV2,
+        remedy: clearV2Remedy,
       },
     ];
   } catch (error) {
@@ -103,7 +103,7 @@ async function findEtcdutl(
   declared = '',
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { pid } = await processOf(host, cluster, ctx);
-  const path = (await textOf(host, ['sh', '-c', findScript, 'sh', String(pid), declared], ctx)).trim();
+  const { pid } = await requireProcess(host, cluster, ctx);
+  const path = (await runOnHost(host, ['sh', '-c', findScript, 'sh', String(pid), declared], ctx)).trim();
   return path === '' ? undefined : dirname(path);
 }

@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import type { NodeId } from '../../../core/index.js';
-import { decode } from '../client.js';
-import { jsonIn } from '../../../util/json.js';
+import { fromBase64 } from '../client.js';
+import { tryParseJson } from '../../../util/json.js';
 import { type EtcdContext, post } from '../context.js';
-import { range } from '../keys.js';
+import { readRange } from '../keys.js';
 
 /** A PostgreSQL cluster whose Patroni stores its leader lock in this etcd cluster. */
 export interface PatroniCluster {
@@ -46,7 +46,7 @@ export async function readPatroniClusters(
   node: NodeId,
 ): Promise<readonly PatroniCluster[]> {
   const readKey = async (key: string): Promise<string | undefined> =>
-    (await range(etcd, node, { key, serializable: true })).kvs[0]?.value;
+    (await readRange(etcd, node, { key, serializable: true })).kvs[0]?.value;
 
   const { leases } = await post(etcd, node, '/v3/lease/leases', {}, Leases);
   if (leases.length > maxLeases)
@@ -54,12 +54,12 @@ export async function readPatroniClusters(
   const keys = await mapInBatches(leases, async ({ ID }) => {
     const { grantedTTL } = await post(etcd, node, '/v3/lease/timetolive', { ID }, Lease);
     return grantedTTL < ttlLimit
-      ? (await post(etcd, node, '/v3/lease/timetolive', { ID, keys: true }, Lease)).keys.map(decode)
+      ? (await post(etcd, node, '/v3/lease/timetolive', { ID, keys: true }, Lease)).keys.map(fromBase64)
       : [];
   });
   const members = await mapInBatches(keys.flat(), async (key) => {
     const path = /^(\/.+)\/members\/[^/]+$/.exec(key)?.[1];
-    const parsed = path === undefined ? undefined : Member.safeParse(jsonIn((await readKey(key)) ?? ''));
+    const parsed = path === undefined ? undefined : Member.safeParse(tryParseJson((await readKey(key)) ?? ''));
     return path !== undefined && parsed?.success === true ? [{ path, version: parsed.data.version }] : [];
   });
   const versionsByPath = new Map<string, Set<string>>();
@@ -67,7 +67,7 @@ export async function readPatroniClusters(
     versionsByPath.set(path, (versionsByPath.get(path) ?? new Set()).add(version));
   }
   return mapInBatches([...versionsByPath], async ([path, versions]) => {
-    const config = Config.safeParse(jsonIn((await readKey(`${path}/config`)) ?? ''));
+    const config = Config.safeParse(tryParseJson((await readKey(`${path}/config`)) ?? ''));
     const leader = await readKey(`${path}/leader`);
     return { path, leader, paused: config.data?.pause === true, versions: [...versions].sort() };
   });

@@ -6,15 +6,15 @@ import { orUnknown } from '../../failures.js';
 import { settingsOf } from '../client.js';
 import type { EtcdContext } from '../context.js';
 import { EtcdError } from '../refusal.js';
-import { askStatuses, byUsefulness, compareSeries, seriesOf } from '../status.js';
-import { clearV2 } from '../next-version/v2-left-over.js';
+import { readStatuses, preferredNodes, compareSeries, seriesOf } from '../status.js';
+import { clearV2Remedy } from '../next-version/v2-left-over.js';
 import { type PatroniCluster, readPatroniClusters } from './clusters.js';
 
 /**
  * Returns plan notes and blockers for Patroni clusters that use this etcd as their DCS. They can lose their
  * PostgreSQL primary if etcd is unavailable or if a target version is incompatible with their Patroni.
  */
-export async function dependentsOn(etcd: EtcdContext, targets: readonly string[]): Promise<Dependents> {
+export async function checkDependents(etcd: EtcdContext, targets: readonly string[]): Promise<Dependents> {
   const [v2, clusters] = await Promise.all([readV2Keys(etcd), findPatroniClusters(etcd)]);
   const v2Result = checkV2Api(v2, targets);
   if (clusters.kind === 'unknown') {
@@ -33,7 +33,7 @@ export async function dependentsOn(etcd: EtcdContext, targets: readonly string[]
 }
 
 async function findPatroniClusters(etcd: EtcdContext): Promise<Observed<readonly PatroniCluster[]>> {
-  const [node] = byUsefulness(await askStatuses(etcd));
+  const [node] = preferredNodes(await readStatuses(etcd));
   if (node === undefined) return unknown('the cluster file declares no nodes');
   return orUnknown(readPatroniClusters(etcd, node), etcd.ctx);
 }
@@ -134,7 +134,7 @@ function checkV2Api(keys: V2Keys, targets: readonly string[]): Dependents {
       {
         code: 'V2_API',
         message: `${finding}. etcd ${target} has no v2 API and does not start if v2 data exists`,
-        remedy: `Switch all clients to the v3 API. ${clearV2}`,
+        remedy: `Switch all clients to the v3 API. ${clearV2Remedy}`,
       },
     ],
   };

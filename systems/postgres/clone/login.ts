@@ -3,8 +3,8 @@ import type { Obstacle, SecretResolver } from '../../../core/index.js';
 import { type Conninfo, endpointOf, formatConninfo, withTargets } from '../server/conninfo.js';
 import type { Sessions } from '../server/sessions.js';
 import type { PostgresSettings } from '../settings.js';
-import { remedyOf } from '../upgrade/preflight/remedy.js';
-import { failing, type Machine, runOn, wordsOf } from './machine.js';
+import { loginRemedy } from '../upgrade/preflight/remedy.js';
+import { filterFailing, type HostContext, runUnchecked, summarizeStderr } from './machine.js';
 import type { Member } from './members.js';
 import { backupName } from './slot.js';
 
@@ -54,7 +54,7 @@ export function connectionFor({ conninfo, env }: Login, upstream: Member) {
  */
 export async function loginObstacles(
   sessions: Sessions,
-  hostCtx: Machine,
+  hostCtx: HostContext,
   login: Login,
   members: readonly Member[],
 ): Promise<Obstacle[]> {
@@ -64,18 +64,18 @@ export async function loginObstacles(
     const { options, env } = connectionFor(login, member);
     const conninfo = `${formatConninfo(options)} dbname=replication replication=true`;
     const args = [`${login.bin}/psql`, '-XwAt', '-c', 'IDENTIFY_SYSTEM', '-d', conninfo];
-    const { code, stdout, stderr } = await runOn(hostCtx, { script: '"$@"', args, env });
+    const { code, stdout, stderr } = await runUnchecked(hostCtx, { script: '"$@"', args, env });
     if (code === 0 && stdout.startsWith(`${member.identity}|`)) continue;
     const failure =
       code === 0
-        ? { words: 'the address belongs to a server of a different cluster', elsewhere: true as const }
-        : { words: wordsOf(stderr) };
+        ? { message: 'the address belongs to a server of a different cluster', elsewhere: true as const }
+        : { message: summarizeStderr(stderr) };
     const candidate = { id: member.node, hbaFile: member.settings['hba_file'] ?? '' };
-    const attempt = { follower: { id }, heir: candidate, connection: { conninfo: options } };
+    const attempt = { follower: { id }, candidate, connection: { conninfo: options } };
     obstacles.push({
       code: 'REPLICATION_LOGIN',
-      message: `${id} could not open a replication connection to ${member.node}: ${failure.words}`,
-      ...(await remedyOf(sessions, member.cluster, attempt, { kind: 'failed', ...failure })),
+      message: `${id} could not open a replication connection to ${member.node}: ${failure.message}`,
+      ...(await loginRemedy(sessions, member.cluster, attempt, { kind: 'failed', ...failure })),
     });
   }
   return obstacles;
@@ -93,7 +93,7 @@ const trustStores = [
  * certificate identifies `settings.user`, and is not passed on.
  */
 async function tlsOptionsFor(
-  hostCtx: Machine,
+  hostCtx: HostContext,
   { tls, replication }: Pick<PostgresSettings, 'tls' | 'replication'>,
 ): Promise<Readonly<Record<string, string>>> {
   const verifyWith = (sslrootcert: string) => ({ sslmode: 'verify-full', sslrootcert });
@@ -101,14 +101,14 @@ async function tlsOptionsFor(
   if (!tls) return {};
   if (!tls.rejectUnauthorized) return { sslmode: 'require' };
   if (tls.ca !== undefined) return verifyWith(resolve(tls.ca));
-  const missing = await failing(hostCtx, '[ -r "$item" ]', trustStores);
+  const missing = await filterFailing(hostCtx, '[ -r "$item" ]', trustStores);
   return verifyWith(trustStores.find((path) => !missing.includes(path)) ?? 'system');
 }
 
 /** Builds the replication login from the cluster file: `settings.replication`, or else rollgate's own role. */
 export async function configuredLogin(
   secrets: SecretResolver,
-  hostCtx: Machine,
+  hostCtx: HostContext,
   settings: PostgresSettings,
 ): Promise<Conninfo> {
   const { user, password } = settings.replication ?? settings;

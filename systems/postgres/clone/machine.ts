@@ -14,7 +14,7 @@ import { type Job, runJob, runScript, type ShortScript } from '../server/job.js'
  */
 
 /** A node's host and data directory, together with the context of the current activity. */
-export interface Machine {
+export interface HostContext {
   readonly id: string;
   readonly spec: NodeSpec;
   readonly host: NodeHost;
@@ -22,7 +22,7 @@ export interface Machine {
   readonly ctx: EffectContext;
 }
 
-export const machineOf = (host: NodeHost, ctx: EffectContext): Machine => ({
+export const createHostContext = (host: NodeHost, ctx: EffectContext): HostContext => ({
   id: host.node.id,
   spec: host.node,
   host,
@@ -31,7 +31,7 @@ export const machineOf = (host: NodeHost, ctx: EffectContext): Machine => ({
 });
 
 /** Returns the last 1,000 characters of the error output as one line. */
-export const wordsOf = (stderr: string): string =>
+export const summarizeStderr = (stderr: string): string =>
   stderr
     .trim()
     .replaceAll(/\s*\n\s*/g, '; ')
@@ -41,60 +41,60 @@ export const wordsOf = (stderr: string): string =>
  * Runs a script and returns its standard output.
  * @throws SYSTEM_REFUSED if the exit code is not zero.
  */
-export async function outputOf(hostCtx: Machine, purpose: string, script: ShortScript): Promise<string> {
-  const result = await runOn(hostCtx, script);
+export async function runChecked(hostCtx: HostContext, purpose: string, script: ShortScript): Promise<string> {
+  const result = await runUnchecked(hostCtx, script);
   if (result.code === 0) return result.stdout;
-  throw failedOn(hostCtx.id, purpose, result);
+  throw hostScriptError(hostCtx.id, purpose, result);
 }
 
 /**
  * Like {@link runChecked}, but first checks the fencing token, so that a superseded attempt changes nothing.
  */
-export async function changeHost(hostCtx: Machine, purpose: string, script: ShortScript): Promise<string> {
+export async function changeHost(hostCtx: HostContext, purpose: string, script: ShortScript): Promise<string> {
   await hostCtx.host.lock.claim(hostCtx.ctx);
-  return outputOf(hostCtx, purpose, script);
+  return runChecked(hostCtx, purpose, script);
 }
 
 /** Runs a script whose exit code the caller interprets. */
-export const runOn = ({ host, ctx }: Machine, script: ShortScript): Promise<ToolResult> =>
+export const runUnchecked = ({ host, ctx }: HostContext, script: ShortScript): Promise<ToolResult> =>
   runScript(host, script, ctx);
 
 export type CloneJob = Omit<Job, 'directory'>;
 
 /** Runs a background job, whose script receives the data directory as its first argument. */
 export const runCloneJob = (
-  { host, dataDir, ctx }: Machine,
+  { host, dataDir, ctx }: HostContext,
   directory: string,
   job: CloneJob,
 ): Promise<ToolResult> => runJob(host, { ...job, directory, args: [dataDir, ...job.args] }, ctx);
 
-export const failedOn = (id: string, purpose: string, { code, stderr }: ToolResult): RollgateError =>
+export const hostScriptError = (id: string, purpose: string, { code, stderr }: ToolResult): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
-    `could not ${purpose} on ${id}: ${wordsOf(stderr) || `exit code ${code}`}`,
+    `could not ${purpose} on ${id}: ${summarizeStderr(stderr) || `exit code ${code}`}`,
     `Fix the error on the host of ${id}, then retry.`,
   );
 
 export const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
 
 /** Returns the items for which the shell command `test` fails. The command receives each item in `$item`. */
-export const failing = async (hostCtx: Machine, test: string, items: readonly string[]): Promise<string[]> =>
+export const filterFailing = async (hostCtx: HostContext, test: string, items: readonly string[]): Promise<string[]> =>
   items.length === 0
     ? []
     : linesOf(
-        await outputOf(hostCtx, 'check the required files', {
+        await runChecked(hostCtx, 'check the required files', {
           script: `for item; do ${test} || printf '%s\\n' "$item"; done`,
           args: items,
         }),
       );
 
 /** Returns the text of a file, or an empty string if it does not exist. */
-export const textOf = (hostCtx: Machine, path: string): Promise<string> =>
-  outputOf(hostCtx, `read ${path}`, { script: '[ ! -e "$1" ] || cat "$1"', args: [path] });
+export const readHostText = (hostCtx: HostContext, path: string): Promise<string> =>
+  runChecked(hostCtx, `read ${path}`, { script: '[ ! -e "$1" ] || cat "$1"', args: [path] });
 
-export const realPath = async (hostCtx: Machine, path: string): Promise<string> =>
+export const realPath = async (hostCtx: HostContext, path: string): Promise<string> =>
   (
-    await outputOf(hostCtx, `resolve the path ${path}`, { script: 'readlink -m "$1"', args: [path] })
+    await runChecked(hostCtx, `resolve the path ${path}`, { script: 'readlink -m "$1"', args: [path] })
   ).trimEnd();
 
 export const isBelow = (directory: string, path: string): boolean => path.startsWith(`${directory}/`);

@@ -1,6 +1,6 @@
 import { type ClusterSpec, nodeSpec, type NodeSpec, RollgateError } from '../../../core/index.js';
-import { primaryOf, type Server, serverOf } from '../server/primary.js';
-import { finds } from '../server/query.js';
+import { locatePrimary, type Server, serverOf } from '../server/primary.js';
+import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ifUnreachable } from '../server/unreachable.js';
 import type { Settings } from './settings.js';
@@ -63,7 +63,7 @@ const statement = `
                  FROM pg_replication_slots LEFT JOIN pg_stat_replication ON pid = active_pid) AS slots,
          coalesce(host(inet_client_addr()), '127.0.0.1') AS worker`;
 
-export const without = (cluster: ClusterSpec, ...ids: readonly string[]): ClusterSpec => ({
+export const omitNodes = (cluster: ClusterSpec, ...ids: readonly string[]): ClusterSpec => ({
   ...cluster,
   nodes: cluster.nodes.filter((n) => !ids.includes(n.id)),
 });
@@ -81,23 +81,23 @@ async function queryMember(sessions: Sessions, cluster: ClusterSpec, spec: NodeS
 }
 
 /** @throws SYSTEM_UNREACHABLE unless all nodes respond and exactly one is the primary. */
-export async function askMembers(sessions: Sessions, cluster: ClusterSpec): Promise<Members> {
-  const primary = await askPrimary(sessions, cluster);
-  const others = without(cluster, primary.node).nodes;
+export async function queryMembers(sessions: Sessions, cluster: ClusterSpec): Promise<Members> {
+  const primary = await queryPrimary(sessions, cluster);
+  const others = omitNodes(cluster, primary.node).nodes;
   return { primary, replicas: await Promise.all(others.map((spec) => queryMember(sessions, cluster, spec))) };
 }
 
-export const askPrimary = async (sessions: Sessions, cluster: ClusterSpec): Promise<Member> =>
-  queryMember(sessions, cluster, nodeSpec(cluster, (await primaryOf(sessions, cluster)).node));
+export const queryPrimary = async (sessions: Sessions, cluster: ClusterSpec): Promise<Member> =>
+  queryMember(sessions, cluster, nodeSpec(cluster, (await locatePrimary(sessions, cluster)).node));
 
 /** Returns the names of the streaming standbys in lowercase, because PostgreSQL ignores their case. */
 export const streamingFrom = ({ senders }: Member): string[] =>
   senders.filter((s) => s.streams).map((s) => s.name);
 
 /** Splits a comma-separated setting and removes the quotes. */
-export const entriesOf = (value = ''): string[] =>
+export const parseListSetting = (value = ''): string[] =>
   value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);
 
 /** A server that has just started rejects connections until it has replayed enough WAL to be consistent. */
 export const acceptsConnections = (server: Server): Promise<boolean> =>
-  server.on((client) => finds(client, 'SELECT')).catch(ifUnreachable(false));
+  server.on((client) => yieldsRows(client, 'SELECT')).catch(ifUnreachable(false));

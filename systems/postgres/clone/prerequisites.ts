@@ -2,12 +2,12 @@ import { dirname, relative, resolve } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
 import { formatBytes } from '../../../core/format.js';
 import { listed, type Obstacle } from '../../../core/index.js';
-import type { WantedGrowth } from '../../../core/ports/growth.js';
-import { lasts } from '../../../shell/watchdog.js';
+import type { GrowthRequest } from '../../../core/ports/growth.js';
+import { logoutCheckScript } from '../../../shell/watchdog.js';
 import { sqlState } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
-import { failing, isBelow, linesOf, type Machine, outputOf } from './machine.js';
-import { entriesOf, type Member } from './members.js';
+import { filterFailing, isBelow, linesOf, type HostContext, runChecked } from './machine.js';
+import { parseListSetting, type Member } from './members.js';
 import { type Settings, unmetMinimums } from './settings.js';
 import { backupName } from './slot.js';
 
@@ -17,7 +17,7 @@ import { backupName } from './slot.js';
  */
 
 /** Converts the error of a check into a blocker. SQLSTATE 42501 is `insufficient_privilege`. */
-export function obstacleOf(error: unknown, node?: string): Obstacle {
+export function errorToObstacle(error: unknown, node?: string): Obstacle {
   if (sqlState(error) === '42501') {
     return {
       code: 'PG_PRIVILEGES',
@@ -35,8 +35,8 @@ export function obstacleOf(error: unknown, node?: string): Obstacle {
  */
 export async function sourceObstacles(
   primary: Member,
-  hostCtx: Machine,
-  { begun }: Pick<WantedGrowth, 'begun'>,
+  hostCtx: HostContext,
+  { begun }: Pick<GrowthRequest, 'begun'>,
   slots: Readonly<Record<string, string>>,
 ): Promise<Obstacle[]> {
   const { node, settings } = primary;
@@ -81,7 +81,7 @@ export async function sourceObstacles(
   const omitted = ['wal', 'dynshmem', 'notify', 'replslot', 'serial', 'snapshots', 'stat_tmp', 'subtrans'];
   const script = `find "$1/" -ignore_readdir_race -mindepth 1 ! -type l ! -readable -print -prune ${omitted.map((name) => `-o -path "$1/pg_${name}" -prune`).join(' ')}`;
   const unreadable = linesOf(
-    await outputOf(hostCtx, 'inspect the data directory', { script, args: [hostCtx.dataDir] }),
+    await runChecked(hostCtx, 'inspect the data directory', { script, args: [hostCtx.dataDir] }),
   );
   if (unreadable.length > 0)
     add(
@@ -92,7 +92,7 @@ export async function sourceObstacles(
 }
 
 /** A data, WAL or tablespace directory. The clone is written next to it and then renamed into place. */
-export interface Place {
+export interface CloneDirectory {
   /** The symbolic link relative to the data directory, or `.` for the data directory itself. */
   readonly link: string;
   readonly path: string;
@@ -109,7 +109,7 @@ export interface Place {
 }
 
 /** Returns the size in bytes of each of the primary's directories, by {@link CloneDirectory.link}. */
-export async function sizesOf(primary: Member): Promise<ReadonlyMap<string, number>> {
+export async function queryDirectorySizes(primary: Member): Promise<ReadonlyMap<string, number>> {
   const statement = `
     SELECT CASE WHEN pg_tablespace_location(oid) LIKE '/%' THEN 'pg_tblspc/' || oid ELSE '.' END AS link,
            sum(pg_tablespace_size(oid))::float8 AS bytes FROM pg_tablespace GROUP BY 1
@@ -125,9 +125,9 @@ export async function sizesOf(primary: Member): Promise<ReadonlyMap<string, numb
  * @param sizes `undefined` if the copy has already started, which skips the checks of contents and free
  * space.
  */
-export function placeObstacles(
-  { id, spec, dataDir }: Machine,
-  directories: readonly Place[],
+export function cloneDirectoryObstacles(
+  { id, spec, dataDir }: HostContext,
+  directories: readonly CloneDirectory[],
   sizes: ReadonlyMap<string, number> | undefined,
 ): Obstacle[] {
   const blocker = (message: string, remedy: string): Obstacle[] => [
@@ -177,7 +177,7 @@ export function placeObstacles(
 }
 
 /** Returns the binary directories of the Debian and Red Hat packages. */
-export const usualPlaces = (major: number): string[] => [
+export const packageBinDirs = (major: number): string[] => [
   `/usr/lib/postgresql/${major}/bin`,
   `/usr/pgsql-${major}/bin`,
 ];
@@ -186,8 +186,8 @@ export const usualPlaces = (major: number): string[] => [
  * Returns the first directory with `postgres`, `psql`, `pg_basebackup` and the `extra` binaries of a major
  * version, or `undefined` if there is none. An empty directory name searches the PATH.
  */
-export async function programsIn(
-  hostCtx: Machine,
+export async function findBinDir(
+  hostCtx: HostContext,
   major: number,
   directories: readonly string[],
   extra: readonly string[] = [],
@@ -196,7 +196,7 @@ export async function programsIn(
   const script = `major=$1; shift; for bin; do bin=\${bin:-$(dirname "$(command -v postgres)")}
     ${hasBinaries} && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
   return linesOf(
-    await outputOf(hostCtx, 'locate the PostgreSQL binaries', {
+    await runChecked(hostCtx, 'locate the PostgreSQL binaries', {
       script,
       args: [String(major), ...directories],
     }),
@@ -204,20 +204,20 @@ export async function programsIn(
 }
 
 /** @throws SYSTEM_REFUSED if the host cannot run jobs that outlive the worker's connection. */
-export async function requireOutlasting(hostCtx: Machine): Promise<void> {
-  const script = `${lasts}
+export async function requireBackgroundJobs(hostCtx: HostContext): Promise<void> {
+  const script = `${logoutCheckScript}
 flock -V && setsid -V && { lasts || ! echo 'set KillUserProcesses=no in logind.conf' >&2; }`;
-  await outputOf(hostCtx, 'run background jobs that survive a worker disconnect', { script, args: [] });
+  await runChecked(hostCtx, 'run background jobs that survive a worker disconnect', { script, args: [] });
 }
 
 /** Returns the binary directory for the primary's major version, or a blocker if it is not installed. */
-export async function findPrograms(
-  hostCtx: Machine,
+export async function findMatchingBinDir(
+  hostCtx: HostContext,
   primary: Member,
   directories: readonly string[],
 ): Promise<string | Obstacle> {
   const major = Math.floor(Number(primary.settings['server_version_num']) / 10_000);
-  const bin = await programsIn(hostCtx, major, directories);
+  const bin = await findBinDir(hostCtx, major, directories);
   return (
     bin ?? {
       code: 'PG_JOINER_SOFTWARE',
@@ -233,23 +233,23 @@ export async function findPrograms(
  * needs.
  */
 export async function softwareObstacles(
-  hostCtx: Machine,
-  primaryHost: Machine,
+  hostCtx: HostContext,
+  primaryHost: HostContext,
   primary: Member,
   { bin, settings }: { readonly bin: string; readonly settings: Settings },
 ): Promise<Obstacle[]> {
   const { id } = hostCtx;
   const findMissing = async (test: string, items: readonly string[]): Promise<string[]> => {
-    const onClone = await failing(hostCtx, test, items);
+    const onClone = await filterFailing(hostCtx, test, items);
     // If the test also fails on the running primary's host, the server locates the item by other means.
-    const onPrimary = await failing(primaryHost, test, onClone);
+    const onPrimary = await filterFailing(primaryHost, test, onClone);
     return onClone.filter((item) => !onPrimary.includes(item));
   };
   const locales = [
     ...primary.locales,
     ...Object.entries(settings).flatMap(([name, value]) => (name.startsWith('lc_') && value ? [value] : [])),
   ];
-  const libraries = entriesOf(settings['shared_preload_libraries']).map((name) =>
+  const libraries = parseListSetting(settings['shared_preload_libraries']).map((name) =>
     resolve(bin, relative(primary.bin, primary.libraries), `${name.replace(/^\$libdir\/|\.so$/g, '')}.so`),
   );
   const missing = [
@@ -273,7 +273,7 @@ export async function softwareObstacles(
   const [libc = '', primaryLibc = ''] = await Promise.all(
     [hostCtx, primaryHost].map(async (host) =>
       (
-        await outputOf(host, 'determine the C library version', {
+        await runChecked(host, 'determine the C library version', {
           script: 'getconf GNU_LIBC_VERSION || echo no glibc',
           args: [],
         })

@@ -1,7 +1,7 @@
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import type { Server } from '../server/primary.js';
-import { finds } from '../server/query.js';
+import { yieldsRows } from '../server/query.js';
 import { ensureSlot } from '../upgrade/carry-slots.js';
 
 /*
@@ -21,7 +21,7 @@ const slot = "pg_replication_slots WHERE slot_name = $1 AND slot_type = 'physica
 
 /** Whether the slot exists and has not been invalidated. */
 export const retainsWal = (server: Server, name: string): Promise<boolean> =>
-  server.on((client) => finds(client, `SELECT FROM ${slot} AND wal_status <> 'lost'`, [name]));
+  server.on((client) => yieldsRows(client, `SELECT FROM ${slot} AND wal_status <> 'lost'`, [name]));
 
 /** Creates the slot unless it retains WAL. `discard` first removes an invalidated slot and whatever depended on it. */
 export async function reserveSlot(server: Server, name: string, discard: () => Promise<void>): Promise<void> {
@@ -49,10 +49,10 @@ export async function dropSlot(
         [name, node, backupName],
       );
       if (
-        await finds(client, `SELECT pg_drop_replication_slot(slot_name) FROM ${slot} AND NOT active`, [name])
+        await yieldsRows(client, `SELECT pg_drop_replication_slot(slot_name) FROM ${slot} AND NOT active`, [name])
       )
         return true;
-      return !(await finds(client, `SELECT FROM ${slot}`, [name]));
+      return !(await yieldsRows(client, `SELECT FROM ${slot}`, [name]));
     });
   if (await waitUntil(tryDrop, { timeoutMs: 10_000, pollMs: 50 }, ctx)) return;
   throw new RollgateError(

@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import type { GrowthProspect } from '../../../core/ports/growth.js';
+import type { GrowthPreflight } from '../../../core/ports/growth.js';
 
 /**
  * The original state and the decisions that the plan records for cluster growth. The run stores them as JSON
  * in `before`, and passes them to the activities that add or remove a node.
  */
-const Before = z.object({
+const GrowthBaseline = z.object({
   added: z.array(z.string()),
   /** Whether an asynchronous cluster gets one synchronous standby as soon as two replicas are streaming. */
   becomesSynchronous: z.boolean(),
@@ -17,11 +17,11 @@ const Before = z.object({
   /** The replication slot name for each joining node's ID. */
   slots: z.record(z.string(), z.string()).default({}),
 });
-export type Before = z.infer<typeof Before>;
+export type GrowthBaseline = z.infer<typeof GrowthBaseline>;
 
-export const noteBefore = (baseline: z.input<typeof Before>): GrowthProspect['before'] => ({
+export const encodeBaseline = (baseline: z.input<typeof GrowthBaseline>): GrowthPreflight['before'] => ({
   postgres: JSON.stringify(baseline),
 });
 
-export const beforeOf = ({ before }: Pick<GrowthProspect, 'before'>): Before =>
-  Before.parse(JSON.parse(before['postgres'] ?? '{}'));
+export const decodeBaseline = ({ before }: Pick<GrowthPreflight, 'before'>): GrowthBaseline =>
+  GrowthBaseline.parse(JSON.parse(before['postgres'] ?? '{}'));

@@ -1,16 +1,16 @@
 import { relative, resolve } from 'node:path';
 import { type ClusterSpec, listed, type NextStart, type Obstacle } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
-import { failing, isBelow, linesOf, type Machine, outputOf, realPath, textOf } from '../clone/machine.js';
-import { entriesOf, type Member } from '../clone/members.js';
+import { loadScript } from '../../../shell/load-script.js';
+import { filterFailing, isBelow, linesOf, type HostContext, runChecked, realPath, readHostText } from '../clone/machine.js';
+import { parseListSetting, type Member } from '../clone/members.js';
 import { hotStandbyLimits, type Settings, settingsText, waitsForStandbys } from '../clone/settings.js';
 import { endpointOf } from '../server/conninfo.js';
 import { scalar } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';
-import { settingBelow } from '../server/system-setting.js';
+import { queryBaseSetting } from '../server/system-setting.js';
 import { autoConf, readSetting } from '../upgrade/auto-conf.js';
 import { recoveryTargets } from '../upgrade/replica.js';
-import { addressOf, type HostRules, isLoopback } from './host-rules.js';
+import { resolveHostName, type HostRules, isLoopback } from './host-rules.js';
 
 /*
  * Predicts and checks the configuration of a new or rebuilt replica before it has a running server. The node
@@ -18,7 +18,7 @@ import { addressOf, type HostRules, isLoopback } from './host-rules.js';
  * backup.
  */
 
-const settingsScript = program(import.meta.url, './settings.sh');
+const settingsScript = loadScript(import.meta.url, './settings.sh');
 
 /**
  * These settings must match, because any node may become the primary.
@@ -64,7 +64,7 @@ interface Installation {
 }
 
 /** Reads up to 16 MiB of a file through SQL. Returns an empty string if the file does not exist. */
-export const fileOn = async (member: Member, path: string): Promise<string> =>
+export const readServerFile = async (member: Member, path: string): Promise<string> =>
   (await member.on((client) =>
     scalar<string | null>(client, 'SELECT pg_read_file($1, 0, 16777216, true)', [path]),
   )) ?? '';
@@ -83,7 +83,7 @@ function serviceConfigFile(next: NextStart | undefined): string | undefined {
 }
 
 /** Returns the service's postgresql.conf if it is outside the data directory, where a base backup does not replace it. */
-export function externalConfigFile({ dataDir }: Machine, next: NextStart | undefined): string | undefined {
+export function externalConfigFile({ dataDir }: HostContext, next: NextStart | undefined): string | undefined {
   const file = serviceConfigFile(next);
   return file === undefined || isBelow(dataDir, file) ? undefined : file;
 }
@@ -93,29 +93,29 @@ export function externalConfigFile({ dataDir }: Machine, next: NextStart | undef
  * reset.
  * @throws SYSTEM_REFUSED if the files cannot be read.
  */
-export async function configurationOf(
-  hostCtx: Machine,
+export async function predictConfiguration(
+  hostCtx: HostContext,
   primary: Member,
   { bin, configDir, next, isNewerMajor }: Installation,
 ): Promise<Configuration> {
   const { config_file: primaryFile = '', data_directory: primaryDataDir = '' } = primary.settings;
   const [internalFile, autoFile] = [`${configDir}/postgresql.conf`, `${configDir}/${autoConf}`];
-  const absent = await failing(hostCtx, '[ -e "$item" ]', [internalFile, autoFile]);
+  const absent = await filterFailing(hostCtx, '[ -e "$item" ]', [internalFile, autoFile]);
   const externalFile = externalConfigFile(hostCtx, next);
   const fallbackFile = isBelow(primaryDataDir, primaryFile) ? undefined : primaryFile;
   const file = externalFile ?? (absent.includes(internalFile) ? fallbackFile : internalFile);
   const isCopied = file === undefined || absent.includes(autoFile);
-  const written = isCopied ? await fileOn(primary, autoConf) : await textOf(hostCtx, autoFile);
+  const written = isCopied ? await readServerFile(primary, autoConf) : await readHostText(hostCtx, autoFile);
   const text = isNewerMajor ? await omitUnknownSettings(hostCtx, bin, written) : written;
 
   const settings =
     file === undefined
       ? await readCopiedSettings(primary, text)
-      : await settingsAtRest(hostCtx, bin, file, text);
+      : await readOfflineSettings(hostCtx, bin, file, text);
   const isInherited = (name: string): boolean =>
     readSetting(text, name) === undefined ? file === undefined : isCopied;
   const changes = [
-    ...Object.entries(adapted(hostCtx, primary)).filter(([name]) => isInherited(name)),
+    ...Object.entries(nodeSpecificSettings(hostCtx, primary)).filter(([name]) => isInherited(name)),
     ...Object.entries(recoveryTargets),
   ].filter(([name, value]) => settings[name] !== value);
   return {
@@ -129,14 +129,14 @@ export async function configurationOf(
  * Removes the settings that the binary does not recognize. Extension settings contain a dot and are always
  * accepted.
  */
-async function omitUnknownSettings(hostCtx: Machine, bin: string, text: string): Promise<string> {
+async function omitUnknownSettings(hostCtx: HostContext, bin: string, text: string): Promise<string> {
   const nameOf = (line: string): string | undefined => /^\s*(\w+)[\s=]/.exec(line)?.[1];
   const lines = text.split('\n');
   const script = `program=$1; shift
 for name; do ! LC_ALL=C "$program" -C "$name" -D /dev/null --config_file=/dev/null 2>&1 | grep -q 'unrecognized configuration' || echo "$name"; done`;
   const args = [`${bin}/postgres`, ...lines.flatMap((line) => nameOf(line) ?? [])];
   const unknown = linesOf(
-    await outputOf(hostCtx, 'check which settings the postgres binary supports', { script, args }),
+    await runChecked(hostCtx, 'check which settings the postgres binary supports', { script, args }),
   );
   return lines.filter((line) => !unknown.includes(nameOf(line) ?? '')).join('\n');
 }
@@ -148,7 +148,7 @@ for name; do ! LC_ALL=C "$program" -C "$name" -D /dev/null --config_file=/dev/nu
 async function readCopiedSettings(primary: Member, auto: string): Promise<Settings> {
   const settings = { ...primary.settings };
   for (const name of Object.keys(recoveryTargets)) {
-    const baseValue = await primary.on((client) => settingBelow(client, name));
+    const baseValue = await primary.on((client) => queryBaseSetting(client, name));
     settings[name] = readSetting(auto, name) ?? baseValue ?? settings[name] ?? '';
   }
   return settings;
@@ -158,14 +158,14 @@ async function readCopiedSettings(primary: Member, auto: string): Promise<Settin
  * Evaluates configuration files with `postgres -C`, without starting a server.
  * @param input The text of postgresql.auto.conf.
  */
-export async function settingsAtRest(
-  hostCtx: Machine,
+export async function readOfflineSettings(
+  hostCtx: HostContext,
   bin: string,
   file: string,
   input: string,
   names: readonly string[] = checkedSettings,
 ): Promise<Settings> {
-  const output = await outputOf(hostCtx, `read ${file}`, {
+  const output = await runChecked(hostCtx, `read ${file}`, {
     script: settingsScript,
     args: [`${bin}/postgres`, file, ...names],
     input,
@@ -177,9 +177,9 @@ export async function settingsAtRest(
 const isWildcard = (address: string): boolean => ['*', '0.0.0.0', '::'].includes(address);
 
 /** Returns the node's replacements for the settings that are specific to the primary. */
-export function adapted({ id, spec }: Machine, { node, spec: primarySpec, settings }: Member): Settings {
+export function nodeSpecificSettings({ id, spec }: HostContext, { node, spec: primarySpec, settings }: Member): Settings {
   const [endpoint, upstream] = [endpointOf(spec), endpointOf(primarySpec)];
-  const addresses = entriesOf(settings['listen_addresses']);
+  const addresses = parseListSetting(settings['listen_addresses']);
   const loopbacks = isLoopback(endpoint.host) ? [] : addresses.filter(isLoopback);
   return {
     primary_conninfo: '',
@@ -195,8 +195,8 @@ export function adapted({ id, spec }: Machine, { node, spec: primarySpec, settin
  * Reads the pg_hba.conf that the node will use. A base backup includes the primary's only if it is inside the
  * data directory.
  */
-export async function hostRulesOf(
-  hostCtx: Machine,
+export async function readJoinerHba(
+  hostCtx: HostContext,
   primary: Member,
   { file, settings }: Configuration,
   configDir: string,
@@ -206,14 +206,14 @@ export async function hostRulesOf(
   if (file === undefined && isBelow(primary.settings['data_directory'] ?? '', path)) {
     return {
       hasTls,
-      text: await fileOn(primary, path),
+      text: await readServerFile(primary, path),
       place: `${path} on ${primary.node} (which the base backup copies)`,
     };
   }
   const currentPath = isBelow(hostCtx.dataDir, path)
     ? resolve(configDir, relative(hostCtx.dataDir, path))
     : path;
-  return { hasTls, text: await textOf(hostCtx, currentPath), place: `${currentPath} on ${hostCtx.id}` };
+  return { hasTls, text: await readHostText(hostCtx, currentPath), place: `${currentPath} on ${hostCtx.id}` };
 }
 
 /**
@@ -222,7 +222,7 @@ export async function hostRulesOf(
  */
 export async function configurationObstacles(
   cluster: ClusterSpec,
-  hostCtx: Machine,
+  hostCtx: HostContext,
   primary: Member,
   configuration: Configuration,
   installation: Installation,
@@ -240,7 +240,7 @@ export async function configurationObstacles(
     ...(file === undefined ? primary.files : []),
     ...(settings['ssl'] === 'on' ? tlsFiles.map((name) => settings[name] ?? '') : []),
   ];
-  const unreadable = await failing(
+  const unreadable = await filterFailing(
     hostCtx,
     '[ -r "$item" ]',
     files.filter((f) => f.startsWith('/') && !isBelow(primaryDataDir, f) && !isBelow(hostCtx.dataDir, f)),
@@ -275,17 +275,17 @@ export async function configurationObstacles(
 
 async function requiredSettings(
   cluster: ClusterSpec,
-  { spec }: Machine,
+  { spec }: HostContext,
   primary: Member,
   settings: Settings,
   next: NextStart | undefined,
 ): Promise<Settings> {
   const { host, port } = endpointOf(spec);
   const listens = async (config: Settings, address: string): Promise<boolean> => {
-    const addresses = entriesOf(config['listen_addresses']);
+    const addresses = parseListSetting(config['listen_addresses']);
     if (addresses.some((entry) => isWildcard(entry) || (isLoopback(entry) && isLoopback(address))))
       return true;
-    return (await Promise.all(addresses.map(addressOf))).includes(await addressOf(address));
+    return (await Promise.all(addresses.map(resolveHostName))).includes(await resolveHostName(address));
   };
   const upstream = endpointOf(primary.spec);
   // If the primary is behind address translation, a node's address does not imply its port or listen address.
@@ -314,14 +314,14 @@ async function requiredSettings(
  * file.
  */
 async function findWrongDataDir(
-  hostCtx: Machine,
+  hostCtx: HostContext,
   primary: Member,
   { file, settings }: Configuration,
   { next }: Installation,
 ): Promise<string | undefined> {
   const written =
     file === undefined
-      ? await primary.on((client) => settingBelow(client, 'data_directory'))
+      ? await primary.on((client) => queryBaseSetting(client, 'data_directory'))
       : settings['data_directory'];
   // If `data_directory` is not set, `postgres -C` prints the directory of the configuration file.
   const isNamed = written !== undefined && (file === undefined || written !== resolve(file, '..'));

@@ -1,47 +1,47 @@
 import type { HostLookup, LaunchSpec } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import {
   changeHost,
   type CloneJob,
-  failedOn,
+  hostScriptError,
   linesOf,
-  type Machine,
-  outputOf,
+  type HostContext,
+  runChecked,
   realPath,
   runCloneJob,
 } from '../clone/machine.js';
 import type { Tablespace } from '../clone/members.js';
-import type { Place } from '../clone/prerequisites.js';
+import type { CloneDirectory } from '../clone/prerequisites.js';
 
 /*
  * Manages the directories of a new or rebuilt replica. Its base backup is staged in `<data>.rollgate-growth`
  * (see work.sh), and renamed to the data directory when it is complete.
  */
 
-const workScript = program(import.meta.url, './work.sh');
-const inspectScript = program(import.meta.url, './inspect-disks.sh');
-const copyScript = program(import.meta.url, './copy.sh');
-const installScript = program(import.meta.url, './install-copy.sh');
-const saveConfigScript = program(import.meta.url, './save-config.sh');
-const killBackupsScript = program(import.meta.url, './kill-backups.sh');
-const linksAsideScript = program(import.meta.url, './links-aside.sh');
+const workScript = loadScript(import.meta.url, './work.sh');
+const inspectScript = loadScript(import.meta.url, './inspect-disks.sh');
+const copyScript = loadScript(import.meta.url, './copy.sh');
+const installScript = loadScript(import.meta.url, './install-copy.sh');
+const saveConfigScript = loadScript(import.meta.url, './save-config.sh');
+const killBackupsScript = loadScript(import.meta.url, './kill-backups.sh');
+const linksAsideScript = loadScript(import.meta.url, './links-aside.sh');
 
-export interface Disks {
+export interface DiskLayout {
   /**
    * The current location of the configuration files from the node's data directory: that directory or a saved
    * copy.
    */
   readonly configDir: string;
-  readonly places: readonly Place[];
+  readonly directories: readonly CloneDirectory[];
 }
 
-export async function lookAtDisks(hostCtx: Machine, tablespaces: readonly Tablespace[]): Promise<Disks> {
+export async function inspectDiskLayout(hostCtx: HostContext, tablespaces: readonly Tablespace[]): Promise<DiskLayout> {
   const args = [hostCtx.dataDir, ...tablespaces.flatMap((t) => [t.link, t.location])];
-  const output = await outputOf(hostCtx, 'inspect the disks', { script: inspectScript, args });
+  const output = await runChecked(hostCtx, 'inspect the disks', { script: inspectScript, args });
   const [[, configDir = ''] = [], ...directories] = linesOf(output).map((line) => line.split('\t'));
   return {
     configDir,
-    places: directories.map(([, link = '', path = '', origin, status = '', entries, device = '', free]) => ({
+    directories: directories.map(([, link = '', path = '', origin, status = '', entries, device = '', free]) => ({
       link,
       path,
       status,
@@ -54,7 +54,7 @@ export async function lookAtDisks(hostCtx: Machine, tablespaces: readonly Tables
 }
 
 /** Runs a background job. All jobs share one directory, so each terminates its predecessor. */
-async function runGrowthJob(hostCtx: Machine, purpose: string, job: CloneJob): Promise<void> {
+async function runGrowthJob(hostCtx: HostContext, purpose: string, job: CloneJob): Promise<void> {
   const { id, dataDir } = hostCtx;
   const create = {
     script: `${workScript}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`,
@@ -62,7 +62,7 @@ async function runGrowthJob(hostCtx: Machine, purpose: string, job: CloneJob): P
   };
   const directory = await changeHost(hostCtx, `create a working directory next to ${dataDir}`, create);
   const result = await runCloneJob(hostCtx, directory, job);
-  if (result.code !== 0) throw failedOn(id, purpose, result);
+  if (result.code !== 0) throw hostScriptError(id, purpose, result);
 }
 
 interface Backup {
@@ -70,16 +70,16 @@ interface Backup {
   readonly options: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly tablespaces: readonly Tablespace[];
-  readonly places: readonly Place[];
+  readonly directories: readonly CloneDirectory[];
 }
 
 /**
  * Takes a complete base backup next to the data directory.
  * @throws SYSTEM_REFUSED
  */
-export function makeCopy(
-  hostCtx: Machine,
-  { bin, options, env, tablespaces, places: directories }: Backup,
+export function stageBaseBackup(
+  hostCtx: HostContext,
+  { bin, options, env, tablespaces, directories }: Backup,
 ): Promise<void> {
   const staged = directories
     .filter((p) => p.link !== '.')
@@ -98,14 +98,14 @@ export function makeCopy(
   });
 }
 
-export const discardCopy = (hostCtx: Machine): Promise<void> =>
+export const discardCopy = (hostCtx: HostContext): Promise<void> =>
   runGrowthJob(hostCtx, 'remove the incomplete base backup', { script: `${workScript}\ndiscard`, args: [] });
 
 /**
  * Makes the base backup the data directory. `autoConf` is passed on standard input because it may contain a
  * password.
  */
-export async function putInPlace(hostCtx: Machine, autoConf: string): Promise<void> {
+export async function installBaseBackup(hostCtx: HostContext, autoConf: string): Promise<void> {
   await changeHost(hostCtx, 'move the base backup into place', {
     script: installScript,
     args: [hostCtx.dataDir],
@@ -114,21 +114,21 @@ export async function putInPlace(hostCtx: Machine, autoConf: string): Promise<vo
 }
 
 /** Removes the working directory after the base backup has been installed or discarded. */
-export async function endWork(hostCtx: Machine): Promise<void> {
+export async function removeWorkDir(hostCtx: HostContext): Promise<void> {
   await changeHost(hostCtx, 'remove the working directory', {
     script: `${workScript}\nrm -rf "$work"`,
     args: [hostCtx.dataDir],
   });
 }
 
-export const keepConfiguration = (hostCtx: Machine): Promise<void> =>
+export const saveConfigFiles = (hostCtx: HostContext): Promise<void> =>
   runGrowthJob(hostCtx, 'save the configuration files', { script: saveConfigScript, args: [] });
 
 /**
  * Kills leftover backups. If Patroni is stopped during a base backup, the WAL streaming process may run
  * indefinitely.
  */
-export async function endBackups(hostCtx: Machine): Promise<void> {
+export async function killBaseBackups(hostCtx: HostContext): Promise<void> {
   await changeHost(hostCtx, 'stop the base backup', { script: killBackupsScript, args: [hostCtx.dataDir] });
 }
 
@@ -136,9 +136,9 @@ export async function endBackups(hostCtx: Machine): Promise<void> {
  * Renames the data, WAL and tablespace directories of a stopped node.
  * @returns The new path of the data directory in `kept`, if there was any data.
  */
-export async function setAside(
+export async function moveDirectoriesAside(
   hostOf: HostLookup,
-  hostCtx: Machine,
+  hostCtx: HostContext,
   suffix: string,
   launch: LaunchSpec,
 ): Promise<{ kept?: string }> {
@@ -150,14 +150,14 @@ export async function setAside(
   const resolvedHost =
     realDataDir === dataDir ? host : hostOf({ ...spec, host: { ...spec.host, dataDir: realDataDir } });
   if (!host.lifecycle.usesServiceConfig)
-    await outputOf(hostCtx, `inspect ${realDataDir}`, {
+    await runChecked(hostCtx, `inspect ${realDataDir}`, {
       script: '[ ! -d "$1" ] || rmdir --ignore-fail-on-non-empty "$1"',
       args: [realDataDir],
     });
   const movedPath = await resolvedHost.data.moveAside(suffix, launch, ctx);
   await resolvedHost.data.create(ctx);
   const [kept] = linesOf(
-    await outputOf(hostCtx, 'move the tablespace and WAL directories aside', {
+    await runChecked(hostCtx, 'move the tablespace and WAL directories aside', {
       script: linksAsideScript,
       args: [movedPath, suffix],
     }),

@@ -2,20 +2,20 @@ import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '.
 import type { GrowthFacet, Joining } from '../../../core/ports/growth.js';
 import { waitUntil } from '../../../util/poll.js';
 import { backupCommand } from '../clone/base-backup.js';
-import { failing, type Machine, machineOf } from '../clone/machine.js';
-import { askMembers, askPrimary, type Member, streamingFrom, without } from '../clone/members.js';
+import { filterFailing, type HostContext, createHostContext } from '../clone/machine.js';
+import { queryMembers, queryPrimary, type Member, streamingFrom, omitNodes } from '../clone/members.js';
 import { acceptsAnyStandby, settingsText } from '../clone/settings.js';
 import { dropSlot, reserveSlot } from '../clone/slot.js';
 import { formatConninfo } from '../server/conninfo.js';
-import { primaryOf } from '../server/primary.js';
+import { locatePrimary } from '../server/primary.js';
 import { slotOf } from '../upgrade/carry-slots.js';
 import { repoint, standbySignal } from '../upgrade/replica.js';
-import { answersAs } from '../upgrade/switchover/resume.js';
-import { beforeOf } from './before.js';
-import { discardCopy, endWork, keepConfiguration, makeCopy, putInPlace, setAside } from './directory.js';
-import { inspect, noProspect } from './inspect.js';
-import { type GrowthDependencies, lookAtJoiner } from './joiner.js';
-import { admitToRule, canBeKept, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
+import { respondsAs } from '../upgrade/switchover/resume.js';
+import { decodeBaseline } from './before.js';
+import { discardCopy, removeWorkDir, saveConfigFiles, stageBaseBackup, installBaseBackup, moveDirectoriesAside } from './directory.js';
+import { inspect, failedInspection } from './inspect.js';
+import { type GrowthDependencies, inspectJoiner } from './joiner.js';
+import { admitToRule, isRuleSatisfied, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
 
 /**
  * Adds and rebuilds replicas in a cluster without Patroni. For each node, `fill` takes a base backup, `start`
@@ -26,27 +26,27 @@ import { admitToRule, canBeKept, ruleOf, ruleWithout, withdrawFromRule } from '.
 export function createGrowth(deps: GrowthDependencies): GrowthFacet {
   const { sessions } = deps;
   return {
-    inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(noProspect),
+    inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(failedInspection),
 
     async retire(cluster, joining, { suffix, forGood, stopMs }, ctx) {
       const { node } = joining;
-      const baseline = beforeOf(joining);
-      const primary = await primaryBeside(deps, cluster, node);
+      const baseline = decodeBaseline(joining);
+      const primary = await requireOtherPrimary(deps, cluster, node);
       const streaming = streamingFrom(primary);
       const remaining = streaming.filter((name) => name !== node.toLowerCase());
       const rule = forGood ? ruleWithout(primary, node, baseline) : ruleOf(primary);
-      if (remaining.length < streaming.length && !canBeKept(rule, remaining)) throw isNeeded(node, primary);
+      if (remaining.length < streaming.length && !isRuleSatisfied(rule, remaining)) throw standbyRequiredError(node, primary);
       if (forGood) await withdrawFromRule(primary, node, baseline, ctx);
 
-      const hostCtx = joinerOf(deps, cluster, node, ctx);
+      const hostCtx = hostContextFor(deps, cluster, node, ctx);
       const launch = deps.launch(cluster, node);
       await hostCtx.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 50 }, ctx);
       await discardCopy(hostCtx);
       await dropSlot(primary, slotFor(joining), node, ctx);
-      await (forGood ? endWork(hostCtx) : keepConfiguration(hostCtx));
-      const kept = await setAside(deps.host, hostCtx, suffix, launch);
+      await (forGood ? removeWorkDir(hostCtx) : saveConfigFiles(hostCtx));
+      const kept = await moveDirectoriesAside(deps.host, hostCtx, suffix, launch);
       // Update the replicas last, so that an unreachable replica cannot leave the primary retaining WAL.
-      for (const replica of (await askMembers(sessions, without(cluster, node))).replicas) {
+      for (const replica of (await queryMembers(sessions, omitNodes(cluster, node))).replicas) {
         if (forGood) await withdrawFromRule(replica, node, baseline, ctx);
         await dropSlot(replica, slotFor(joining), node, ctx);
       }
@@ -54,13 +54,13 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
     },
 
     async fill(cluster, joining, ctx) {
-      const hostCtx = joinerOf(deps, cluster, joining.node, ctx);
+      const hostCtx = hostContextFor(deps, cluster, joining.node, ctx);
       if (!(await hasStandbyData(hostCtx))) await copyPrimary(deps, cluster, joining, hostCtx);
-      await endWork(hostCtx);
+      await removeWorkDir(hostCtx);
     },
 
     async start(cluster, { node }, ctx) {
-      const hostCtx = joinerOf(deps, cluster, node, ctx);
+      const hostCtx = hostContextFor(deps, cluster, node, ctx);
       const { host } = hostCtx;
       const launch = deps.launch(cluster, node);
       const startError = (problem: string) =>
@@ -73,7 +73,7 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
         throw startError('cannot start because its data directory contains no data');
       await host.lifecycle.start(launch, ctx);
       const isReady = async (): Promise<boolean> => {
-        if (await answersAs(deps, cluster, node, 'replica')) return true;
+        if (await respondsAs(deps, cluster, node, 'replica')) return true;
         if ((await host.lifecycle.status(launch, ctx)).kind === 'stopped')
           throw startError('exited shortly after it was started');
         return false;
@@ -82,36 +82,36 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
       // waits for it.
       if (!(await waitUntil(isReady, { timeoutMs: 60_000, pollMs: 100 }, ctx))) return;
       // The primary may have changed since the base backup.
-      const primary = await primaryOf(sessions, cluster);
+      const primary = await locatePrimary(sessions, cluster);
       await primary.on((client) => repoint(sessions, cluster, node, { id: primary.node, client }));
     },
 
     admit: async (cluster, joining, ctx) =>
-      admitToRule(await askMembers(sessions, cluster), joining.node, beforeOf(joining), ctx),
+      admitToRule(await queryMembers(sessions, cluster), joining.node, decodeBaseline(joining), ctx),
   };
 }
 
-export function joinerOf(
+export function hostContextFor(
   { host }: GrowthDependencies,
   cluster: ClusterSpec,
   node: string,
   ctx: EffectContext,
-): Machine {
+): HostContext {
   const spec = nodeSpec(cluster, node);
-  return machineOf(host(spec), ctx);
+  return createHostContext(host(spec), ctx);
 }
 
 /**
  * Returns the primary, which must not be the node whose data is about to be moved aside.
  * @throws PRIMARY_MOVED, SYSTEM_UNREACHABLE
  */
-export async function primaryBeside(
+export async function requireOtherPrimary(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
   node: string,
 ): Promise<Member> {
-  if (!(await answersAs(deps, cluster, node, 'primary')))
-    return askPrimary(deps.sessions, without(cluster, node));
+  if (!(await respondsAs(deps, cluster, node, 'primary')))
+    return queryPrimary(deps.sessions, omitNodes(cluster, node));
   throw new RollgateError(
     'PRIMARY_MOVED',
     `cannot move the data directory of ${node} aside because ${node} is the primary`,
@@ -119,20 +119,20 @@ export async function primaryBeside(
   );
 }
 
-export const isNeeded = (node: string, primary: Member): RollgateError =>
+export const standbyRequiredError = (node: string, primary: Member): RollgateError =>
   new RollgateError(
     'GATE_HELD',
     `stopping ${node} would block commits on ${primary.node} because too few other synchronous standbys are streaming`,
     'Nothing was changed. Restore replication on the other replicas, then retry.',
   );
 
-const slotFor = (joining: Joining): string => beforeOf(joining).slots[joining.node] ?? slotOf(joining.node);
+const slotFor = (joining: Joining): string => decodeBaseline(joining).slots[joining.node] ?? slotOf(joining.node);
 
 /** @throws SYSTEM_REFUSED if the data directory contains data that would start as a primary. */
-async function hasStandbyData(hostCtx: Machine): Promise<boolean> {
+async function hasStandbyData(hostCtx: HostContext): Promise<boolean> {
   const { id, dataDir } = hostCtx;
   const [version, signal] = [`${dataDir}/PG_VERSION`, `${dataDir}/${standbySignal}`];
-  const absent = await failing(hostCtx, '[ -e "$item" ]', [version, signal]);
+  const absent = await filterFailing(hostCtx, '[ -e "$item" ]', [version, signal]);
   if (absent.includes(version)) return false;
   if (!absent.includes(signal)) return true;
   throw new RollgateError(
@@ -146,12 +146,12 @@ async function copyPrimary(
   { secrets, sessions }: GrowthDependencies,
   cluster: ClusterSpec,
   joining: Joining,
-  hostCtx: Machine,
+  hostCtx: HostContext,
 ): Promise<void> {
-  const members = await askMembers(sessions, without(cluster, joining.node));
+  const members = await queryMembers(sessions, omitNodes(cluster, joining.node));
   const { primary } = members;
   const { id, ctx } = hostCtx;
-  const joiner = await lookAtJoiner(secrets, cluster, hostCtx, members);
+  const joiner = await inspectJoiner(secrets, cluster, hostCtx, members);
   if ('code' in joiner) throw new RollgateError('SYSTEM_REFUSED', joiner.message, joiner.remedy);
   const slot = slotFor(joining);
   await reserveSlot(primary, slot, async () => {
@@ -164,7 +164,7 @@ async function copyPrimary(
   const streamingSlot = acceptsAnyStandby(primary.settings) ? undefined : slot;
   const { options, env } = backupCommand(joiner.login, primary, streamingSlot, joining.maxRate);
   try {
-    await makeCopy(hostCtx, { ...joiner, options, env, tablespaces: primary.tablespaces });
+    await stageBaseBackup(hostCtx, { ...joiner, options, env, tablespaces: primary.tablespaces });
   } catch (error) {
     // The run now waits for an operator, and the slot would fill the primary's disk in the meantime.
     if (error instanceof RollgateError && error.code === 'SYSTEM_REFUSED')
@@ -172,5 +172,5 @@ async function copyPrimary(
     throw error;
   }
   const replication = { primary_conninfo: formatConninfo(joiner.conninfo), primary_slot_name: slot };
-  await putInPlace(hostCtx, settingsText(replication, joiner.configuration.autoConf));
+  await installBaseBackup(hostCtx, settingsText(replication, joiner.configuration.autoConf));
 }

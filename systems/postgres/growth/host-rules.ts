@@ -12,7 +12,7 @@ import { clientRules } from '../upgrade/preflight/client-rules.js';
  */
 
 /** A TCP connection to match against the rules. */
-export interface Visitor {
+export interface HbaConnection {
   readonly database: string;
   readonly user: string;
   /** The client's IP address, CIDR network or host name. */
@@ -54,7 +54,7 @@ function matchesName(field: string, name: string, allMatches = true): Match {
 }
 
 /** Returns the fields of each rule. An address and a separate netmask are merged into one CIDR field. */
-export const rulesIn = (text: string): string[][] =>
+export const parseHbaRules = (text: string): string[][] =>
   text
     .replaceAll(/\\\r?\n/g, '')
     .split('\n')
@@ -76,9 +76,9 @@ export const rulesIn = (text: string): string[][] =>
  * `undefined` if an earlier rule that might match would decide differently.
  * https://www.postgresql.org/docs/17/auth-pg-hba-conf.html
  */
-export function letsIn(text: string, connection: Visitor): Match {
+export function hbaAllows(text: string, connection: HbaConnection): Match {
   const possible = new Set<boolean>();
-  for (const [type = '', database = '', user = '', network = '', method = ''] of rulesIn(text)) {
+  for (const [type = '', database = '', user = '', network = '', method = ''] of parseHbaRules(text)) {
     if (type.startsWith('include')) return undefined;
     if (!['host', 'hostnogssenc', connection.isEncrypted ? 'hostssl' : 'hostnossl'].includes(type)) continue;
     const matches = [
@@ -97,7 +97,7 @@ export function letsIn(text: string, connection: Visitor): Match {
 }
 
 /** Resolves a host name. If that fails, this returns the name, for which address rules are undecidable. */
-export const addressOf = (host: string): Promise<string> =>
+export const resolveHostName = (host: string): Promise<string> =>
   lookup(host).then(
     (result) => result.address,
     () => host,
@@ -117,10 +117,10 @@ export interface HostRules {
   readonly subscribers?: readonly NodeSpec[];
 }
 
-const resolveNode = (node: NodeSpec): Promise<string> => addressOf(endpointOf(node).host);
+const resolveNode = (node: NodeSpec): Promise<string> => resolveHostName(endpointOf(node).host);
 
 /** Predicts how the worker's connection will appear to a new node. */
-export async function workerAt(cluster: ClusterSpec, primary: Member, spec: NodeSpec): Promise<Visitor> {
+export async function workerConnectionTo(cluster: ClusterSpec, primary: Member, spec: NodeSpec): Promise<HbaConnection> {
   const { user, database, password, tls } = settingsOf(cluster);
   const isOnPrimaryHost = isLoopback(primary.worker) && !isLoopback(await resolveNode(spec));
   const from = isOnPrimaryHost ? await resolveNode(primary.spec) : primary.worker;
@@ -128,7 +128,7 @@ export async function workerAt(cluster: ClusterSpec, primary: Member, spec: Node
 }
 
 /** Formats the rules that would allow the connections. Encrypted client connections get `hostssl`. */
-export const linesFor = (connections: readonly Visitor[]): string =>
+export const formatHbaRules = (connections: readonly HbaConnection[]): string =>
   listed([
     ...new Set(
       connections.map(
@@ -148,12 +148,12 @@ export async function hostRuleObstacles(
   spec: NodeSpec,
   { text, place, hasTls, replicator, subscribers = [] }: HostRules,
 ): Promise<Obstacle[]> {
-  const worker = await workerAt(cluster, primary, spec);
+  const worker = await workerConnectionTo(cluster, primary, spec);
   const isPromotable = spec.promote !== 'never';
   const replicas = await Promise.all(
     cluster.nodes.filter((n) => isPromotable && n.id !== spec.id).map(resolveNode),
   );
-  const needed: Visitor[] = [
+  const needed: HbaConnection[] = [
     worker,
     ...(await Promise.all((isPromotable ? subscribers : []).map(resolveNode))).map((from) => ({
       ...worker,
@@ -171,20 +171,20 @@ export async function hostRuleObstacles(
         .filter((name) => name !== 'replication')
         .flatMap((name) => rule.users.map((role) => ({ database: name, user: role, from, isEncrypted })));
     });
-  const rejected = needed.filter((c) => letsIn(text, c) === false);
+  const rejected = needed.filter((c) => hbaAllows(text, c) === false);
   const uncertain = [
-    ...needed.filter((c) => letsIn(text, c) === undefined),
-    ...clients.filter((c) => letsIn(text, c) !== true),
+    ...needed.filter((c) => hbaAllows(text, c) === undefined),
+    ...clients.filter((c) => hbaAllows(text, c) !== true),
   ];
   const common = {
     node: spec.id,
     remedy: `Add the missing entries to ${place}. End each entry with the authentication method that ${primary.node} uses, such as scram-sha-256.`,
   };
   if (rejected.length > 0) {
-    const message = `pg_hba.conf on ${spec.id} must allow connections from the worker and, after a promotion, from the other nodes, but has no entry for ${linesFor([...rejected, ...uncertain])}`;
+    const message = `pg_hba.conf on ${spec.id} must allow connections from the worker and, after a promotion, from the other nodes, but has no entry for ${formatHbaRules([...rejected, ...uncertain])}`;
     return [{ ...common, code: 'PG_JOINER_SETTINGS', message }];
   }
   if (uncertain.length === 0) return [];
-  const message = `could not find a pg_hba.conf entry on ${spec.id} for ${linesFor(uncertain)} (this check does not resolve included files, group roles or host names)`;
+  const message = `could not find a pg_hba.conf entry on ${spec.id} for ${formatHbaRules(uncertain)} (this check does not resolve included files, group roles or host names)`;
   return [{ ...common, code: 'PG_HOST_RULES', message, acceptAs: 'host-rules' }];
 }

@@ -1,27 +1,27 @@
 import { type ClusterSpec, type EffectContext, nodeSpec, type Obstacle } from '../../../core/index.js';
-import type { GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import type { GrowthPreflight, GrowthRequest } from '../../../core/ports/growth.js';
 import { loginObstacles } from '../clone/login.js';
-import { type Machine, machineOf, outputOf } from '../clone/machine.js';
-import { askMembers, type Member, type Members, streamingFrom, without } from '../clone/members.js';
+import { type HostContext, createHostContext, runChecked } from '../clone/machine.js';
+import { queryMembers, type Member, type Members, streamingFrom, omitNodes } from '../clone/members.js';
 import {
-  obstacleOf,
-  placeObstacles,
-  requireOutlasting,
-  sizesOf,
+  errorToObstacle,
+  cloneDirectoryObstacles,
+  requireBackgroundJobs,
+  queryDirectorySizes,
   softwareObstacles,
   sourceObstacles,
 } from '../clone/prerequisites.js';
 import { acceptsAnyStandby, waitsForStandbys } from '../clone/settings.js';
 import { backupName } from '../clone/slot.js';
-import { counted } from '../server/standby-names.js';
+import { matchingStandbys } from '../server/standby-names.js';
 import { slotOf } from '../upgrade/carry-slots.js';
 import { firstUpstream } from '../upgrade/upstream.js';
-import { noteBefore } from './before.js';
-import { configurationObstacles, hostRulesOf } from './configuration.js';
-import { lookAtDisks } from './directory.js';
+import { encodeBaseline } from './before.js';
+import { configurationObstacles, readJoinerHba } from './configuration.js';
+import { inspectDiskLayout } from './directory.js';
 import { hostRuleObstacles } from './host-rules.js';
-import { type GrowthDependencies, type Joiner, lookAtJoiner } from './joiner.js';
-import { canBeKept, confirming, ruleOf, rulesOf } from './rule.js';
+import { type GrowthDependencies, type Joiner, inspectJoiner } from './joiner.js';
+import { isRuleSatisfied, eligibleStandbys, ruleOf, readStandbyRules } from './rule.js';
 
 /**
  * Runs the read-only preflight checks for adding or rebuilding replicas. The result contains the blockers,
@@ -31,15 +31,15 @@ import { canBeKept, confirming, ruleOf, rulesOf } from './rule.js';
 export async function inspect(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
-  wanted: WantedGrowth,
+  wanted: GrowthRequest,
   ctx: EffectContext,
-): Promise<GrowthProspect> {
+): Promise<GrowthPreflight> {
   const joining = [...wanted.rebuild, ...wanted.add];
-  const members = await askMembers(deps.sessions, without(cluster, ...joining));
+  const members = await queryMembers(deps.sessions, omitNodes(cluster, ...joining));
   const { primary, replicas } = members;
-  const source = machineOf(deps.host(primary.spec), ctx);
-  const [sizes, primaryDisks] = await Promise.all([sizesOf(primary), lookAtDisks(source, [])]);
-  const hasSeparateWal = ({ places: directories }: Pick<Joiner, 'places'>): boolean =>
+  const source = createHostContext(deps.host(primary.spec), ctx);
+  const [sizes, primaryDisks] = await Promise.all([queryDirectorySizes(primary), inspectDiskLayout(source, [])]);
+  const hasSeparateWal = ({ directories }: Pick<Joiner, 'directories'>): boolean =>
     directories.some((p) => p.link === 'pg_wal');
   const obstacles = rebuildObstacles(cluster, members, wanted);
   const notes: string[] = [];
@@ -47,15 +47,15 @@ export async function inspect(
 
   for (const spec of joining.map((id) => nodeSpec(cluster, id))) {
     const { id } = spec;
-    const hostCtx = machineOf(deps.host(spec), ctx);
+    const hostCtx = createHostContext(deps.host(spec), ctx);
     try {
-      const joiner = await lookAtJoiner(deps.secrets, cluster, hostCtx, members);
+      const joiner = await inspectJoiner(deps.secrets, cluster, hostCtx, members);
       if ('code' in joiner) {
         obstacles.push(joiner);
         continue;
       }
       obstacles.push(
-        ...placeObstacles(hostCtx, joiner.places, wanted.begun.includes(id) ? undefined : sizes),
+        ...cloneDirectoryObstacles(hostCtx, joiner.directories, wanted.begun.includes(id) ? undefined : sizes),
         ...(await joinerObstacles(deps, cluster, { hostCtx, source }, joiner, members)),
       );
       // A rebuilt node keeps its slot name, because settings such as `synchronized_standby_slots` may refer
@@ -73,13 +73,13 @@ export async function inspect(
           `pg_wal on ${primary.node} is a symbolic link, but ${id} will store its WAL inside its data directory`,
         );
     } catch (error) {
-      obstacles.push(obstacleOf(error, id));
+      obstacles.push(errorToObstacle(error, id));
     }
   }
 
   const rule = ruleOf(primary);
   const eligibleCount =
-    confirming(members).length + joining.filter((id) => nodeSpec(cluster, id).promote !== 'never').length;
+    eligibleStandbys(members).length + joining.filter((id) => nodeSpec(cluster, id).promote !== 'never').length;
   const wantsSynchronous =
     !rule && (wanted.synchronous ?? wanted.members.length + wanted.rebuild.length === 1);
   const becomesSynchronous = wantsSynchronous && eligibleCount >= 2;
@@ -108,11 +108,11 @@ export async function inspect(
           : []),
       ],
     },
-    before: noteBefore({ added: [...wanted.add], becomesSynchronous, rules: await rulesOf(members), slots }),
+    before: encodeBaseline({ added: [...wanted.add], becomesSynchronous, rules: await readStandbyRules(members), slots }),
   };
 }
 
-function synchronousStandbyNotes(primary: Member, wanted: WantedGrowth): string[] {
+function synchronousStandbyNotes(primary: Member, wanted: GrowthRequest): string[] {
   const rule = ruleOf(primary);
   const notes: string[] = [];
   if (acceptsAnyStandby(primary.settings))
@@ -120,7 +120,7 @@ function synchronousStandbyNotes(primary: Member, wanted: WantedGrowth): string[
       `${primary.node} retains all WAL written during each base backup. rollgate does not stream WAL during the backup, because the * in synchronous_standby_names would make pg_basebackup count as a synchronous standby`,
     );
   for (const id of wanted.rebuild) {
-    if (rule && counted(rule, [id]).length === 0)
+    if (rule && matchingStandbys(rule, [id]).length === 0)
       notes.push(`${id} is not listed in synchronous_standby_names and will not be added to that setting`);
   }
   return notes;
@@ -129,16 +129,16 @@ function synchronousStandbyNotes(primary: Member, wanted: WantedGrowth): string[
 async function joinerObstacles(
   { sessions }: GrowthDependencies,
   cluster: ClusterSpec,
-  { hostCtx, source }: Readonly<Record<'hostCtx' | 'source', Machine>>,
+  { hostCtx, source }: Readonly<Record<'hostCtx' | 'source', HostContext>>,
   joiner: Joiner,
   { primary, replicas }: Members,
 ): Promise<Obstacle[]> {
   const { configuration, bin, configDir, conninfo, login } = joiner;
-  await requireOutlasting(hostCtx);
+  await requireBackgroundJobs(hostCtx);
   const replicator =
     conninfo.get('user') ??
-    (await outputOf(hostCtx, 'determine the PostgreSQL system user', { script: 'id -un', args: [] })).trim();
-  const rules = { ...(await hostRulesOf(hostCtx, primary, configuration, configDir)), replicator };
+    (await runChecked(hostCtx, 'determine the PostgreSQL system user', { script: 'id -un', args: [] })).trim();
+  const rules = { ...(await readJoinerHba(hostCtx, primary, configuration, configDir)), replicator };
   return [
     ...(await softwareObstacles(hostCtx, source, primary, { bin, settings: configuration.settings })),
     ...(await configurationObstacles(cluster, hostCtx, primary, configuration, joiner)),
@@ -154,7 +154,7 @@ async function joinerObstacles(
 function rebuildObstacles(
   cluster: ClusterSpec,
   { primary, replicas }: Members,
-  { rebuild }: WantedGrowth,
+  { rebuild }: GrowthRequest,
 ): Obstacle[] {
   const obstacles: Obstacle[] = [];
   for (const [index, id] of rebuild.entries()) {
@@ -163,7 +163,7 @@ function rebuildObstacles(
       ...rebuild.slice(0, index).map((name) => name.toLowerCase()),
     ]);
     remaining.delete(id.toLowerCase());
-    if (!canBeKept(ruleOf(primary), [...remaining]))
+    if (!isRuleSatisfied(ruleOf(primary), [...remaining]))
       obstacles.push({
         code: 'COMMITS_WOULD_WAIT',
         node: primary.node,
@@ -183,8 +183,8 @@ function rebuildObstacles(
   return obstacles;
 }
 
-export const noProspect = (error: unknown): GrowthProspect => ({
-  obstacles: [obstacleOf(error)],
+export const failedInspection = (error: unknown): GrowthPreflight => ({
+  obstacles: [errorToObstacle(error)],
   cures: [],
   notes: [],
   before: {},
@@ -196,7 +196,7 @@ export const noProspect = (error: unknown): GrowthProspect => ({
  * Returns the codes of cluster-level blockers that the joining nodes cause, and that therefore must not block
  * the plan.
  */
-export function causedByJoiners(primary: Member, { members, rebuild, begun }: WantedGrowth): string[] {
+export function causedByJoiners(primary: Member, { members, rebuild, begun }: GrowthRequest): string[] {
   const known = [...members, ...rebuild, ...begun, backupName].map((id) => id.toLowerCase());
   const hasUnknownReplica = primary.senders.some((s) => s.applies && !known.includes(s.name));
   return [

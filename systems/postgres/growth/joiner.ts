@@ -1,15 +1,15 @@
 import { dirname, relative, resolve } from 'node:path';
 import type { ClusterSpec, NextStart, Obstacle, SecretResolver } from '../../../core/index.js';
 import { configuredLogin, type Login } from '../clone/login.js';
-import { isBelow, type Machine } from '../clone/machine.js';
+import { isBelow, type HostContext } from '../clone/machine.js';
 import type { Members } from '../clone/members.js';
-import { findPrograms, usualPlaces } from '../clone/prerequisites.js';
+import { findMatchingBinDir, packageBinDirs } from '../clone/prerequisites.js';
 import { type Conninfo, parseConninfo, redirect } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
 import { fileOptions } from '../upgrade/preflight/psql.js';
 import type { ReplicaDependencies } from '../upgrade/replica.js';
-import { type Configuration, configurationOf } from './configuration.js';
-import { type Disks, lookAtDisks } from './directory.js';
+import { type Configuration, predictConfiguration } from './configuration.js';
+import { type DiskLayout, inspectDiskLayout } from './directory.js';
 
 export interface GrowthDependencies extends ReplicaDependencies {
   readonly secrets: SecretResolver;
@@ -19,7 +19,7 @@ export interface GrowthDependencies extends ReplicaDependencies {
  * Describes how to create a joining node, that is, a new or rebuilt replica. The preflight checks and the
  * base backup both use this description, so the plan tests what the run will do.
  */
-export interface Joiner extends Disks {
+export interface Joiner extends DiskLayout {
   readonly bin: string;
   /** The command and environment with which the node's service will start, if known. */
   readonly next: NextStart | undefined;
@@ -35,10 +35,10 @@ export interface Joiner extends Disks {
   readonly login: Login;
 }
 
-export async function lookAtJoiner(
+export async function inspectJoiner(
   secrets: SecretResolver,
   cluster: ClusterSpec,
-  hostCtx: Machine,
+  hostCtx: HostContext,
   members: Members,
 ): Promise<Joiner | Obstacle> {
   const { host, spec, dataDir, ctx } = hostCtx;
@@ -50,15 +50,15 @@ export async function lookAtJoiner(
   const installed = [
     ...(next?.command.slice(0, 1).map((path) => dirname(path)) ?? []),
     primary.bin,
-    ...usualPlaces(major),
+    ...packageBinDirs(major),
   ];
-  const bin = await findPrograms(hostCtx, primary, [
+  const bin = await findMatchingBinDir(hostCtx, primary, [
     ...(artifact === undefined ? [] : [`${artifact}/bin`]),
     ...(host.lifecycle.usesServiceConfig ? installed : []),
   ]);
   if (typeof bin !== 'string') return bin;
-  const disks = await lookAtDisks(hostCtx, primary.tablespaces);
-  const configuration = await configurationOf(hostCtx, primary, { bin, next, configDir: disks.configDir });
+  const disks = await inspectDiskLayout(hostCtx, primary.tablespaces);
+  const configuration = await predictConfiguration(hostCtx, primary, { bin, next, configDir: disks.configDir });
   const { loginNote, options } = await chooseLogin(secrets, cluster, hostCtx, configuration, members);
   const conninfo = redirect(options, spec, primary.spec);
   const stagingOptions = [...conninfo].map(([key, value]): [string, string] => {
@@ -77,7 +77,7 @@ export async function lookAtJoiner(
 async function chooseLogin(
   secrets: SecretResolver,
   cluster: ClusterSpec,
-  hostCtx: Machine,
+  hostCtx: HostContext,
   configuration: Configuration,
   { replicas }: Members,
 ): Promise<{ readonly loginNote: string; readonly options: Conninfo }> {

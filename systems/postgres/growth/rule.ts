@@ -1,7 +1,7 @@
 import { type EffectContext, RollgateError } from '../../../core/index.js';
-import { counted, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';
-import { writeSettings, writtenSetting } from '../server/system-setting.js';
-import type { Before } from './before.js';
+import { matchingStandbys, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';
+import { writeSettings, queryAutoSetting } from '../server/system-setting.js';
+import type { GrowthBaseline } from './before.js';
 import { type Member, type Members, streamingFrom } from '../clone/members.js';
 
 /*
@@ -20,19 +20,19 @@ const format = (rule: StandbyRule | undefined): string =>
     : '';
 
 const isListed = (rule: StandbyRule | undefined, id: string): boolean =>
-  rule !== undefined && counted(rule, [id]).length > 0;
+  rule !== undefined && matchingStandbys(rule, [id]).length > 0;
 
 const withNames = (rule: StandbyRule, ids: readonly string[]): StandbyRule => ({
   ...rule,
   names: [...rule.names, ...ids.filter((id) => !isListed(rule, id))],
 });
 
-export const canBeKept = (rule: StandbyRule | undefined, streaming: readonly string[]): boolean =>
-  !rule || counted(rule, streaming).length >= rule.count;
+export const isRuleSatisfied = (rule: StandbyRule | undefined, streaming: readonly string[]): boolean =>
+  !rule || matchingStandbys(rule, streaming).length >= rule.count;
 
-export async function rulesOf({ primary, replicas }: Members): Promise<Before['rules']> {
+export async function readStandbyRules({ primary, replicas }: Members): Promise<GrowthBaseline['rules']> {
   const entries = [primary, ...replicas].map(async (member) => {
-    const written = await member.on((client) => writtenSetting(client, setting));
+    const written = await member.on((client) => queryAutoSetting(client, setting));
     return [member.node, { value: ruleText(member), written }] as const;
   });
   return Object.fromEntries(await Promise.all(entries));
@@ -45,7 +45,7 @@ export async function rulesOf({ primary, replicas }: Members): Promise<Before['r
 const isPromotable = ({ spec, settings }: Member): boolean =>
   spec.promote !== 'never' && settings['recovery_min_apply_delay'] === '0';
 
-export const confirming = ({ primary, replicas }: Members): string[] =>
+export const eligibleStandbys = ({ primary, replicas }: Members): string[] =>
   replicas
     .filter((r) => isPromotable(r) && streamingFrom(primary).includes(r.node.toLowerCase()))
     .map((r) => r.node);
@@ -61,13 +61,13 @@ const write = (member: Member, value: string | undefined, ctx: EffectContext): P
 export async function admitToRule(
   members: Members,
   node: string,
-  baseline: Before,
+  baseline: GrowthBaseline,
   ctx: EffectContext,
 ): Promise<void> {
   const { primary, replicas } = members;
   const joiner = replicas.find((r) => r.node === node);
   if (!joiner || !isPromotable(joiner)) return;
-  const eligible = confirming(members);
+  const eligible = eligibleStandbys(members);
   const primaryRule = ruleOf(primary);
   if (!primaryRule && !baseline.becomesSynchronous) return;
   if (!primaryRule && eligible.length < 2) {
@@ -98,7 +98,7 @@ export async function admitToRule(
  * cluster that this run made synchronous reverts if fewer than three names (a primary and two replicas)
  * remain. `member.cluster` must contain only the remaining nodes.
  */
-export function ruleWithout(member: Member, node: string, baseline: Before): StandbyRule | undefined {
+export function ruleWithout(member: Member, node: string, baseline: GrowthBaseline): StandbyRule | undefined {
   const rule = ruleOf(member);
   const original = parseStandbyNames(baseline.rules[member.node]?.value ?? '');
   const names = rule?.names.filter((name) => name.toLowerCase() !== node.toLowerCase()) ?? [];
@@ -115,7 +115,7 @@ export function ruleWithout(member: Member, node: string, baseline: Before): Sta
 export async function withdrawFromRule(
   member: Member,
   node: string,
-  baseline: Before,
+  baseline: GrowthBaseline,
   ctx: EffectContext,
 ): Promise<void> {
   const desired = format(ruleWithout(member, node, baseline));

@@ -1,8 +1,8 @@
 import type { GrowthFacet } from '../../../core/ports/growth.js';
-import { primaryOf } from '../server/primary.js';
+import { locatePrimary } from '../server/primary.js';
 import { limitSlots, removeSlotLimit, removeSlotLimits, slotLimitNote } from '../server/slot-limit.js';
 import type { GrowthDependencies } from './joiner.js';
-import { without } from '../clone/members.js';
+import { omitNodes } from '../clone/members.js';
 
 /**
  * Wraps the operations that add a replica, to limit the WAL that the primary retains for it. The limit
@@ -18,18 +18,18 @@ export const withSlotLimit = (
     return { ...prospect, notes: [...prospect.notes, slotLimitNote] };
   },
   async fill(cluster, joining, ctx) {
-    await limitSlots(host, await primaryOf(sessions, without(cluster, joining.node)), ctx);
+    await limitSlots(host, await locatePrimary(sessions, omitNodes(cluster, joining.node)), ctx);
     return growth.fill(cluster, joining, ctx);
   },
   async admit(cluster, joining, ctx) {
     await growth.admit(cluster, joining, ctx);
     // The base backup has copied the primary's limit.
     await sessions.on(cluster, joining.node, removeSlotLimit);
-    await removeSlotLimits(sessions, without(cluster, joining.node));
+    await removeSlotLimits(sessions, omitNodes(cluster, joining.node));
   },
   async retire(cluster, joining, ...input) {
     const result = await growth.retire(cluster, joining, ...input);
-    await removeSlotLimits(sessions, without(cluster, joining.node));
+    await removeSlotLimits(sessions, omitNodes(cluster, joining.node));
     return result;
   },
 });

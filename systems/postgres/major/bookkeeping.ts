@@ -2,7 +2,7 @@ import type { ClientBase } from 'pg';
 import type { ClusterSpec, Direction } from '../../../core/index.js';
 import { bookkeeping, fenceSchema } from '../server/objects.js';
 import { onPrimary } from '../server/primary.js';
-import { isOurSchema, relationExists, scalar, transaction } from '../server/query.js';
+import { hasRollgateSchema, relationExists, scalar, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
 /*
@@ -23,14 +23,14 @@ export const markerTable = (direction: Direction): string => `${bookkeeping}.mar
  * The single marker table of a legacy upgrade, which an earlier release started. Such an upgrade prevents
  * replication loops with origin filtering instead of muted publications, and keeps that layout until it ends.
  */
-export const formerMarkerTable = `${bookkeeping}.marker`;
+export const legacyMarkerTable = `${bookkeeping}.marker`;
 
-export const isOfFormerKind = (client: ClientBase): Promise<boolean> =>
-  relationExists(client, formerMarkerTable);
+export const isLegacyUpgrade = (client: ClientBase): Promise<boolean> =>
+  relationExists(client, legacyMarkerTable);
 
 /** Returns the marker table for a direction, which has the same name on both clusters. */
-export const markersOf = async (client: ClientBase, direction: Direction): Promise<string> =>
-  (await isOfFormerKind(client)) ? formerMarkerTable : markerTable(direction);
+export const findMarkerTable = async (client: ClientBase, direction: Direction): Promise<string> =>
+  (await isLegacyUpgrade(client)) ? legacyMarkerTable : markerTable(direction);
 
 /** The `application_name` prefix of sessions that outlive the worker, such as those that hold snapshots. */
 export const holdPrefix = 'rollgate hold ';
@@ -43,7 +43,7 @@ export const isUserSchema = (name: string): string =>
   `(${name} !~ '^pg_' AND ${name} NOT IN ('information_schema', '${bookkeeping}', '${fenceSchema}'))`;
 
 /** Returns an SQL condition that matches objects created by an extension. */
-export const isOfExtension = (catalog: string, oid: string): string =>
+export const isExtensionMember = (catalog: string, oid: string): string =>
   `EXISTS (SELECT FROM pg_depend x WHERE x.classid = '${catalog}'::regclass AND x.objid = ${oid} AND x.deptype = 'e')`;
 
 /**
@@ -64,32 +64,32 @@ export const quotedName = (schema = 'n.nspname', table = 'c.relname'): string =>
 export const copiedTable = `${bookkeeping}.copied`;
 
 /** The fact on the target that holds the LSN of the snapshot from which it is being loaded. */
-export const copyOf = 'copy-of';
+export const copySnapshotFact = 'copy-of';
 /** Lets an unprivileged copy role read {@link copySnapshotFact} and lock it until its transaction ends. */
-export const receivedFunction = `${bookkeeping}.received()`;
+export const copySnapshotFunction = `${bookkeeping}.received()`;
 
 /**
  * The `COMMENT` that identifies a schema or publication as created by rollgate, and therefore safe to drop.
  */
-export const mark = 'rollgate migration';
+export const ownerComment = 'rollgate migration';
 
 /**
  * Creates the bookkeeping schema and its tables on a cluster. Idempotent.
  * @param legacy whether the other cluster has the {@link legacyMarkerTable}
  * @throws SYSTEM_REFUSED if a user schema has the same name
  */
-export const makeBookkeeping = (sessions: Sessions, cluster: ClusterSpec, legacy = false): Promise<void> =>
+export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, legacy = false): Promise<void> =>
   onPrimary(sessions, cluster, (client) =>
-    inTurn(client, async () => {
+    exclusiveTransaction(client, async () => {
       if (await hasBookkeeping(client)) return;
-      const markers = (legacy ? [formerMarkerTable] : [markerTable('forward'), markerTable('back')]).map(
+      const markers = (legacy ? [legacyMarkerTable] : [markerTable('forward'), markerTable('back')]).map(
         (table) =>
           `CREATE TABLE ${table} (name text PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());`,
       );
       // The REVOKE statements cancel any grants to PUBLIC from the owner's default privileges.
       await client.query(`
         CREATE SCHEMA ${bookkeeping};
-        COMMENT ON SCHEMA ${bookkeeping} IS '${mark}';
+        COMMENT ON SCHEMA ${bookkeeping} IS '${ownerComment}';
         ${markers.join(' ')}
         CREATE TABLE ${factTable} (name text PRIMARY KEY, value jsonb NOT NULL);
         CREATE TABLE ${copiedTable} (
@@ -99,10 +99,10 @@ export const makeBookkeeping = (sessions: Sessions, cluster: ClusterSpec, legacy
         ALTER TABLE ${copiedTable} ENABLE ROW LEVEL SECURITY;
         CREATE POLICY own ON ${copiedTable} USING (EXISTS (
           SELECT FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass("table") AND pg_has_role(relowner, 'USAGE')));
-        CREATE FUNCTION ${receivedFunction} RETURNS text LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-          AS $$SELECT value ->> 'position' FROM ${factTable} WHERE name = '${copyOf}' FOR SHARE$$;
+        CREATE FUNCTION ${copySnapshotFunction} RETURNS text LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+          AS $$SELECT value ->> 'position' FROM ${factTable} WHERE name = '${copySnapshotFact}' FOR SHARE$$;
         REVOKE ALL ON SCHEMA ${bookkeeping} FROM PUBLIC;
-        REVOKE ALL ON FUNCTION ${receivedFunction} FROM PUBLIC;
+        REVOKE ALL ON FUNCTION ${copySnapshotFunction} FROM PUBLIC;
         REVOKE ALL ON ALL TABLES IN SCHEMA ${bookkeeping} FROM PUBLIC`);
     }),
   );
@@ -113,17 +113,17 @@ export const makeBookkeeping = (sessions: Sessions, cluster: ClusterSpec, legacy
  */
 export const dropBookkeeping = (sessions: Sessions, cluster: ClusterSpec): Promise<void> =>
   onPrimary(sessions, cluster, (client) =>
-    inTurn(client, async () => {
+    exclusiveTransaction(client, async () => {
       if (await hasBookkeeping(client)) await client.query(`DROP SCHEMA ${bookkeeping} CASCADE`);
     }),
   );
 
 /** @throws SYSTEM_REFUSED if a user schema has the name of the bookkeeping schema */
 export const hasBookkeeping = (client: ClientBase): Promise<boolean> =>
-  isOurSchema(
+  hasRollgateSchema(
     client,
     bookkeeping,
-    mark,
+    ownerComment,
     `Rename the schema ${bookkeeping}. rollgate needs this name for its own tables during a major upgrade.`,
   );
 
@@ -132,7 +132,7 @@ export const hasBookkeeping = (client: ClientBase): Promise<boolean> =>
  * mutex is a lock on `pg_transform`, which only a superuser can lock and only CREATE TRANSFORM writes. An
  * advisory lock would not do, because any role could take it.
  */
-export const inTurn = <T>(client: ClientBase, body: () => Promise<T>): Promise<T> =>
+export const exclusiveTransaction = <T>(client: ClientBase, body: () => Promise<T>): Promise<T> =>
   transaction(client, async () => {
     await client.query('LOCK TABLE pg_catalog.pg_transform IN SHARE ROW EXCLUSIVE MODE');
     return body();
@@ -162,7 +162,7 @@ export async function dropFacts(client: ClientBase, names: readonly string[]): P
  * Use it before statements that contain secrets. It requires a superuser.
  * https://www.postgresql.org/docs/17/runtime-config-logging.html
  */
-export const unlogged = `
+export const suppressLogging = `
   SET LOCAL log_statement = 'none';
   SET LOCAL log_duration = off;
   SET LOCAL log_min_duration_statement = -1;

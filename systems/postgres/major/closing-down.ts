@@ -1,10 +1,10 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, MigrationFacet } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { endSessions } from '../server/end-sessions.js';
-import { bookkeeping, fenceSchema, ourPublications, ourSlots, streamName } from '../server/objects.js';
-import { answeringNodes, onPrimary, primaryIfThere, primaryOf, type Server } from '../server/primary.js';
-import { columnOf, currentDatabaseOid, finds, transaction } from '../server/query.js';
+import { terminateBackends } from '../server/end-sessions.js';
+import { bookkeeping, fenceSchema, rollgatePublications, rollgateSlots, streamName } from '../server/objects.js';
+import { findRespondingNodes, onPrimary, primaryOrError, locatePrimary, type Server } from '../server/primary.js';
+import { queryValues, currentDatabaseOid, yieldsRows, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropBookkeeping, hasBookkeeping, holdPrefix } from './bookkeeping.js';
 import { isFenced } from './cutover/database-fence.js';
@@ -12,7 +12,7 @@ import { requireNoFencedWrites } from './cutover/fence-audit.js';
 import { dropFenceTriggers } from './cutover/fence-triggers.js';
 import { readSideState } from './cutover/side-state.js';
 import { removeDdlGuard } from './ddl-guard.js';
-import { forceAgain } from './row-security.js';
+import { restoreForcedRls } from './row-security.js';
 import { stopStream } from './stream/stream.js';
 
 /* Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback. */
@@ -30,7 +30,7 @@ import { stopStream } from './stream/stream.js';
 export const createAccept =
   (sessions: Sessions): MigrationFacet['accept'] =>
   async (pair, { without, compared }, ctx) => {
-    const destination = await primaryOf(sessions, pair.destination);
+    const destination = await locatePrimary(sessions, pair.destination);
     const isActive = await destination.on(async (client) => {
       // The schema is dropped last, so its absence means that an earlier attempt passed this check.
       if (!(await hasBookkeeping(client))) return true;
@@ -47,12 +47,12 @@ export const createAccept =
       const remedy = 'Then retry the run, and either roll back or finalize as usual.';
       await requireLost(sessions, pair.source, remedy);
     }
-    const source = await primaryIfThere(sessions, pair.source);
+    const source = await primaryOrError(sessions, pair.source);
     if (!(source instanceof RollgateError)) await requireNoFencedWrites(source, pair, { compared }, ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await stopStream(sessions, pair, 'forward', ctx);
-    if (!(source instanceof RollgateError)) await removeOurs(sessions, source, ctx);
-    await removeOurs(sessions, destination, ctx);
+    if (!(source instanceof RollgateError)) await removeUpgradeObjects(sessions, source, ctx);
+    await removeUpgradeObjects(sessions, destination, ctx);
     const unreachable = source instanceof RollgateError ? source : undefined;
     const cleaned = unreachable ? [pair.destination] : [pair.source, pair.destination];
     await requireClean(sessions, cleaned, without === 'source' ? undefined : unreachable);
@@ -63,7 +63,7 @@ export const createAccept =
  * @throws SYSTEM_REFUSED
  */
 export async function requireLost(sessions: Sessions, cluster: ClusterSpec, remedy: string): Promise<void> {
-  const nodes = await answeringNodes(sessions, cluster);
+  const nodes = await findRespondingNodes(sessions, cluster);
   if (nodes.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -76,17 +76,17 @@ export async function requireLost(sessions: Sessions, cluster: ClusterSpec, reme
 async function releaseAllHeld({ on }: Server): Promise<void> {
   const isHolder =
     'usename = current_user AND datname = current_database() AND starts_with(application_name, $1)';
-  await on((client) => endSessions(client, isHolder, [holdPrefix], 10_000));
+  await on((client) => terminateBackends(client, isHolder, [holdPrefix], 10_000));
 }
 
 /**
  * Restores forced row security, then removes the inactive fence triggers, the DDL guard, the held snapshots
  * and finally the bookkeeping schema from a cluster. Replication must already be stopped. Idempotent.
  */
-export async function removeOurs(sessions: Sessions, server: Server, ctx: EffectContext): Promise<void> {
-  await server.on((client) => transaction(client, () => forceAgain(client)));
+export async function removeUpgradeObjects(sessions: Sessions, server: Server, ctx: EffectContext): Promise<void> {
+  await server.on((client) => transaction(client, () => restoreForcedRls(client)));
   // A retired source keeps its fence.
-  if (!(await server.on((client) => finds(client, `SELECT WHERE ${isFenced}`))))
+  if (!(await server.on((client) => yieldsRows(client, `SELECT WHERE ${isFenced}`))))
     await dropFenceTriggers(server, ctx);
   await removeDdlGuard(sessions, server.cluster, ctx);
   await releaseAllHeld(server);
@@ -128,14 +128,14 @@ export async function requireClean(
  * Lists the objects that an upgrade has left on a cluster, such as `publication rollgate_forward`. Roles set
  * to `NOLOGIN` are not listed; the bookkeeping schema records them.
  */
-export const residueOf = (client: ClientBase): Promise<string[]> =>
-  columnOf(client, residueQuery, [
+export const listResidue = (client: ClientBase): Promise<string[]> =>
+  queryValues(client, residueQuery, [
     [streamName('forward'), streamName('back')],
     ddlGuard,
     bookkeeping,
     holdPrefix,
-    ourPublications,
-    ourSlots,
+    rollgatePublications,
+    rollgateSlots,
   ]);
 
 /**
@@ -143,7 +143,7 @@ export const residueOf = (client: ClientBase): Promise<string[]> =>
  * @throws SYSTEM_UNREACHABLE
  */
 export const readResidue = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
-  onPrimary(sessions, cluster, residueOf);
+  onPrimary(sessions, cluster, listResidue);
 
 /**
  * Slots and sessions are listed for the whole server. The origin of a subscription is named `pg_<oid>`. See

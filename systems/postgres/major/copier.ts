@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
-import { bookkeeping, passGuard } from '../server/objects.js';
-import { columnOf, scalar } from '../server/query.js';
-import { copiedTable, inTurn, receivedFunction, unlogged } from './bookkeeping.js';
+import { bookkeeping, bypassDdlGuard } from '../server/objects.js';
+import { queryValues, scalar } from '../server/query.js';
+import { copiedTable, exclusiveTransaction, copySnapshotFunction, suppressLogging } from './bookkeeping.js';
 
 /*
  * Manages the temporary roles that load rows during the initial copy. Check constraints, domains and
@@ -22,7 +22,7 @@ export interface Login {
  * Returns the owner of a table, or `undefined` if it is a superuser. The preflight check `PG_CODE_OF_OTHERS`
  * ensures that a superuser's tables run no untrusted code.
  */
-export const lesserOwner = (client: ClientBase, table: string): Promise<string | undefined> =>
+export const unprivilegedOwner = (client: ClientBase, table: string): Promise<string | undefined> =>
   scalar(
     client,
     `SELECT r.rolname FROM pg_class c JOIN pg_roles r ON r.oid = c.relowner
@@ -33,15 +33,15 @@ export const lesserOwner = (client: ClientBase, table: string): Promise<string |
 /**
  * Creates a role for a single session, which inherits from `owner` and may record the progress of the copy.
  */
-export async function makeCopier(client: ClientBase, owner: string): Promise<Login> {
+export async function createCopyRole(client: ClientBase, owner: string): Promise<Login> {
   const login = {
     user: copyRolePrefix + randomBytes(8).toString('hex'),
     password: randomBytes(24).toString('hex'),
   };
   const role = escapeIdentifier(login.user);
-  await inTurn(client, async () => {
-    await client.query(unlogged);
-    await client.query(passGuard);
+  await exclusiveTransaction(client, async () => {
+    await client.query(suppressLogging);
+    await client.query(bypassDdlGuard);
     const database = (await scalar<string>(client, 'SELECT current_database()')) ?? '';
     await client.query(
       `CREATE ROLE ${role} LOGIN CONNECTION LIMIT 1 PASSWORD ${escapeLiteral(login.password)};
@@ -49,7 +49,7 @@ export async function makeCopier(client: ClientBase, owner: string): Promise<Log
        GRANT SET ON PARAMETER session_replication_role TO ${role};
        GRANT CONNECT ON DATABASE ${escapeIdentifier(database)} TO ${role};
        GRANT USAGE ON SCHEMA ${bookkeeping} TO ${role};
-       GRANT EXECUTE ON FUNCTION ${receivedFunction} TO ${role};
+       GRANT EXECUTE ON FUNCTION ${copySnapshotFunction} TO ${role};
        GRANT SELECT, INSERT, DELETE ON ${copiedTable} TO ${role}`,
     );
   });
@@ -57,11 +57,11 @@ export async function makeCopier(client: ClientBase, owner: string): Promise<Log
 }
 
 /** Drops the copy roles whose names start with `prefix`, and any objects that they own. Idempotent. */
-export async function dropCopiers(client: ClientBase, prefix = copyRolePrefix): Promise<void> {
+export async function dropCopyRoles(client: ClientBase, prefix = copyRolePrefix): Promise<void> {
   const roleQuery = 'SELECT rolname FROM pg_roles WHERE starts_with(rolname, $1) ORDER BY 1';
-  await inTurn(client, async () => {
-    await client.query(passGuard);
-    for (const name of await columnOf<string>(client, roleQuery, [prefix])) {
+  await exclusiveTransaction(client, async () => {
+    await client.query(bypassDdlGuard);
+    for (const name of await queryValues<string>(client, roleQuery, [prefix])) {
       const role = escapeIdentifier(name);
       await client.query('SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = $1', [
         name,

@@ -2,19 +2,19 @@ import type { Client, ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, ExportCut, Side } from '../../../core/index.js';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import { streamName } from '../server/objects.js';
-import { ifReachable, primaryOf, type Server } from '../server/primary.js';
-import { columnOf, currentDatabaseOid, scalar } from '../server/query.js';
+import { ifReachable, locatePrimary, type Server } from '../server/primary.js';
+import { queryValues, currentDatabaseOid, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import {
   copiedTable,
-  copyOf,
+  copySnapshotFact,
   dropFacts,
-  inTurn,
+  exclusiveTransaction,
   readFact,
-  receivedFunction,
+  copySnapshotFunction,
   writeFact,
 } from './bookkeeping.js';
-import { dropCopiers, type Login, makeCopier } from './copier.js';
+import { dropCopyRoles, type Login, createCopyRole } from './copier.js';
 import { openedFact } from './cutover/side-state.js';
 import { longSession } from './long-session.js';
 import type { Servers } from './servers.js';
@@ -153,12 +153,12 @@ async function withCopyRole(
   owner: string,
   body: (login: Login) => Promise<void>,
 ): Promise<void> {
-  const login = await server.on((client) => makeCopier(client, owner));
+  const login = await server.on((client) => createCopyRole(client, owner));
   try {
     await body(login);
   } finally {
     // If the server is unreachable, `finishSchema` drops the role after the copy.
-    await ifReachable(server.on((client) => dropCopiers(client, login.user)));
+    await ifReachable(server.on((client) => dropCopyRoles(client, login.user)));
   }
 }
 
@@ -169,19 +169,19 @@ export const analyzedFact = 'analyzed';
  * Assigns the target to the snapshot `cut`, and deletes any rows copied from another snapshot. Idempotent.
  * @throws SYSTEM_REFUSED if the target may hold data written after the initial copy
  */
-export async function receiveOnly(
+export async function resetTargetFor(
   sessions: Sessions,
   destination: ClusterSpec,
   cut: ExportCut,
   ctx: EffectContext,
 ): Promise<void> {
-  const server = await primaryOf(sessions, destination);
+  const server = await locatePrimary(sessions, destination);
   if (await server.on((client) => isLoadedFrom(client, cut))) return;
   const reset = (client: Client) => async (): Promise<void> => {
     await requireOnlyCopiedData(client, server.node);
     // Running copies from the previous snapshot lock this row, so the write waits for them. Later ones see
     // the new LSN and fail.
-    await writeFact(client, copyOf, { position: cut.position.text });
+    await writeFact(client, copySnapshotFact, { position: cut.position.text });
     if ((await readFact(client, 'pre-data')) !== undefined) {
       const tables = (await replicatedTables(client)).map((t) => t.table);
       // Keep the user's TRUNCATE triggers from firing. They exist if the schema was already completed.
@@ -192,11 +192,11 @@ export async function receiveOnly(
     await client.query(`DELETE FROM ${copiedTable}`);
     await dropFacts(client, [analyzedFact, subscribedFact(streamName('forward'))]);
   };
-  await longSession(server, ctx, { name: 'void' }, (client) => inTurn(client, reset(client)));
+  await longSession(server, ctx, { name: 'void' }, (client) => exclusiveTransaction(client, reset(client)));
 }
 
 async function isLoadedFrom(client: ClientBase, cut: ExportCut): Promise<boolean> {
-  const fact = await readFact<{ position: string }>(client, copyOf);
+  const fact = await readFact<{ position: string }>(client, copySnapshotFact);
   return fact?.position === cut.position.text;
 }
 
@@ -204,8 +204,8 @@ async function isLoadedFrom(client: ClientBase, cut: ExportCut): Promise<boolean
  * Prevents the target from being reset for another snapshot until the caller's transaction ends.
  * @throws MIGRATION_RESTART if a newer snapshot has replaced `cut`
  */
-export async function keepReceived(client: ClientBase, cut: ExportCut): Promise<void> {
-  if ((await scalar(client, `SELECT ${receivedFunction}`)) === cut.position.text) return;
+export async function lockCopySnapshot(client: ClientBase, cut: ExportCut): Promise<void> {
+  if ((await scalar(client, `SELECT ${copySnapshotFunction}`)) === cut.position.text) return;
   throw new RollgateError(
     'MIGRATION_RESTART',
     `the snapshot at LSN ${cut.position.text} is outdated: the target is being loaded from a different snapshot`,
@@ -217,13 +217,13 @@ export async function keepReceived(client: ClientBase, cut: ExportCut): Promise<
  * Verifies that the target holds only the initial copy, so that it is safe to empty.
  * @throws SYSTEM_REFUSED
  */
-export async function requireCopy(sessions: Sessions, destination: ClusterSpec): Promise<void> {
-  const { node, on } = await primaryOf(sessions, destination);
+export async function requireResettable(sessions: Sessions, destination: ClusterSpec): Promise<void> {
+  const { node, on } = await locatePrimary(sessions, destination);
   await on((client) => requireOnlyCopiedData(client, node));
 }
 
 async function requireOnlyCopiedData(client: ClientBase, node: string): Promise<void> {
-  const evidence = await columnOf<string>(
+  const evidence = await queryValues<string>(
     client,
     `SELECT 'the subscription ' || subname FROM pg_subscription
       WHERE subname = $1 AND subdbid = ${currentDatabaseOid}

@@ -5,14 +5,14 @@ import { from as copyFrom, to as copyTo } from 'pg-copy-streams';
 import type { EffectContext, ExportCut, MigrationFacet, TableRange } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { counted } from '../../../core/format.js';
-import { finds, queryRows } from '../server/query.js';
+import { yieldsRows, queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { copiedTable, quotedName } from './bookkeeping.js';
-import { lesserOwner } from './copier.js';
-import { type CopySessions, createCopyLanes, keepReceived } from './copy-lane.js';
-import { requireExport, restart } from './export.js';
+import { unprivilegedOwner } from './copier.js';
+import { type CopySessions, createCopyLanes, lockCopySnapshot } from './copy-lane.js';
+import { requireExport, exportLostError } from './export.js';
 import { importSnapshot } from './held-snapshot.js';
-import { rowsIn, wasRewritten } from './pages.js';
+import { rangeScanSql, wasRewritten } from './pages.js';
 import { pairPrimaries } from './servers.js';
 
 /**
@@ -66,7 +66,7 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
     await requireExport(servers.source, cut);
     const moved = { rows: 0, bytes: 0 };
     const progress = () => ({ table: range.table, from: range.from, ...moved });
-    const owner = await servers.destination.on((client) => lesserOwner(client, range.table));
+    const owner = await servers.destination.on((client) => unprivilegedOwner(client, range.table));
     return inLane(servers, owner, ctx, progress, async ({ source, destination }) => {
       await beginLoad(destination, cut);
       const targetTable = await requireTable(destination, range.table, servers.destination.node);
@@ -105,7 +105,7 @@ interface TableCopy extends CopySessions {
 async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
   await destination.query('BEGIN READ WRITE');
   await destination.query("SET LOCAL session_replication_role = 'replica'");
-  await keepReceived(destination, cut);
+  await lockCopySnapshot(destination, cut);
 }
 
 /** Copies all of a table that was rewritten after the snapshot, replacing any ranges copied so far. */
@@ -127,7 +127,7 @@ async function copyWhole(copy: TableCopy, node: string, cut: ExportCut): Promise
 
 async function transfer(copy: TableCopy, range: TableRange): Promise<CopySize> {
   const { source, destination, sourceTable, targetTable, moved, ctx } = copy;
-  const rows = await rowsIn(source, { ...range, table: sourceTable.name });
+  const rows = await rangeScanSql(source, { ...range, table: sourceTable.name });
   // Both databases have the same encoding, so no conversion is needed.
   const options = `(FORMAT text, ENCODING ${source.escapeLiteral(sourceTable.encoding)})`;
   const columns = sourceTable.columns.join(', ');
@@ -161,7 +161,7 @@ async function transfer(copy: TableCopy, range: TableRange): Promise<CopySize> {
 }
 
 const beginRead = (source: Client, node: string, cut: ExportCut): Promise<void> =>
-  importSnapshot(source, cut.snapshot.id, (cause) => restart(node, cut, cause));
+  importSnapshot(source, cut.snapshot.id, (cause) => exportLostError(node, cut, cause));
 
 interface CopySize {
   readonly rows: number;
@@ -196,7 +196,7 @@ async function findCopiedRange(destination: ClientBase, range: TableRange): Prom
 }
 
 const wasCopiedWhole = (destination: ClientBase, table: string): Promise<boolean> =>
-  finds(destination, `SELECT FROM ${copiedTable} WHERE "table" = $1 AND from_page = ${wholeTable}`, [table]);
+  yieldsRows(destination, `SELECT FROM ${copiedTable} WHERE "table" = $1 AND from_page = ${wholeTable}`, [table]);
 
 interface CopiedTable {
   /** The qualified name, always quoted. */

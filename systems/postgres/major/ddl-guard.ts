@@ -1,10 +1,10 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../core/index.js';
-import { bookkeeping, guardPass, passGuard } from '../server/objects.js';
+import { bookkeeping, guardBypassSetting, bypassDdlGuard } from '../server/objects.js';
 import { onPrimary } from '../server/primary.js';
 import { queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { ddlGuard, inTurn, makeBookkeeping } from './bookkeeping.js';
+import { ddlGuard, exclusiveTransaction, createBookkeeping } from './bookkeeping.js';
 
 /*
  * Logical replication does not replicate schema changes, so a major upgrade blocks them with the DDL guard, a
@@ -29,7 +29,7 @@ export async function setDdlGuard(
   ctx: EffectContext,
 ): Promise<void> {
   ctx.signal.throwIfAborted();
-  await makeBookkeeping(sessions, cluster);
+  await createBookkeeping(sessions, cluster);
   await onPrimary(sessions, cluster, async (client) => {
     if (await isInstalled(client, ctx.runId)) return;
     await changeGuard(client, async () => {
@@ -144,7 +144,7 @@ const triggers: readonly Trigger[] = [
 
 const functionBody = (runId: string, forbidden: string): string => `
 BEGIN
-  IF current_setting('${guardPass}', true) = 'on'
+  IF current_setting('${guardBypassSetting}', true) = 'on'
      AND (SELECT rolsuper FROM pg_roles WHERE rolname = session_user) THEN
     RETURN;
   END IF;
@@ -159,8 +159,8 @@ END`;
 
 /** Runs `body` past the guard, and serializes callers because concurrent catalog updates would conflict. */
 const changeGuard = (client: ClientBase, body: () => Promise<void>): Promise<void> =>
-  inTurn(client, async () => {
-    await client.query(passGuard);
+  exclusiveTransaction(client, async () => {
+    await client.query(bypassDdlGuard);
     await body();
   });
 

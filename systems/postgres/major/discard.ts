@@ -1,22 +1,22 @@
 import { type ClientBase, escapeIdentifier } from 'pg';
 import { type EffectContext, type MigrationFacet, RollgateError } from '../../../core/index.js';
-import { passGuard } from '../server/objects.js';
-import { primaryIfThere, type Server } from '../server/primary.js';
-import { columnOf } from '../server/query.js';
+import { bypassDdlGuard } from '../server/objects.js';
+import { primaryOrError, type Server } from '../server/primary.js';
+import { queryValues } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { ddlGuard, dropFacts, inTurn, isUserSchema, readFact } from './bookkeeping.js';
-import { removeOurs, requireClean } from './closing-down.js';
+import { ddlGuard, dropFacts, exclusiveTransaction, isUserSchema, readFact } from './bookkeeping.js';
+import { removeUpgradeObjects, requireClean } from './closing-down.js';
 import { setLogIn } from './cutover/clients.js';
 import { endReadOnlySessions, unfenceDatabase } from './cutover/database-fence.js';
 import { requireDiscardable } from './cutover/fence-audit.js';
-import { fenceStateOf, readSideState } from './cutover/side-state.js';
+import { compareWithReceiver, readSideState } from './cutover/side-state.js';
 import { unfence } from './cutover/unfence.js';
 import { isUserObject } from './definitions/definition.js';
 import { longSession } from './long-session.js';
 import { databaseFact } from './role-settings.js';
 import { rolesFact } from './roles.js';
-import { isMade, postData, preData } from './schema.js';
-import { leaveStreams, stopStream } from './stream/stream.js';
+import { isSchemaCopied, postData, preData } from './schema.js';
+import { detachSource, stopStream } from './stream/stream.js';
 
 /**
  * Implements discarding an upgrade, which returns both clusters to their original state. The source is
@@ -30,12 +30,12 @@ import { leaveStreams, stopStream } from './stream/stream.js';
 export const createDiscard =
   (sessions: Sessions): MigrationFacet['discard'] =>
   async (pair, ctx) => {
-    const source = await primaryIfThere(sessions, pair.source);
-    const destination = await primaryIfThere(sessions, pair.destination);
+    const source = await primaryOrError(sessions, pair.source);
+    const destination = await primaryOrError(sessions, pair.destination);
     if (!(destination instanceof RollgateError)) {
       if (!(source instanceof RollgateError) && (await wasFinalizedWithout(source, destination))) {
-        await leaveStreams(sessions, source, ctx);
-        await removeOurs(sessions, source, ctx);
+        await detachSource(sessions, source, ctx);
+        await removeUpgradeObjects(sessions, source, ctx);
         return requireClean(sessions, [pair.source], undefined);
       }
       const { open } = await destination.on((client) => readSideState(client, 'destination'));
@@ -60,11 +60,11 @@ export const createDiscard =
     if (!(destination instanceof RollgateError)) await requireDiscardable(destination, pair, ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     await stopStream(sessions, pair, 'back', ctx);
-    await removeOurs(sessions, source, ctx);
+    await removeUpgradeObjects(sessions, source, ctx);
     if (destination instanceof RollgateError) return requireClean(sessions, [pair.source], destination);
     await emptyDestination(destination, ctx);
     await destination.on(endReadOnlySessions);
-    await removeOurs(sessions, destination, ctx);
+    await removeUpgradeObjects(sessions, destination, ctx);
     await requireClean(sessions, [pair.source, pair.destination], undefined);
   };
 
@@ -74,7 +74,7 @@ async function wasFinalizedWithout(source: Server, destination: Server): Promise
   // A fence without a recorded LSN never permitted the target to accept writes.
   return (
     fence?.position !== undefined &&
-    (await destination.on((client) => fenceStateOf(client, fence))) === 'ended'
+    (await destination.on((client) => compareWithReceiver(client, fence))) === 'ended'
   );
 }
 
@@ -89,11 +89,11 @@ const schemaFacts = [rolesFact, databaseFact, preData, postData];
 async function emptyDestination(destination: Server, ctx: EffectContext): Promise<void> {
   const session = { name: 'discard', settings: { event_triggers: 'off', lock_timeout: '30s' } };
   await longSession(destination, ctx, session, (client) =>
-    inTurn(client, async () => {
+    exclusiveTransaction(client, async () => {
       const roles = await readFact<readonly string[]>(client, rolesFact);
-      const hasSchema = await isMade(client);
+      const hasSchema = await isSchemaCopied(client);
       if (roles === undefined && !hasSchema) return;
-      await client.query(passGuard);
+      await client.query(bypassDdlGuard);
       if (hasSchema) await dropObjects(client);
       await unfenceDatabase(client);
       for (const statement of (await readFact<readonly string[]>(client, databaseFact)) ?? []) {
@@ -125,7 +125,7 @@ async function dropObjects(client: ClientBase): Promise<void> {
     'ACCESS METHOD': userObjects('amname', 'pg_am'),
   };
   for (const [kind, names] of Object.entries(kinds)) {
-    for (const name of await columnOf<string>(client, `${names} ORDER BY 1`)) {
+    for (const name of await queryValues<string>(client, `${names} ORDER BY 1`)) {
       await client.query(`DROP ${kind} IF EXISTS ${escapeIdentifier(name)} CASCADE`);
     }
   }
@@ -142,7 +142,7 @@ async function dropObjects(client: ClientBase): Promise<void> {
  * the bootstrap superuser (OID 10). https://www.postgresql.org/docs/18/role-removal.html
  */
 async function dropRoles(client: ClientBase, roles: readonly string[]): Promise<void> {
-  const existing = await columnOf<string>(client, 'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)', [
+  const existing = await queryValues<string>(client, 'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)', [
     roles,
   ]);
   if (existing.length === 0) return;

@@ -3,15 +3,15 @@ import type { EffectContext, ExportCut, MigrationFacet, Position, TableSize } fr
 import { RollgateError } from '../../../core/index.js';
 import { sleepUnlessAborted, waitUntil } from '../../../util/poll.js';
 import { bookkeeping, streamName } from '../server/objects.js';
-import { parseLsn, primaryOf, type Server } from '../server/primary.js';
-import { columnOf, hasSqlState, queryRow } from '../server/query.js';
+import { parseLsn, locatePrimary, type Server } from '../server/primary.js';
+import { queryValues, hasSqlState, queryRow } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { dropFacts, readFact, writeFact } from './bookkeeping.js';
-import { receiveOnly, requireCopy } from './copy-lane.js';
-import { findHeld, holdSnapshot, releaseHeld, tryAdvisoryLock } from './held-snapshot.js';
+import { resetTargetFor, requireResettable } from './copy-lane.js';
+import { findHeldSnapshot, holdSnapshot, releaseSnapshot, tryAdvisoryLock } from './held-snapshot.js';
 import { longSession } from './long-session.js';
-import { boundKeptWal, type RoomForWal } from './stream/kept-wal.js';
-import { dropSlot, makePublication, readSlot, replicatedTables } from './stream/publication.js';
+import { limitRetainedWal, type WalLimit } from './stream/kept-wal.js';
+import { dropSlot, ensurePublications, readSlot, replicatedTables } from './stream/publication.js';
 
 /*
  * Creates the export (`ExportCut`), the starting point of a major upgrade. It consists of a snapshot of the
@@ -25,7 +25,7 @@ const tablesFact = 'exported-tables';
 
 interface ExportDeps {
   readonly sessions: Sessions;
-  readonly walLimit?: RoomForWal;
+  readonly walLimit?: WalLimit;
   /** How long slot creation waits for open write transactions. Defaults to 60 s. */
   readonly timeoutMs?: number;
 }
@@ -38,34 +38,34 @@ interface ExportDeps {
 export const createExport =
   ({ sessions, walLimit, timeoutMs = 60_000 }: ExportDeps): MigrationFacet['exportAt'] =>
   async ({ source, destination }, ctx) => {
-    const server = await primaryOf(sessions, source);
+    const server = await locatePrimary(sessions, source);
     return withExportLock(server, ctx, async () => {
-      await makePublication(sessions, source, 'forward', ctx);
+      await ensurePublications(sessions, source, 'forward', ctx);
       const existing = await readExport(server);
       if (existing) {
-        await receiveOnly(sessions, destination, existing, ctx);
+        await resetTargetFor(sessions, destination, existing, ctx);
         return existing;
       }
-      await requireCopy(sessions, destination);
+      await requireResettable(sessions, destination);
       // Delete the record first, so that an interruption cannot leave it pointing to a different slot.
       await server.on(async (client) => {
         await dropFacts(client, [exportName, tablesFact]);
         await dropSlot(client, streamName('forward'), ctx);
       });
-      await releaseHeld(server, exportName);
+      await releaseSnapshot(server, exportName);
       return withSlotSnapshot(server, streamName('forward'), timeoutMs, ctx, async (created) => {
         const id = await holdSnapshot(server, exportName, ctx, { import: created.snapshot });
         const tables = await server.on(replicatedTables);
         const cut = { position: created.position, snapshot: { id }, at: new Date().toISOString() };
         // Reset the target first, so that a recorded export implies that the target has no rows from an
         // earlier one.
-        await receiveOnly(sessions, destination, cut, ctx);
+        await resetTargetFor(sessions, destination, cut, ctx);
         await server.on(async (client) => {
           await writeFact(client, tablesFact, tables);
           await writeFact(client, exportName, cut);
         });
         const maxBytes = await walLimit?.(server, ctx);
-        if (maxBytes !== undefined) await boundKeptWal(server, 'forward', maxBytes);
+        if (maxBytes !== undefined) await limitRetainedWal(server, 'forward', maxBytes);
         return cut;
       });
     });
@@ -73,7 +73,7 @@ export const createExport =
 
 /** Returns the recorded export, or `undefined` if there is none or its slot or snapshot is gone. */
 async function readExport(source: Server): Promise<ExportCut | undefined> {
-  const snapshotId = await findHeld(source, exportName);
+  const snapshotId = await findHeldSnapshot(source, exportName);
   return source.on(async (client) => {
     const cut = await readFact<ExportCut>(client, exportName);
     const slot = await readSlot(client, streamName('forward'));
@@ -87,7 +87,7 @@ async function readExport(source: Server): Promise<ExportCut | undefined> {
  */
 export async function exportedTables(source: Server): Promise<readonly TableSize[]> {
   const tables = await source.on((client) => readFact<readonly TableSize[]>(client, tablesFact));
-  if (tables === undefined) throw restart(source.node);
+  if (tables === undefined) throw exportLostError(source.node);
   return tables;
 }
 
@@ -98,10 +98,10 @@ export async function exportedTables(source: Server): Promise<readonly TableSize
 export async function requireExport(source: Server, cut?: ExportCut): Promise<ExportCut> {
   const existing = await readExport(source);
   if (existing && (cut === undefined || existing.position.text === cut.position.text)) return existing;
-  throw restart(source.node, cut);
+  throw exportLostError(source.node, cut);
 }
 
-export const restart = (node: string, cut?: ExportCut, cause?: unknown): RollgateError =>
+export const exportLostError = (node: string, cut?: ExportCut, cause?: unknown): RollgateError =>
   new RollgateError(
     'MIGRATION_RESTART',
     `${node} no longer has the snapshot or replication slot for the initial copy${cut === undefined ? '' : ` at LSN ${cut.position.text}`} (possible causes: a restart, a failover, a terminated session, or the WAL retention limit)`,
@@ -198,7 +198,7 @@ async function whileWatched<T>(work: Promise<T>, watch: () => Promise<void>): Pr
 /** Describes the sessions and prepared transactions that block a backend. */
 const listBlockers = (server: Server, pid: number): Promise<string[]> =>
   server.on((client) =>
-    columnOf(
+    queryValues(
       client,
       `SELECT format('pid %s (%s, open for %s s, %s)', a.pid,
                      coalesce(nullif(a.application_name, ''), a.usename, a.backend_type),

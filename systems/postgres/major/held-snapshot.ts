@@ -1,10 +1,10 @@
 import { type Client, type ClientBase, escapeLiteral } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { poll } from '../../../util/poll.js';
-import { endSessions } from '../server/end-sessions.js';
+import { terminateBackends } from '../server/end-sessions.js';
 import type { Server } from '../server/primary.js';
 import { hasSqlState, scalar } from '../server/query.js';
-import { answeredWithin, type OpenOptions, withoutTimeouts } from '../server/sessions.js';
+import { withSocketTimeout, type OpenOptions, withoutTimeouts } from '../server/sessions.js';
 import { holdPrefix } from './bookkeeping.js';
 
 /*
@@ -37,7 +37,7 @@ export async function holdSnapshot(
   let asleep = false;
   // Wait until the holder is seen in `pg_sleep`. Before that, it would still end with this process.
   const findOrStart = async (): Promise<string | undefined> => {
-    const held = await findHeld(server, name);
+    const held = await findHeldSnapshot(server, name);
     if (held === undefined && !asleep) asleep = await startHolding(server, name, options);
     return held;
   };
@@ -54,7 +54,7 @@ export async function holdSnapshot(
  * Returns the ID of the snapshot held under a name, or `undefined` if there is none.
  * @throws SYSTEM_UNREACHABLE
  */
-export const findHeld = (server: Server, name: string): Promise<string | undefined> =>
+export const findHeldSnapshot = (server: Server, name: string): Promise<string | undefined> =>
   server.on((client) =>
     scalar(
       client,
@@ -70,11 +70,11 @@ export const findHeld = (server: Server, name: string): Promise<string | undefin
  * @throws SYSTEM_REFUSED if the session does not exit
  * @throws SYSTEM_UNREACHABLE
  */
-export async function releaseHeld(server: Server, name: string): Promise<void> {
+export async function releaseSnapshot(server: Server, name: string): Promise<void> {
   const sessionName = holderName(name);
   const isHolder = `usename = current_user AND datname = current_database()
     AND (application_name = $1 OR starts_with(application_name, $1 || ' '))`;
-  const survivors = await server.on((client) => endSessions(client, isHolder, [sessionName], 10_000));
+  const survivors = await server.on((client) => terminateBackends(client, isHolder, [sessionName], 10_000));
   if (survivors.length === 0) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -108,7 +108,7 @@ const sleepSeconds = 1_000_000_000;
  * {@link releaseSnapshot}.
  * @returns the snapshot ID
  */
-export async function sleepHolding(client: Client, name: string): Promise<string> {
+export async function exportAndSleep(client: Client, name: string): Promise<string> {
   const id = (await scalar<string>(client, 'SELECT pg_export_snapshot()')) ?? '';
   await client.query(`SET application_name = ${client.escapeLiteral(`${holderName(name)} ${id}`)}`);
   client.query(`SELECT pg_sleep(${sleepSeconds})`, () => undefined);
@@ -122,13 +122,13 @@ async function startHolding(server: Server, name: string, options: HoldOptions):
   const { client, end } = await openHolder(server, name);
   let asleep = false;
   try {
-    asleep = await answeredWithin(startTimeoutMs, client, async () => {
+    asleep = await withSocketTimeout(startTimeoutMs, client, async () => {
       // The lock lasts as long as the session, so only one of several concurrent attempts becomes the holder.
       if (!(await tryAdvisoryLock(client, holdPrefix, name))) return false;
       const id = options.import;
       if (id === undefined) await client.query(beginSnapshot);
       else await importSnapshot(client, id, (cause) => snapshotLost(server.node, id, cause));
-      await sleepHolding(client, name);
+      await exportAndSleep(client, name);
       return true;
     });
     return asleep;

@@ -7,34 +7,34 @@ import {
   type Side,
   type TableSize,
 } from '../../../core/index.js';
-import { primaryIfThere } from '../server/primary.js';
+import { primaryOrError } from '../server/primary.js';
 import { queryRow } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
 import { isUserSchema } from './bookkeeping.js';
-import { residueOf } from './closing-down.js';
+import { listResidue } from './closing-down.js';
 import { chooseFenceMethod, type FenceMethod } from './cutover/database-fence.js';
 import { shortestWritePauseMs } from './cutover/fence-time.js';
-import { applyQuestions, codeQuestions } from './obstacles/code.js';
-import { configurationQuestions, otherSettingObstacles } from './obstacles/configuration.js';
-import { localeQuestions, missingDatabase, otherDatabases } from './obstacles/databases.js';
-import { destinationQuestions } from './obstacles/destination.js';
+import { applyChecks, codeChecks } from './obstacles/code.js';
+import { configurationChecks, otherSettingObstacles } from './obstacles/configuration.js';
+import { localeChecks, missingDatabase, otherDatabasesCheck } from './obstacles/databases.js';
+import { destinationChecks } from './obstacles/destination.js';
 import { archiveObstacles, receiverNotes, synchronousNotes } from './obstacles/durability.js';
-import { askAll, type Look, placeOf, type Question, withLooks } from './obstacles/look.js';
-import { objectQuestions } from './obstacles/objects.js';
-import { goneFrom, oldSourceQuestions } from './obstacles/old-source.js';
-import { probeQuestion } from './obstacles/probe.js';
+import { runChecks, type Inspected, serverLabel, type UpgradeCheck, inspectPrimaries } from './obstacles/look.js';
+import { objectChecks } from './obstacles/objects.js';
+import { fixedInVersions, oldSourceChecks } from './obstacles/old-source.js';
+import { probeLoginCheck } from './obstacles/probe.js';
 import {
-  identityQuestion,
-  lockQuestion,
-  privileges,
-  serverQuestions,
-  streamQuestion,
-  synchronousQuestions,
-  versions,
+  identityCheck,
+  lockTableCheck,
+  checkSuperuser,
+  serverChecks,
+  streamSettingsCheck,
+  synchronousChecks,
+  checkVersions,
 } from './obstacles/server.js';
-import { tableQuestions } from './obstacles/tables.js';
+import { tableChecks } from './obstacles/tables.js';
 import { replicatedTables } from './stream/publication.js';
-import { moreSuperusers } from './superusers.js';
+import { targetOnlySuperusers } from './superusers.js';
 
 /**
  * Implements the read-only preflight inspection of a major upgrade. It runs the checks in obstacles/ on both
@@ -47,24 +47,24 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
       await databaseObstacle(sessions, 'destination', pair.destination),
     ].filter((o) => o !== undefined);
     ctx.heartbeat();
-    if (missing.length > 0) return nothingMore(missing);
-    return withLooks(sessions, pair, async (source, destination) => {
-      const fatal = [...privileges(source), ...privileges(destination), ...versions(source, destination)];
+    if (missing.length > 0) return blockedView(missing);
+    return inspectPrimaries(sessions, pair, async (source, destination) => {
+      const fatal = [...checkSuperuser(source), ...checkSuperuser(destination), ...checkVersions(source, destination)];
       const view = {
         versions: { source: source.version, destination: destination.version },
         residue: {
-          source: await residueOf(source.client),
-          destination: await residueOf(destination.client),
+          source: await listResidue(source.client),
+          destination: await listResidue(destination.client),
         },
       };
       // The remaining checks need superuser access and the catalogs of a supported version.
-      if (fatal.length > 0) return { ...nothingMore(fatal), ...view };
-      const { tables, sequences, obstacles } = await contentOf(source);
+      if (fatal.length > 0) return { ...blockedView(fatal), ...view };
+      const { tables, sequences, obstacles } = await measureContent(source);
       ctx.heartbeat();
       return {
         ...view,
         obstacles: [...obstacles, ...(await findObstacles(sessions, source, destination))],
-        goneFrom: goneFrom(source),
+        goneFrom: fixedInVersions(source),
         notes: [
           ...(await superuserNotes(source, destination)),
           ...(await receiverNotes(source)),
@@ -81,12 +81,12 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
 }
 
 /** Reports the target's additional superusers, because they gain full access to the migrated data. */
-async function superuserNotes(source: Look, destination: Look): Promise<string[]> {
-  const roles = await moreSuperusers(source.client, destination.client);
+async function superuserNotes(source: Inspected, destination: Inspected): Promise<string[]> {
+  const roles = await targetOnlySuperusers(source.client, destination.client);
   return roles.length === 0
     ? []
     : [
-        `these roles are superusers on ${placeOf(destination)} but not on ${placeOf(source)}: ${roles.join(', ')}`,
+        `these roles are superusers on ${serverLabel(destination)} but not on ${serverLabel(source)}: ${roles.join(', ')}`,
       ];
 }
 
@@ -94,8 +94,8 @@ async function superuserNotes(source: Look, destination: Look): Promise<string[]
  * Describes how each cluster will be fenced. The target receives the source's settings, so the source's
  * session predicts the method for both.
  */
-export async function fenceNotes(source: Look, destination: Look): Promise<string[]> {
-  const note = ({ cluster }: Look, when: string, method: FenceMethod): string =>
+export async function fenceNotes(source: Inspected, destination: Inspected): Promise<string[]> {
+  const note = ({ cluster }: Inspected, when: string, method: FenceMethod): string =>
     method === 'login'
       ? `${when}, database ${settingsOf(cluster).database} on ${cluster.name} rejects all client connections, including those of superusers, monitoring and backup tools`
       : `${when}, a trigger on each table in ${cluster.name} rejects all client writes (creating and dropping the trigger briefly locks the table)`;
@@ -110,7 +110,7 @@ export async function fenceNotes(source: Look, destination: Look): Promise<strin
 }
 
 /** Returns the result of an inspection that had to stop early. */
-export const nothingMore = (obstacles: readonly Obstacle[]): MigrationView => ({
+export const blockedView = (obstacles: readonly Obstacle[]): MigrationView => ({
   versions: { source: 'unknown', destination: 'unknown' },
   obstacles,
   tables: [],
@@ -128,7 +128,7 @@ export async function databaseObstacle(
   side: Side,
   cluster: ClusterSpec,
 ): Promise<Obstacle | undefined> {
-  const primary = await primaryIfThere(sessions, cluster);
+  const primary = await primaryOrError(sessions, cluster);
   if (!(primary instanceof RollgateError)) return undefined;
   const missing = await missingDatabase(sessions, side, cluster);
   if (missing === undefined) throw primary;
@@ -136,50 +136,50 @@ export async function databaseObstacle(
 }
 
 /** Returns the source checks that apply to every copy method. They use only the version of `destination`. */
-export const sourceQuestions = (sessions: Sessions, source: Look, destination: Look): Question[] => [
-  ...serverQuestions(source),
-  lockQuestion(source, source),
-  streamQuestion(source, source),
-  ...tableQuestions(source, destination),
-  ...codeQuestions(source),
-  ...applyQuestions(source),
-  ...oldSourceQuestions(source, destination),
-  ...objectQuestions(source),
-  otherDatabases(sessions, source),
-  ...synchronousQuestions(source),
-  probeQuestion(sessions, source.cluster, source),
+export const sourceChecks = (sessions: Sessions, source: Inspected, destination: Inspected): UpgradeCheck[] => [
+  ...serverChecks(source),
+  lockTableCheck(source, source),
+  streamSettingsCheck(source, source),
+  ...tableChecks(source, destination),
+  ...codeChecks(source),
+  ...applyChecks(source),
+  ...oldSourceChecks(source, destination),
+  ...objectChecks(source),
+  otherDatabasesCheck(sessions, source),
+  ...synchronousChecks(source),
+  probeLoginCheck(sessions, source.cluster, source),
 ];
 
-async function findObstacles(sessions: Sessions, source: Look, destination: Look): Promise<Obstacle[]> {
+async function findObstacles(sessions: Sessions, source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const onSource = [
-    ...sourceQuestions(sessions, source, destination),
-    ...localeQuestions(source, destination),
+    ...sourceChecks(sessions, source, destination),
+    ...localeChecks(source, destination),
   ];
-  const onTarget: Question[] = [
-    identityQuestion(source, destination),
-    ...serverQuestions(destination),
-    lockQuestion(destination, source),
-    streamQuestion(destination, source),
-    ...destinationQuestions(source, destination),
-    ...configurationQuestions(source, destination),
+  const onTarget: UpgradeCheck[] = [
+    identityCheck(source, destination),
+    ...serverChecks(destination),
+    lockTableCheck(destination, source),
+    streamSettingsCheck(destination, source),
+    ...destinationChecks(source, destination),
+    ...configurationChecks(source, destination),
     { what: 'the server settings', run: () => otherSettingObstacles(source, destination) },
     { what: 'WAL archiving', run: () => archiveObstacles(source, destination) },
-    ...synchronousQuestions(destination),
-    probeQuestion(sessions, source.cluster, destination),
+    ...synchronousChecks(destination),
+    probeLoginCheck(sessions, source.cluster, destination),
   ];
-  return [...(await askAll(source, onSource)), ...(await askAll(destination, onTarget))];
+  return [...(await runChecks(source, onSource)), ...(await runChecks(destination, onTarget))];
 }
 
 /**
  * Reads the table sizes and the number of sequences. Reading a size can time out on a lock, which becomes a
  * blocker.
  */
-export async function contentOf(
-  server: Look,
+export async function measureContent(
+  server: Inspected,
 ): Promise<{ tables: TableSize[]; sequences: number; obstacles: Obstacle[] }> {
   let tables: TableSize[] = [];
   let sequences = 0;
-  const obstacles = await askAll(server, [
+  const obstacles = await runChecks(server, [
     {
       what: 'the table sizes',
       async run() {

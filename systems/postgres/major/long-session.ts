@@ -2,7 +2,7 @@ import { type Client, type ClientBase, DatabaseError } from 'pg';
 import { type EffectContext, messageOf, RollgateError } from '../../../core/index.js';
 import { sleep } from '../../../util/poll.js';
 import { isUnreachable, type Server } from '../server/primary.js';
-import { finds } from '../server/query.js';
+import { yieldsRows } from '../server/query.js';
 import { applicationName, keepalives, type OpenOptions, withoutTimeouts } from '../server/sessions.js';
 
 const heartbeatMs = 1000;
@@ -101,4 +101,4 @@ const connectionLostError = (node: string, error: unknown): RollgateError =>
   );
 
 export const backendExists = (client: ClientBase, pid: number): Promise<boolean> =>
-  finds(client, 'SELECT FROM pg_stat_activity WHERE pid = $1', [pid]);
+  yieldsRows(client, 'SELECT FROM pg_stat_activity WHERE pid = $1', [pid]);

@@ -7,33 +7,33 @@ import {
   RollgateError,
   senderOf,
 } from '../../../core/index.js';
-import { onPrimary, primaryIfThere, primaryOf } from '../server/primary.js';
+import { onPrimary, primaryOrError, locatePrimary } from '../server/primary.js';
 import { currentSettings, hasSqlState } from '../server/query.js';
 import { createProbeRole } from '../server/scratch.js';
 import type { Sessions } from '../server/sessions.js';
-import { isOfFormerKind, makeBookkeeping } from './bookkeeping.js';
+import { isLegacyUpgrade, createBookkeeping } from './bookkeeping.js';
 import { createAccept } from './closing-down.js';
 import { createCopyRange } from './copy.js';
-import { cutOver, openSides } from './cutover/cut-over.js';
+import { cutOver, observeOpenSides } from './cutover/cut-over.js';
 import { auditFence } from './cutover/fence-audit.js';
 import { fence } from './cutover/fence.js';
 import { openSurvivor } from './cutover/open-survivor.js';
-import { synchronousWith } from './cutover/side-state.js';
+import { withReverseStandby } from './cutover/side-state.js';
 import { unfence } from './cutover/unfence.js';
 import { setDdlGuard } from './ddl-guard.js';
 import { createCompareDefinitions } from './definitions/definitions.js';
 import { createDiscard } from './discard.js';
 import { createExport } from './export.js';
 import { createInspect } from './inspect.js';
-import { createObstacles } from './obstacles/again.js';
+import { createRecheck } from './obstacles/again.js';
 import { requireEmpty } from './obstacles/destination.js';
 import { durabilityFollowUps } from './obstacles/durability.js';
-import { roomForWal, smallDisks, walOfSource } from './obstacles/server.js';
-import { createSchema, finishSchema, isMade } from './schema.js';
+import { createWalLimit, checkTargetDisks, checkSourceWalSpace } from './obstacles/server.js';
+import { createSchema, finishSchema, isSchemaCopied } from './schema.js';
 import { restoreWalLimit } from './stream/kept-wal.js';
 import { createStream } from './stream/stream.js';
-import { rememberSuperusers } from './superusers.js';
-import { createTables } from './tables.js';
+import { recordSuperusers } from './superusers.js';
+import { createListTables } from './tables.js';
 import { createCut } from './validation/cut.js';
 import { createLocate } from './validation/locate.js';
 import { createHashRange } from './validation/row-hash.js';
@@ -49,16 +49,16 @@ import { createHashRange } from './validation/row-hash.js';
 export function createMigration(sessions: Sessions, host?: HostLookup): MigrationFacet {
   const inspect = createInspect(sessions);
   const copyRange = createCopyRange(sessions);
-  const walLimit = host && roomForWal(host);
+  const walLimit = host && createWalLimit(host);
   const stream = createStream(sessions, walLimit);
   return {
     async inspect(pair, ctx) {
       const view = await inspect(pair, ctx);
-      const disks = host ? await smallDisks(host, pair, view.tables, ctx) : [];
+      const disks = host ? await checkTargetDisks(host, pair, view.tables, ctx) : [];
       // An unknown version means that the inspection stopped before it could query the source.
       const wal =
         host && view.versions.source !== 'unknown'
-          ? await walOfSource(await primaryOf(sessions, pair.source), host, ctx)
+          ? await checkSourceWalSpace(await locatePrimary(sessions, pair.source), host, ctx)
           : undefined;
       return {
         ...view,
@@ -67,17 +67,17 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
         routineNotes: [...(view.routineNotes ?? []), ...(wal?.routineNotes ?? [])],
       };
     },
-    obstacles: createObstacles(sessions),
+    obstacles: createRecheck(sessions),
     async prepare(pair, ctx) {
-      const { cluster, node, on } = await primaryOf(sessions, pair.destination);
+      const { cluster, node, on } = await locatePrimary(sessions, pair.destination);
       // Check again, because the plan may have waited a long time for approval.
-      await on(async (client) => (await isMade(client)) || requireEmpty({ client, cluster, node }));
+      await on(async (client) => (await isSchemaCopied(client)) || requireEmpty({ client, cluster, node }));
       // Create the write probe's role before the DDL guard, which would reject its grants.
       await createProbeRole(sessions, pair.source);
       await prepareClusters(sessions, pair, ctx);
     },
     exportAt: createExport({ sessions, walLimit }),
-    tables: createTables(sessions),
+    tables: createListTables(sessions),
     createSchema: (pair, ctx) =>
       failOnFullDisk(pair, async () => {
         await createSchema(sessions, pair, ctx);
@@ -92,13 +92,13 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
       if (direction === 'back') await setDdlGuard(sessions, pair.destination, ctx);
     },
     async synchronousRequest(pair, direction, ctx) {
-      const { node, on } = await primaryOf(sessions, pair[senderOf(direction)]);
+      const { node, on } = await locatePrimary(sessions, pair[senderOf(direction)]);
       const setting = 'synchronous_standby_names';
       const [current = '', self = ''] = await on((client) =>
         currentSettings(client, setting, 'cluster_name'),
       );
       ctx.signal.throwIfAborted();
-      const rule = synchronousWith(current, self);
+      const rule = withReverseStandby(current, self);
       if (rule.kind === 'refused') throw new RollgateError('SYSTEM_REFUSED', rule.reason, rule.remedy);
       return { node, setting, value: rule.value };
     },
@@ -109,11 +109,11 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     fence: (...args) => fence(sessions, ...args),
     unfence: (...args) => unfence(sessions, ...args),
     cutOver: (...args) => cutOver(sessions, ...args),
-    open: (pair) => openSides(sessions, pair),
+    open: (pair) => observeOpenSides(sessions, pair),
     async auditFence(pair, side, ctx) {
       // The audit is the one call that repeats for as long as replication runs. The limit matters most when it fails.
       for (const direction of ['forward', 'back'] as const) {
-        const sender = await primaryIfThere(sessions, pair[senderOf(direction)]);
+        const sender = await primaryOrError(sessions, pair[senderOf(direction)]);
         if (!walLimit || sender instanceof RollgateError) continue;
         await restoreWalLimit(sender, direction, walLimit, ctx).catch((error: unknown) =>
           ctx.warn?.(`could not restore the WAL retention limit on ${sender.node}: ${messageOf(error)}`),
@@ -134,10 +134,10 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
  */
 export async function prepareClusters(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
   ctx.signal.throwIfAborted();
-  await makeBookkeeping(sessions, pair.source);
-  const isLegacy = await onPrimary(sessions, pair.source, isOfFormerKind);
-  await makeBookkeeping(sessions, pair.destination, isLegacy);
-  await rememberSuperusers(sessions, pair.destination);
+  await createBookkeeping(sessions, pair.source);
+  const isLegacy = await onPrimary(sessions, pair.source, isLegacyUpgrade);
+  await createBookkeeping(sessions, pair.destination, isLegacy);
+  await recordSuperusers(sessions, pair.destination);
   await setDdlGuard(sessions, pair.source, ctx);
 }
 

@@ -12,7 +12,7 @@ import { queryRow, queryRows, scalar } from '../server/query.js';
  * unbounded range is a plain scan, which can run in parallel. The table name must be quoted, and the caller
  * must lock the table.
  */
-export async function rowsIn(client: ClientBase, { table, from, below }: TableRange): Promise<string> {
+export async function rangeScanSql(client: ClientBase, { table, from, below }: TableRange): Promise<string> {
   const bounds = [
     ...(from > 0 ? [`t.ctid >= '(${from},0)'::tid`] : []),
     ...(below === undefined ? [] : [`t.ctid < '(${below},0)'::tid`]),

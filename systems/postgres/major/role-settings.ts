@@ -20,7 +20,7 @@ export const databaseFact = 'database-before';
 const limitFact = 'connection-limit';
 
 /** Applies the source database's connection limit to the target after the initial copy. Idempotent. */
-export async function limitConnections(client: ClientBase): Promise<void> {
+export async function applyConnectionLimit(client: ClientBase): Promise<void> {
   const { name } = await readDatabase(client);
   const limit = (await readFact<number>(client, limitFact)) ?? -1;
   await client.query(`ALTER DATABASE ${escapeIdentifier(name)} CONNECTION LIMIT ${limit}`);

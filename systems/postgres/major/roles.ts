@@ -1,10 +1,10 @@
 import { type ClientBase, escapeIdentifier, escapeLiteral } from 'pg';
 import type { EffectContext, Pair } from '../../../core/index.js';
-import { onPrimary, primaryOf } from '../server/primary.js';
+import { onPrimary, locatePrimary } from '../server/primary.js';
 import { nullableLiteral, queryRows } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
-import { inTurn, readFact, unlogged, writeFact } from './bookkeeping.js';
-import { endDatabaseClients, isForRewind } from './cutover/clients.js';
+import { exclusiveTransaction, readFact, suppressLogging, writeFact } from './bookkeeping.js';
+import { endDatabaseClients, isRewindRole } from './cutover/clients.js';
 import { fenceIdleDatabase } from './cutover/database-fence.js';
 import { loginsFact } from './cutover/side-state.js';
 import {
@@ -54,10 +54,10 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     database: await readDatabase(client),
     grants: await readServerGrants(client),
   }));
-  const { node, on } = await primaryOf(sessions, pair.destination);
+  const { node, on } = await locatePrimary(sessions, pair.destination);
   const copy = (client: ClientBase) => async (): Promise<void> => {
     // The statements contain password hashes.
-    await client.query(unlogged);
+    await client.query(suppressLogging);
     const onTarget = new Map((await readRoles(client)).map((role) => [role.name, role]));
     const recorded = new Set((await readFact<string[]>(client, rolesFact)) ?? []);
     const created = source.roles.filter(({ name }) => recorded.has(name) || !onTarget.has(name));
@@ -91,7 +91,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     await writeFact(client, rolesFact, [...new Set([...recorded, ...namesOf(created)])]);
     await writeFact(client, loginsFact, [...namesOf(fenced.filter((role) => role.login))]);
   };
-  await on((client) => inTurn(client, copy(client)), { statementTimeoutMs: 60_000, fresh: true });
+  await on((client) => exclusiveTransaction(client, copy(client)), { statementTimeoutMs: 60_000, fresh: true });
   await on((client) => endDatabaseClients(client, node, ctx));
 }
 
@@ -100,7 +100,7 @@ function readRoles(client: ClientBase): Promise<Role[]> {
   return queryRows(
     client,
     `SELECT rolname AS name, rolsuper AS superuser, rolinherit AS inherit, rolcreaterole AS createrole,
-            rolcreatedb AS createdb, rolcanlogin AS login, rolreplication AS replication, ${isForRewind} AS rewind,
+            rolcreatedb AS createdb, rolcanlogin AS login, rolreplication AS replication, ${isRewindRole} AS rewind,
             rolbypassrls AS bypassrls, rolconnlimit AS connections, rolpassword AS verifier, rolvaliduntil::text AS until,
             shobj_description(oid, 'pg_authid') AS comment
        FROM pg_authid r WHERE rolname !~ '^pg_' ORDER BY rolname COLLATE "C"`,

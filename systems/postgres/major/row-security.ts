@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
-import { endSessions } from '../server/end-sessions.js';
-import { passGuard } from '../server/objects.js';
-import { columnOf } from '../server/query.js';
+import { terminateBackends } from '../server/end-sessions.js';
+import { bypassDdlGuard } from '../server/objects.js';
+import { queryValues } from '../server/query.js';
 import { dropFacts, readFact, relationName, userTables, writeFact } from './bookkeeping.js';
 
 /** The fact on a fenced cluster that lists the tables whose FORCE ROW LEVEL SECURITY is suspended. */
@@ -16,23 +16,23 @@ export const unforcedTables = async (client: ClientBase): Promise<readonly strin
  * replicated as the table owner, so forced policies would stop replication and hang synchronous commits.
  * https://www.postgresql.org/docs/18/logical-replication-security.html
  */
-export async function unforce(client: ClientBase): Promise<void> {
-  const forced = await columnOf<string>(
+export async function suspendForcedRls(client: ClientBase): Promise<void> {
+  const forced = await queryValues<string>(
     client,
     `SELECT ${relationName} FROM ${userTables} WHERE c.relforcerowsecurity ORDER BY 1`,
   );
   if (forced.length === 0) return;
-  await client.query(passGuard);
+  await client.query(bypassDdlGuard);
   await terminateAutovacuum(client, forced);
   await client.query(forced.map((table) => `ALTER TABLE ${table} NO FORCE ROW LEVEL SECURITY`).join('; '));
   await writeFact(client, unforcedFact, [...new Set([...(await unforcedTables(client)), ...forced])]);
 }
 
 /** Restores FORCE ROW LEVEL SECURITY in the caller's transaction. Call it before clients are admitted. */
-export async function forceAgain(client: ClientBase): Promise<void> {
+export async function restoreForcedRls(client: ClientBase): Promise<void> {
   const tables = await unforcedTables(client);
   if (tables.length === 0) return;
-  await client.query(passGuard);
+  await client.query(bypassDdlGuard);
   await terminateAutovacuum(client, tables);
   await client.query(tables.map((t) => `ALTER TABLE IF EXISTS ${t} FORCE ROW LEVEL SECURITY`).join('; '));
   await dropFacts(client, [unforcedFact]);
@@ -44,7 +44,7 @@ export async function forceAgain(client: ClientBase): Promise<void> {
  * https://www.postgresql.org/docs/18/routine-vacuuming.html#AUTOVACUUM
  */
 const terminateAutovacuum = (client: ClientBase, tables: readonly string[]) =>
-  endSessions(
+  terminateBackends(
     client,
     `a.backend_type = 'autovacuum worker' AND a.datname = current_database() AND EXISTS (
         SELECT FROM pg_locks l WHERE l.pid = a.pid AND l.relation IN (SELECT to_regclass(name) FROM unnest($1::text[]) name))`,

@@ -1,22 +1,22 @@
 import { type Client, type ClientBase, DatabaseError } from 'pg';
 import { type EffectContext, type Pair, RollgateError } from '../../../core/index.js';
-import { passGuard } from '../server/objects.js';
-import { primaryOf } from '../server/primary.js';
-import { finds } from '../server/query.js';
+import { bypassDdlGuard } from '../server/objects.js';
+import { locatePrimary } from '../server/primary.js';
+import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { ddlGuard, inTurn, readFact, writeFact } from './bookkeeping.js';
-import { dropCopiers } from './copier.js';
+import { ddlGuard, exclusiveTransaction, readFact, writeFact } from './bookkeeping.js';
+import { dropCopyRoles } from './copier.js';
 import { analyzedFact } from './copy-lane.js';
 import { fenceIdleDatabase } from './cutover/database-fence.js';
 import { requireExport } from './export.js';
 import { longSession } from './long-session.js';
-import { refuseCodeOfOthers } from './obstacles/code.js';
+import { requireTrustedCode } from './obstacles/code.js';
 import { requireEmpty } from './obstacles/destination.js';
-import { refuseOrphans } from './obstacles/foreign-keys.js';
+import { requireNoOrphans } from './obstacles/foreign-keys.js';
 import { dumpSchema, type DumpSection } from './pg-dump.js';
-import { limitConnections } from './role-settings.js';
+import { applyConnectionLimit } from './role-settings.js';
 import { copyRoles } from './roles.js';
-import { unforce } from './row-security.js';
+import { suspendForcedRls } from './row-security.js';
 
 /*
  * Restores the source's schema on the target of a major upgrade in two phases: tables and types before the
@@ -43,25 +43,25 @@ const settings = { event_triggers: 'off' };
  * @throws SYSTEM_REFUSED
  */
 export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
-  const destination = await primaryOf(sessions, pair.destination);
-  if (await destination.on(isMade)) {
+  const destination = await locatePrimary(sessions, pair.destination);
+  if (await destination.on(isSchemaCopied)) {
     // When the copy restarts, refresh the roles, whose changes the DDL guard cannot block. The rest of the
     // schema is unchanged, and is compared before the cutover.
     await copyRoles(sessions, pair, ctx);
     return;
   }
 
-  const source = await primaryOf(sessions, pair.source);
+  const source = await locatePrimary(sessions, pair.source);
   const { snapshot } = await requireExport(source);
-  await refuseCodeOfOthers(sessions, pair.source);
-  await refuseOrphans(sessions, pair.source, ctx);
+  await requireTrustedCode(sessions, pair.source);
+  await requireNoOrphans(sessions, pair.source, ctx);
   const dump = async (section: DumpSection): Promise<SchemaStatement[]> =>
     schemaStatements(await dumpSchema(sessions, { source, destination }, snapshot.id, section, ctx)).flatMap(
       withoutColumnVersion,
     );
   // Every new database has the `public` schema, and a dump does not record that it was dropped.
   const hasPublic = await source.on((client) =>
-    finds(client, "SELECT FROM pg_namespace WHERE nspname = 'public'"),
+    yieldsRows(client, "SELECT FROM pg_namespace WHERE nspname = 'public'"),
   );
   const [definitions, rest] = [await dump('pre-data'), await dump('post-data')];
   const before = [...definitions, ...rest.filter(isValidatedCheck)];
@@ -71,15 +71,15 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
   const progress = { statement: 0, of: before.length };
   const session = { name: 'schema', settings, progress: () => ({ ...progress }) };
   await longSession(destination, ctx, session, (client) =>
-    inTurn(client, async () => {
-      if (await isMade(client)) return;
+    exclusiveTransaction(client, async () => {
+      if (await isSchemaCopied(client)) return;
       await requireEmpty({ client, cluster: pair.destination, node: destination.node });
       if (!hasPublic) await client.query('DROP SCHEMA IF EXISTS public');
       for (const statement of before.filter(isUserStatement)) {
         await apply(client, statement, destination.node);
         progress.statement += 1;
       }
-      await unforce(client);
+      await suspendForcedRls(client);
       await fenceIdleDatabase(client, pair.destination);
       await writeFact(client, preData, { at: new Date().toISOString() });
       await writeFact(client, postData, after.filter(isUserStatement));
@@ -110,7 +110,7 @@ const isValidatedCheck = ({ entry = '', sql }: SchemaStatement): boolean =>
  * Returns whether the first phase is complete, after which every user object on the target belongs to the
  * upgrade.
  */
-export const isMade = async (client: ClientBase): Promise<boolean> =>
+export const isSchemaCopied = async (client: ClientBase): Promise<boolean> =>
   (await readFact(client, preData)) !== undefined;
 
 /**
@@ -118,12 +118,12 @@ export const isMade = async (client: ClientBase): Promise<boolean> =>
  * retry resumes.
  */
 export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<void> {
-  const destination = await primaryOf(sessions, pair.destination);
+  const destination = await locatePrimary(sessions, pair.destination);
   const { node } = destination;
   const progress = { statement: 0, of: 0, entry: '' };
   const session = { name: 'schema', settings, progress: () => ({ ...progress }) };
   await longSession(destination, ctx, session, async (client) => {
-    await dropCopiers(client);
+    await dropCopyRoles(client);
     const statements = await readFact<SchemaStatement[]>(client, postData);
     if (!statements) {
       throw new RollgateError(
@@ -139,7 +139,7 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
       if (statement.setsUp) await apply(client, statement, node);
       else await runOnce(client, `${postData}/${index}`, () => apply(client, statement, node));
     }
-    await limitConnections(client);
+    await applyConnectionLimit(client);
     if ((await readFact(client, analyzedFact)) !== undefined) return;
     progress.entry = 'ANALYZE';
     await client.query('ANALYZE');
@@ -149,10 +149,10 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
 
 /** Runs `effect` unless `fact` records it as complete. It first waits for any concurrent attempt. */
 const runOnce = (client: Client, fact: string, effect: () => Promise<void>): Promise<void> =>
-  inTurn(client, async () => {
+  exclusiveTransaction(client, async () => {
     if ((await readFact(client, fact)) !== undefined) return;
     // Before PostgreSQL 17, the session cannot disable event triggers, so it must bypass the DDL guard.
-    await client.query(passGuard);
+    await client.query(bypassDdlGuard);
     await effect();
     await writeFact(client, fact, { at: new Date().toISOString() });
   });

@@ -6,7 +6,7 @@ import {
   senderOf,
   type Side,
 } from '../../../core/index.js';
-import { primaryOf, type Server } from '../server/primary.js';
+import { locatePrimary, type Server } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 
 /*
@@ -21,8 +21,8 @@ export const otherSide = (side: Side): Side => (side === 'source' ? 'destination
 
 /** @throws SYSTEM_UNREACHABLE unless each cluster has exactly one primary */
 export const pairPrimaries = async (sessions: Sessions, pair: Pair): Promise<Servers> => ({
-  source: await primaryOf(sessions, pair.source),
-  destination: await primaryOf(sessions, pair.destination),
+  source: await locatePrimary(sessions, pair.source),
+  destination: await locatePrimary(sessions, pair.destination),
 });
 
 /** Locates the publisher and the subscriber of a direction concurrently, with `primaryOf` or `primaryIfThere`. */

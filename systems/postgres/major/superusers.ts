@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec } from '../../../core/index.js';
 import { onPrimary } from '../server/primary.js';
-import { columnOf, transaction } from '../server/query.js';
+import { queryValues, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { readFact, writeFact } from './bookkeeping.js';
 
@@ -15,10 +15,10 @@ const superusersFact = 'superusers';
 
 /** Returns the names of all superusers, quoted if necessary. */
 const readSuperusers = (client: ClientBase): Promise<string[]> =>
-  columnOf(client, 'SELECT quote_ident(rolname) FROM pg_roles WHERE rolsuper ORDER BY 1');
+  queryValues(client, 'SELECT quote_ident(rolname) FROM pg_roles WHERE rolsuper ORDER BY 1');
 
 /** Records the target's superusers, unless they are already recorded. */
-export const rememberSuperusers = (sessions: Sessions, destination: ClusterSpec): Promise<void> =>
+export const recordSuperusers = (sessions: Sessions, destination: ClusterSpec): Promise<void> =>
   onPrimary(sessions, destination, (client) =>
     transaction(client, async () => {
       if ((await readFact(client, superusersFact)) !== undefined) return;
@@ -27,7 +27,7 @@ export const rememberSuperusers = (sessions: Sessions, destination: ClusterSpec)
   );
 
 /** Returns the roles that are superusers on the target but not on the source. */
-export async function moreSuperusers(source: ClientBase, destination: ClientBase): Promise<string[]> {
+export async function targetOnlySuperusers(source: ClientBase, destination: ClientBase): Promise<string[]> {
   const onSource = await readSuperusers(source);
   return (await readSuperusers(destination)).filter((role) => !onSource.includes(role));
 }
@@ -37,5 +37,5 @@ export async function moreSuperusers(source: ClientBase, destination: ClientBase
  */
 export async function newSuperusers(source: ClientBase, destination: ClientBase): Promise<string[]> {
   const before = (await readFact<readonly string[]>(destination, superusersFact)) ?? [];
-  return (await moreSuperusers(source, destination)).filter((role) => !before.includes(role));
+  return (await targetOnlySuperusers(source, destination)).filter((role) => !before.includes(role));
 }

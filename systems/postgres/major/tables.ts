@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type MigrationFacet, RollgateError, senderOf, type TableSize } from '../../../core/index.js';
 import { streamName } from '../server/objects.js';
-import { primaryOf } from '../server/primary.js';
+import { locatePrimary } from '../server/primary.js';
 import type { Sessions } from '../server/sessions.js';
 import { exportedTables } from './export.js';
 import { queryTableSizes } from './pages.js';
@@ -12,17 +12,17 @@ import { publishedTables } from './validation/row-hash.js';
  * cluster. With a replication direction, they are the published tables. Before replication starts, they are
  * the tables of the exported snapshot.
  */
-export const createTables =
+export const createListTables =
   (sessions: Sessions): MigrationFacet['tables'] =>
   async (pair, side, direction) => {
-    const server = await primaryOf(sessions, pair[side]);
+    const server = await locatePrimary(sessions, pair[side]);
     if (direction === undefined) {
-      const exported = await exportedTables(await primaryOf(sessions, pair.source));
+      const exported = await exportedTables(await locatePrimary(sessions, pair.source));
       if (side === 'source') return exported;
       const tables = exported.map(({ table }) => table);
       return server.on((client) => tableSizes(client, tables));
     }
-    const sender = await primaryOf(sessions, pair[senderOf(direction)]);
+    const sender = await locatePrimary(sessions, pair[senderOf(direction)]);
     const names = await sender.on((client) => publishedTables(client, streamName(direction)));
     if (names.length > 0) return server.on((client) => tableSizes(client, names));
     throw new RollgateError(

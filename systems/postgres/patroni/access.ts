@@ -1,14 +1,14 @@
 import { asObstacle } from '../../../core/as-obstacle.js';
-import type { ClusterSpec, EffectContext, NodeId, RehearsalObstacle } from '../../../core/index.js';
+import type { ClusterSpec, EffectContext, NodeId, PreflightObstacle } from '../../../core/index.js';
 import { nodeSpec } from '../../../core/index.js';
 import { settingsOf } from '../server/sessions.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import type { PatroniClient } from './client.js';
 import type { PatroniFacts } from './facts.js';
-import { changeNothing } from './shared-settings.js';
+import { triggerHaLoop } from './shared-settings.js';
 import { isPaused } from './status.js';
-import { stopCallbackIn } from './stop-callback.js';
-import { requireTool } from './tool.js';
+import { parseStopCallback } from './stop-callback.js';
+import { requirePatronictl } from './tool.js';
 
 type Dependencies = SwitchoverDependencies & { readonly client: PatroniClient };
 
@@ -17,26 +17,26 @@ type Dependencies = SwitchoverDependencies & { readonly client: PatroniClient };
  * the host. The check is skipped in maintenance mode, where triggering Patroni's HA loop can cost a node the
  * leader lock.
  */
-export async function tryAccess(
+export async function checkAccess(
   deps: Dependencies,
   cluster: ClusterSpec,
   { nodes, shared }: PatroniFacts,
   ctx: EffectContext,
-): Promise<readonly RehearsalObstacle[]> {
+): Promise<readonly PreflightObstacle[]> {
   if (typeof shared === 'string' || isPaused(shared)) return [];
   // Another check reports unreachable nodes.
   const reachable = nodes.flatMap(({ id, status }) =>
     typeof status === 'string' ? [] : [{ id, scope: status.patroni.scope }],
   );
   const apiChecks = reachable.map(({ id }) =>
-    catchObstacle(id, () => changeNothing(deps.client, cluster, id)),
+    catchObstacle(id, () => triggerHaLoop(deps.client, cluster, id)),
   );
   const callbacks: { readonly node: NodeId; readonly callback: string }[] = [];
   const hostChecks = reachable.map(({ id, scope }) =>
     catchObstacle(id, async () => {
       if (settingsOf(cluster).patroni.switchover === 'patroni') return;
       const spec = nodeSpec(cluster, id);
-      const callback = stopCallbackIn(await requireTool(deps.host(spec), scope, ctx));
+      const callback = parseStopCallback(await requirePatronictl(deps.host(spec), scope, ctx));
       if (callback?.isRunnable === false)
         callbacks.push({ node: id, callback: `on_stop: ${callback.command}` });
     }),
@@ -46,7 +46,7 @@ export async function tryAccess(
   return [...obstacles.flat(), ...callbackObstacles(callbacks)];
 }
 
-async function catchObstacle(node: NodeId, attempt: () => Promise<unknown>): Promise<RehearsalObstacle[]> {
+async function catchObstacle(node: NodeId, attempt: () => Promise<unknown>): Promise<PreflightObstacle[]> {
   try {
     await attempt();
     return [];
@@ -62,7 +62,7 @@ async function catchObstacle(node: NodeId, attempt: () => Promise<unknown>): Pro
  */
 function callbackObstacles(
   callbacks: readonly { readonly node: NodeId; readonly callback: string }[],
-): RehearsalObstacle[] {
+): PreflightObstacle[] {
   const [first] = callbacks;
   if (!first) return [];
   const nodes = callbacks.map((c) => c.node).sort();

@@ -1,4 +1,4 @@
-import type { Aside, NodeView } from '../../../core/index.js';
+import type { SpecialReplica, NodeView } from '../../../core/index.js';
 import type { PatroniFacts } from './facts.js';
 import { hasTag, isOn, isSynchronous } from './status.js';
 
@@ -7,10 +7,10 @@ import { hasTag, isOn, isSynchronous } from './status.js';
  * or `undefined` for an ordinary member. Patroni itself sets each member's upstream and retains WAL for it.
  * https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags
  */
-export function asideOf(
+export function whyNotPromotable(
   { id, aside: fromServer }: NodeView,
   shared: PatroniFacts['shared'],
-): Aside | undefined {
+): SpecialReplica | undefined {
   const member = typeof shared === 'string' ? undefined : shared.cluster.members.find((m) => m.name === id);
   const isSync = typeof shared !== 'string' && isSynchronous(shared.settings);
   const tags = [

@@ -3,12 +3,12 @@ import { Agent, request } from 'undici';
 import type { ZodType } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
-import { jsonIn } from '../../../util/json.js';
+import { tryParseJson } from '../../../util/json.js';
 import { endpointOf } from '../server/conninfo.js';
-import { derivedTimeout, longestMs, measureResponse } from '../server/response-times.js';
+import { derivedTimeout, maxResponseTimeoutMs, measureResponse } from '../server/response-times.js';
 import { settingsOf } from '../server/sessions.js';
 import type { PatroniSettings } from '../settings.js';
-import { remedyOfRefusal, remedyOfSilence } from './remedy.js';
+import { rejectionRemedy, connectionRemedy } from './remedy.js';
 
 /** A client for the Patroni REST API of each node. https://patroni.readthedocs.io/en/latest/rest_api.html */
 export interface PatroniClient {
@@ -74,7 +74,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     const endpoint = `${address}${change ? '/cluster' : path}`;
     const usualMs = derivedTimeout(endpoint, Math.max(minTimeoutMs, responseTimeout));
     // A read continues after its timeout, so that a late response is measured. A change is aborted.
-    const timeout = Math.ceil(change ? (change.timeoutMs ?? usualMs) : Math.max(usualMs, longestMs));
+    const timeout = Math.ceil(change ? (change.timeoutMs ?? usualMs) : Math.max(usualMs, maxResponseTimeoutMs));
     const credentials =
       login && change ? `${login.user}:${await secrets.resolve(login.password)}` : undefined;
     const exchange = async (): Promise<{ readonly status: number; readonly text: string }> => {
@@ -101,7 +101,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',
       `could not reach Patroni on ${node} (${address}): ${response}`,
-      remedyOfSilence(node, patroni, response),
+      connectionRemedy(node, patroni, response),
     );
   };
 
@@ -109,7 +109,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     async get(cluster, node, path, schema) {
       // The HTTP status reports the node's role to load balancers, so an error status can have a valid body.
       const { status, text } = await call(cluster, node, path);
-      const parsed = schema.safeParse(jsonIn(text));
+      const parsed = schema.safeParse(tryParseJson(text));
       if (parsed.success) return parsed.data;
       // A new cluster's leader writes the configuration one HA loop after its server accepts writes. See
       // `do_GET_config` in patroni/api.py.
@@ -132,7 +132,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
       throw new PatroniRejection(
         status,
         `Patroni on ${node} rejected ${method} ${path} with HTTP ${status}: ${text.slice(0, 300)}`,
-        remedyOfRefusal(node, settingsOf(cluster).patroni, status, text),
+        rejectionRemedy(node, settingsOf(cluster).patroni, status, text),
       );
     },
   };

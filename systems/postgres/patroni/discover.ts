@@ -1,7 +1,7 @@
 import { type ClusterSpec, messageOf, RollgateError, type SecretResolver } from '../../../core/index.js';
-import type { FoundCluster, FoundNode } from '../../../core/ports/discovery.js';
+import type { DiscoveredCluster, DiscoveredNode } from '../../../core/ports/discovery.js';
 import { ClusterSpec as ClusterSchema, Name } from '../../../core/spec.js';
-import { ask, nodeAt, settingsFor } from '../discover.js';
+import { queryServerInfo, toDiscoveredNode, negotiateTls } from '../discover.js';
 import { causeMessageOf, createSessions } from '../server/sessions.js';
 import { createPatroniClient, PatroniRejection, type PatroniClient } from './client.js';
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
@@ -24,7 +24,7 @@ export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<
  * `postgres`) with `PGPASSWORD`. A node's `decide` lists what the operator must complete manually.
  * @throws `SYSTEM_UNREACHABLE`, or `SYSTEM_REFUSED` if authentication fails.
  */
-export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolver): Promise<FoundCluster> {
+export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolver): Promise<DiscoveredCluster> {
   const client = createPatroniClient(secrets);
   const cluster = stubCluster(url, tls);
   const [{ patroni }, { members }] = await Promise.all([
@@ -37,14 +37,14 @@ export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolve
   const firstAddress = first && `${first.host ?? url.hostname}:${String(first.port ?? 5432)}`;
   // An unreachable server is queried again below, where the failure is reported.
   const settings =
-    firstAddress === undefined ? role : await settingsFor(sessions, role, firstAddress).catch(() => role);
+    firstAddress === undefined ? role : await negotiateTls(sessions, role, firstAddress).catch(() => role);
   const errors: unknown[] = [];
   const nodes = await Promise.all(
-    members.map(async (member): Promise<FoundNode> => {
+    members.map(async (member): Promise<DiscoveredNode> => {
       const address = `${member.host ?? url.hostname}:${String(member.port ?? 5432)}`;
       const process = { program: 'postgres', file: 'postmaster.pid', supervised: true } as const;
       try {
-        const node = nodeAt(address, await ask(sessions, settings, address));
+        const node = toDiscoveredNode(address, await queryServerInfo(sessions, settings, address));
         return { ...node, id: member.name, process: { ...node.process, supervised: true }, decide: [] };
       } catch (error) {
         errors.push(error);

@@ -1,7 +1,7 @@
 import { type ClusterSpec, messageOf, type NodeId, RollgateError } from '../../../core/index.js';
 import { addressOf, type PatroniClient } from './client.js';
-import { nameAt, streamingAsSeen } from './former-versions.js';
-import { ClusterStatus, isLeader, NodeStatus, SharedSettings } from './status.js';
+import { findMemberName, withStreamingState } from './former-versions.js';
+import { ClusterStatus, isLeader, NodeStatus, DynamicConfig } from './status.js';
 
 /** Patroni's view of a cluster. A string in place of a value is the reason why it could not be read. */
 export interface PatroniFacts {
@@ -12,7 +12,7 @@ export interface PatroniFacts {
     readonly remedy?: string;
   }[];
   /** The member list and the dynamic configuration, as one node read them from the DCS. */
-  readonly shared: { readonly cluster: ClusterStatus; readonly settings: SharedSettings } | string;
+  readonly shared: { readonly cluster: ClusterStatus; readonly settings: DynamicConfig } | string;
 }
 
 /** Queries the REST API of every node. Errors are returned in the result instead of thrown. */
@@ -35,7 +35,7 @@ export async function readPatroni(client: PatroniClient, cluster: ClusterSpec): 
   try {
     const [status, settings] = await Promise.all([
       client.get(cluster, first.id, '/cluster', ClusterStatus),
-      client.get(cluster, first.id, '/config', SharedSettings),
+      client.get(cluster, first.id, '/config', DynamicConfig),
     ]);
     return {
       nodes: nodes.map((node) => ({
@@ -43,7 +43,7 @@ export async function readPatroni(client: PatroniClient, cluster: ClusterSpec): 
         status: withName(node.status, addressOf(cluster, node.id), status),
       })),
       shared: {
-        cluster: streamingAsSeen(
+        cluster: withStreamingState(
           status,
           reachable.map((n) => n.status),
         ),
@@ -62,4 +62,4 @@ const withName = (
 ): NodeStatus | string =>
   typeof status === 'string' || status.patroni.name !== undefined
     ? status
-    : { ...status, patroni: { ...status.patroni, name: nameAt(address, cluster) } };
+    : { ...status, patroni: { ...status.patroni, name: findMemberName(address, cluster) } };

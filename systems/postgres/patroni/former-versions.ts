@@ -10,7 +10,7 @@ import { isLeader } from './status.js';
  * Returns the name of the member whose REST API is at `address` (`host:port`), or `undefined` unless exactly
  * one matches. Before Patroni 3.2.0, a member does not report its own name.
  */
-export function nameAt(address: string, { members }: ClusterStatus): string | undefined {
+export function findMemberName(address: string, { members }: ClusterStatus): string | undefined {
   const endpoints = members.flatMap(({ name, host, api_url: api }) => {
     if (api === undefined || !URL.canParse(api)) return [];
     const { hostname, port, protocol } = new URL(api);
@@ -28,7 +28,7 @@ export function nameAt(address: string, { members }: ClusterStatus): string | un
  * Marks replicas as `streaming` based on the leader's status. Before Patroni 3.0.4, they are listed only as
  * `running`.
  */
-export function streamingAsSeen(cluster: ClusterStatus, statuses: readonly NodeStatus[]): ClusterStatus {
+export function withStreamingState(cluster: ClusterStatus, statuses: readonly NodeStatus[]): ClusterStatus {
   const senders = statuses.find((status) => isLeader(status))?.replication ?? [];
   const streams = (name: string): boolean =>
     senders.some((r) => r.application_name === name && r.state === 'streaming');

@@ -1,21 +1,21 @@
 import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
-import type { GrowthFacet, GrowthProspect, WantedGrowth } from '../../../core/ports/growth.js';
+import type { GrowthFacet, GrowthPreflight, GrowthRequest } from '../../../core/ports/growth.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
-import type { Machine } from '../clone/machine.js';
-import { askMembers, askPrimary, type Member, streamingFrom, without } from '../clone/members.js';
-import { obstacleOf, placeObstacles, sizesOf, sourceObstacles } from '../clone/prerequisites.js';
+import type { HostContext } from '../clone/machine.js';
+import { queryMembers, queryPrimary, type Member, streamingFrom, omitNodes } from '../clone/members.js';
+import { errorToObstacle, cloneDirectoryObstacles, queryDirectorySizes, sourceObstacles } from '../clone/prerequisites.js';
 import { dropSlot } from '../clone/slot.js';
-import { beforeOf, noteBefore } from '../growth/before.js';
-import { endBackups, lookAtDisks, setAside } from '../growth/directory.js';
-import { isNeeded, joinerOf, primaryBeside } from '../growth/growth.js';
-import { causedByJoiners, noProspect } from '../growth/inspect.js';
+import { decodeBaseline, encodeBaseline } from '../growth/before.js';
+import { killBaseBackups, inspectDiskLayout, moveDirectoriesAside } from '../growth/directory.js';
+import { standbyRequiredError, hostContextFor, requireOtherPrimary } from '../growth/growth.js';
+import { causedByJoiners, failedInspection } from '../growth/inspect.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import { ifUnreachable } from '../server/unreachable.js';
 import { ensureSlot, slotOf } from '../upgrade/carry-slots.js';
 import type { PatroniClient } from './client.js';
 import { joinerObstacles } from './joiner.js';
-import { changeNothing, changeShared, readShared } from './shared-settings.js';
-import { ClusterStatus, confirms, hasTag, isStrict, isSynchronous, NodeStatus } from './status.js';
+import { triggerHaLoop, patchConfig, readDynamicConfig } from './shared-settings.js';
+import { ClusterStatus, isSyncStandby, hasTag, isStrict, isSynchronous, NodeStatus } from './status.js';
 
 type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
 
@@ -27,32 +27,32 @@ type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
 export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
   const { client, sessions } = deps;
   return {
-    inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(noProspect),
+    inspect: (cluster, wanted, ctx) => inspect(deps, cluster, wanted, ctx).catch(failedInspection),
 
     async retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx) {
       const { node } = joining;
-      const { added, becomesSynchronous } = beforeOf(joining);
-      const others = without(cluster, node);
-      const primary = await primaryBeside(deps, cluster, node);
-      const joiner = joinerOf(deps, cluster, node, ctx);
-      const shared = await readShared(client, others);
+      const { added, becomesSynchronous } = decodeBaseline(joining);
+      const others = omitNodes(cluster, node);
+      const primary = await requireOtherPrimary(deps, cluster, node);
+      const joiner = hostContextFor(deps, cluster, node, ctx);
+      const shared = await readDynamicConfig(client, others);
       const eligible = await eligibleStandbys(client, primary);
       const isLast = others.nodes.length < 3 || !others.nodes.some((n) => added.includes(n.id));
       if (isSynchronous(shared) && permanently && becomesSynchronous && isLast) {
         await joiner.host.lock.claim(ctx);
-        await changeShared(client, others, { synchronous_mode: false });
+        await patchConfig(client, others, { synchronous_mode: false });
       } else if (isSynchronous(shared) && isStrict(shared) && eligible.join() === node)
-        throw isNeeded(node, primary);
+        throw standbyRequiredError(node, primary);
       if (permanently && becomesSynchronous && isLast) {
         const isAsynchronous = async () =>
-          (await askPrimary(sessions, others)).settings['synchronous_standby_names'] === '';
+          (await queryPrimary(sessions, others)).settings['synchronous_standby_names'] === '';
         await awaitLeaderAction(client, primary, 'disable synchronous replication', isAsynchronous, ctx);
       }
 
       const launch = deps.launch(cluster, node);
       await joiner.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
-      await endBackups(joiner);
-      const kept = await setAside(deps.host, joiner, suffix, launch);
+      await killBaseBackups(joiner);
+      const kept = await moveDirectoriesAside(deps.host, joiner, suffix, launch);
       if (permanently) {
         const isRemoved = async () => !(await readMembers(client, primary)).some((m) => m.name === node);
         await awaitLeaderAction(client, primary, `remove ${node} from its member list`, isRemoved, ctx);
@@ -67,8 +67,8 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
     },
 
     async fill(cluster, { node }, ctx) {
-      const joiner = joinerOf(deps, cluster, node, ctx);
-      const existing = await inspectCluster(deps, without(cluster, node));
+      const joiner = hostContextFor(deps, cluster, node, ctx);
+      const existing = await inspectCluster(deps, omitNodes(cluster, node));
       // A package installation may have changed the Patroni configuration since the preflight check.
       const mismatch = (await joinerObstacles(deps, cluster, joiner, existing)).find(
         (o) => o.code === 'PATRONI_JOINER',
@@ -78,7 +78,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
     },
 
     async start(cluster, { node }, ctx) {
-      const joiner = joinerOf(deps, cluster, node, ctx);
+      const joiner = hostContextFor(deps, cluster, node, ctx);
       try {
         await joiner.host.lifecycle.start(deps.launch(cluster, node), ctx);
       } catch (error) {
@@ -87,24 +87,24 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
         if (!(await awaitReplica(deps, cluster, joiner))) throw error;
       }
       // Make the leader create the node's slot now instead of in its next HA loop.
-      const primary = await askPrimary(sessions, without(cluster, node));
-      await changeNothing(client, cluster, primary.node);
+      const primary = await queryPrimary(sessions, omitNodes(cluster, node));
+      await triggerHaLoop(client, cluster, primary.node);
     },
 
     async admit(cluster, joining, ctx) {
-      const primary = await askPrimary(sessions, cluster);
-      if (!beforeOf(joining).becomesSynchronous || (await eligibleStandbys(client, primary)).length < 2)
+      const primary = await queryPrimary(sessions, cluster);
+      if (!decodeBaseline(joining).becomesSynchronous || (await eligibleStandbys(client, primary)).length < 2)
         return;
-      if (!isSynchronous(await readShared(client, cluster))) {
-        const { host } = joinerOf(deps, cluster, joining.node, ctx);
+      if (!isSynchronous(await readDynamicConfig(client, cluster))) {
+        const { host } = hostContextFor(deps, cluster, joining.node, ctx);
         await host.lock.claim(ctx);
-        await changeShared(client, cluster, { synchronous_mode: true });
+        await patchConfig(client, cluster, { synchronous_mode: true });
       }
       await awaitLeaderAction(
         client,
         primary,
         'select a synchronous standby',
-        async () => (await readMembers(client, primary)).some(confirms),
+        async () => (await readMembers(client, primary)).some(isSyncStandby),
         ctx,
       );
     },
@@ -132,8 +132,8 @@ async function awaitLeaderAction(
   isDone: () => Promise<boolean>,
   ctx: EffectContext,
 ): Promise<void> {
-  const timeoutMs = (Number((await readShared(client, cluster))['ttl'] ?? 30) + 60) * 1000;
-  await changeNothing(client, cluster, node);
+  const timeoutMs = (Number((await readDynamicConfig(client, cluster))['ttl'] ?? 30) + 60) * 1000;
+  await triggerHaLoop(client, cluster, node);
   if (await waitUntil(isDone, { timeoutMs, pollMs: 500 }, ctx)) return;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -153,7 +153,7 @@ const readState = (client: PatroniClient, cluster: ClusterSpec, node: string): P
 async function awaitReplica(
   { client, launch }: Dependencies,
   cluster: ClusterSpec,
-  { id, host, ctx }: Machine,
+  { id, host, ctx }: HostContext,
 ): Promise<boolean> {
   for (let idle = 0; idle < 60;) {
     if ((await readState(client, cluster, id)) !== 'creating replica') {
@@ -168,31 +168,31 @@ async function awaitReplica(
 
 /** Describes the existing cluster that the nodes will join. */
 async function inspectCluster({ sessions, client }: Dependencies, cluster: ClusterSpec) {
-  const members = await askMembers(sessions, cluster);
+  const members = await queryMembers(sessions, cluster);
   const { patroni } = await client.get(cluster, members.primary.node, '/patroni', NodeStatus);
-  return { ...members, scope: patroni.scope, shared: await readShared(client, cluster) };
+  return { ...members, scope: patroni.scope, shared: await readDynamicConfig(client, cluster) };
 }
 
 async function inspect(
   deps: Dependencies,
   cluster: ClusterSpec,
-  wanted: WantedGrowth,
+  wanted: GrowthRequest,
   ctx: EffectContext,
-): Promise<GrowthProspect> {
+): Promise<GrowthPreflight> {
   const { client } = deps;
   const { rebuild, add, begun: started } = wanted;
   const joining = [...rebuild, ...add];
-  const existing = await inspectCluster(deps, without(cluster, ...joining));
+  const existing = await inspectCluster(deps, omitNodes(cluster, ...joining));
   const { primary, shared } = existing;
   const slots = Object.fromEntries(joining.map((id) => [id, slotOf(id)]));
-  const obstacles = await sourceObstacles(primary, joinerOf(deps, cluster, primary.node, ctx), wanted, slots);
-  const sizes = await sizesOf(primary);
+  const obstacles = await sourceObstacles(primary, hostContextFor(deps, cluster, primary.node, ctx), wanted, slots);
+  const sizes = await queryDirectorySizes(primary);
   for (const id of joining) {
-    const joiner = joinerOf(deps, cluster, id, ctx);
+    const joiner = hostContextFor(deps, cluster, id, ctx);
     try {
-      const { places } = await lookAtDisks(joiner, primary.tablespaces);
+      const { directories: places } = await inspectDiskLayout(joiner, primary.tablespaces);
       obstacles.push(
-        ...placeObstacles(joiner, places, started.includes(id) ? undefined : sizes),
+        ...cloneDirectoryObstacles(joiner, places, started.includes(id) ? undefined : sizes),
         ...(await joinerObstacles(deps, cluster, joiner, existing)),
       );
       if (add.includes(id) && !started.includes(id) && (await readState(client, cluster, id)) !== undefined) {
@@ -204,7 +204,7 @@ async function inspect(
         });
       }
     } catch (error) {
-      obstacles.push(obstacleOf(error, id));
+      obstacles.push(errorToObstacle(error, id));
     }
   }
   if (wanted.maxRate !== undefined) {
@@ -241,7 +241,7 @@ async function inspect(
       fill: ['leaves the data directory empty, so that Patroni creates the replica when it starts'],
       admit: becomesSynchronous ? ['enables synchronous_mode once two replicas are streaming'] : [],
     },
-    before: noteBefore({ added: [...add], becomesSynchronous }),
+    before: encodeBaseline({ added: [...add], becomesSynchronous }),
   };
 }
 

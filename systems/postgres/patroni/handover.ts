@@ -1,11 +1,11 @@
 import type { ClusterSpec, EffectContext, Handover, NodeId } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
-import { parseLsn, takesWrites, timelineOf } from '../server/primary.js';
+import { parseLsn, isPrimaryServer, queryTimeline } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import type { PatroniClient } from './client.js';
-import { askForPromotion } from './promotion.js';
+import { requestPromotion } from './promotion.js';
 import { ClusterStatus } from './status.js';
 
 /**
@@ -24,7 +24,7 @@ export async function handOver(
 ): Promise<void> {
   const { client, sessions } = deps;
   const primaryLsn = await sessions.on(cluster, from, async (session) => {
-    const timeline = (await takesWrites(session)) ? await timelineOf(session) : undefined;
+    const timeline = (await isPrimaryServer(session)) ? await queryTimeline(session) : undefined;
     if (timeline === epoch) return scalar<string>(session, 'SELECT pg_current_wal_lsn()::text');
     throw new RollgateError(
       'PRIMARY_MOVED',
@@ -51,8 +51,8 @@ export async function handOver(
   await client.get(cluster, from, '/cluster', ClusterStatus);
   const request = (): Promise<void> =>
     client.send(cluster, from, 'POST', '/switchover', { leader: from, candidate }, timeoutMs);
-  const isPrimary = (): Promise<boolean> => sessions.on(cluster, candidate, takesWrites);
-  const failure = await askForPromotion(request, isPrimary, { timeoutMs }, ctx);
+  const isPrimary = (): Promise<boolean> => sessions.on(cluster, candidate, isPrimaryServer);
+  const failure = await requestPromotion(request, isPrimary, { timeoutMs }, ctx);
   if (failure === undefined) return;
   throw new RollgateError(
     'PROMOTION_UNVERIFIED',

@@ -1,7 +1,7 @@
 import type { ClusterSpec } from '../../../core/index.js';
 import type { PatroniClient } from './client.js';
-import { changeShared, readShared } from './shared-settings.js';
-import type { SharedSettings } from './status.js';
+import { patchConfig, readDynamicConfig } from './shared-settings.js';
+import type { DynamicConfig } from './status.js';
 
 /*
  * Patroni drops inactive replication slots unless its `ignore_slots` setting lists them. This module protects
@@ -16,7 +16,7 @@ interface Slots {
 const nameOf = (entry: unknown): string =>
   typeof entry === 'object' && entry !== null && 'name' in entry ? String(entry.name) : '';
 
-export const ignoredOf = ({ names }: Slots, settings: SharedSettings | undefined): string[] =>
+export const ignoredSlotNames = ({ names }: Slots, settings: DynamicConfig | undefined): string[] =>
   (settings?.ignore_slots ?? []).map(nameOf).filter((name) => names.includes(name));
 
 /** Adds the slots to `ignore_slots`, or removes them if `ignore` is false. Other entries are preserved. */
@@ -27,9 +27,9 @@ export async function ignoreSlots(
   ignore: boolean,
 ): Promise<void> {
   const { names, type } = slots;
-  const settings = await readShared(client, cluster);
-  if (ignoredOf(slots, settings).length === (ignore ? names.length : 0)) return;
+  const settings = await readDynamicConfig(client, cluster);
+  if (ignoredSlotNames(slots, settings).length === (ignore ? names.length : 0)) return;
   const others = (settings.ignore_slots ?? []).filter((entry) => !names.includes(nameOf(entry)));
   const list = [...others, ...(ignore ? names.map((name) => ({ name, type })) : [])];
-  await changeShared(client, cluster, { ignore_slots: list.length === 0 ? null : list });
+  await patchConfig(client, cluster, { ignore_slots: list.length === 0 ? null : list });
 }

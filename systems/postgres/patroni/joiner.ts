@@ -4,17 +4,17 @@ import type { ClusterSpec, NextStart, Obstacle } from '../../../core/index.js';
 import { loginObstacles } from '../clone/login.js';
 import {
   isBelow,
-  type Machine,
-  machineOf,
-  outputOf,
+  type HostContext,
+  createHostContext,
+  runChecked,
   realPath,
-  runOn,
-  textOf,
-  wordsOf,
+  runUnchecked,
+  readHostText,
+  summarizeStderr,
 } from '../clone/machine.js';
 import type { Member, Members } from '../clone/members.js';
-import { findPrograms, softwareObstacles } from '../clone/prerequisites.js';
-import { fileOn } from '../growth/configuration.js';
+import { findMatchingBinDir, softwareObstacles } from '../clone/prerequisites.js';
+import { readServerFile } from '../growth/configuration.js';
 import { hostRuleObstacles } from '../growth/host-rules.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import type { Conninfo } from '../server/conninfo.js';
@@ -41,7 +41,7 @@ const valueAt = (document: unknown, path: string): unknown =>
  * The configuration with which a node's service would start Patroni. It contains passwords, so never log it
  * or return it from an activity.
  */
-export interface Given {
+export interface PatroniConfig {
   readonly executable: string;
   readonly file: string | undefined;
   readonly env: NextStart['env'];
@@ -54,21 +54,21 @@ export interface Given {
 }
 
 /** Builds a `patronictl` command that uses this configuration. */
-export const ctl = ({ executable, file, env }: Given, ...args: readonly string[]): Script => ({
+export const patronictl = ({ executable, file, env }: PatroniConfig, ...args: readonly string[]): Script => ({
   script: 'ctl=$1ctl; shift; [ -x "$ctl" ] || ctl=patronictl; "$ctl" "$@"',
   args: [executable, ...(file === undefined ? [] : ['-c', file]), ...args],
   env,
 });
 
 /** Runs `patronictl list`. A failure includes only the last line of the error, because the others may quote passwords. */
-export async function listMembers(node: Machine, config: Given) {
-  const { code, stdout, stderr } = await runOn(node, ctl(config, 'list', '--extended'));
-  const reason = wordsOf(stderr.trim().split('\n').at(-1) ?? '') || 'no output';
+export async function listMembers(node: HostContext, config: PatroniConfig) {
+  const { code, stdout, stderr } = await runUnchecked(node, patronictl(config, 'list', '--extended'));
+  const reason = summarizeStderr(stderr.trim().split('\n').at(-1) ?? '') || 'no output';
   return { stdout, failure: code === 0 ? undefined : `patronictl list failed: ${reason}` };
 }
 
 /** Returns the directories in which Patroni searches for the PostgreSQL binaries. */
-export function binDirectories(config: Given): string[] {
+export function binDirectories(config: PatroniConfig): string[] {
   const configured = config.setting('postgresql.bin_dir');
   return configured ? [configured] : (config.env['PATH'] ?? '').split(':');
 }
@@ -77,14 +77,14 @@ export function binDirectories(config: Given): string[] {
  * Reads the configuration from a service's start command. Returns `undefined` if the command does not run
  * Patroni.
  */
-export async function givenTo(node: Machine, { command, env }: NextStart): Promise<Given | undefined> {
+export async function readPatroniConfig(node: HostContext, { command, env }: NextStart): Promise<PatroniConfig | undefined> {
   const index = command.findIndex((arg) => /(^|\/)patroni$/.test(arg));
   const [executable, file] = index < 0 ? [] : command.slice(index);
   if (executable === undefined) return undefined;
   const texts =
     file === undefined
       ? (env['PATRONI_CONFIGURATION'] ?? '')
-      : await outputOf(node, `read ${file}`, { script: readFiles, args: [file] });
+      : await runChecked(node, `read ${file}`, { script: readFiles, args: [file] });
   // Syntax errors are ignored here, because `patronictl` reports them.
   const documents = texts.split('\0').map((text): unknown => parseDocument(text, { merge: true }).toJS());
   const value = (path: string): unknown =>
@@ -98,7 +98,7 @@ export async function givenTo(node: Machine, { command, env }: NextStart): Promi
   return { executable, file, env, value, setting };
 }
 
-export interface Joined extends Members {
+export interface ExistingCluster extends Members {
   readonly scope: string;
   /** Patroni's dynamic configuration. */
   readonly shared: unknown;
@@ -113,8 +113,8 @@ export interface Joined extends Members {
 export async function joinerObstacles(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
-  node: Machine,
-  existing: Joined,
+  node: HostContext,
+  existing: ExistingCluster,
 ): Promise<Obstacle[]> {
   const { id, host, ctx } = node;
   const unverified = (reason: string): Obstacle => ({
@@ -126,7 +126,7 @@ export async function joinerObstacles(
       'Run patroni directly from a systemd unit, with configuration files that the PostgreSQL system user can read. Alternatively, check the scope, name, namespace and DCS settings manually.',
   });
   const next = await host.lifecycle.nextStart?.(ctx);
-  const config = next && (await givenTo(node, next));
+  const config = next && (await readPatroniConfig(node, next));
   if (!config) return [unverified('no patroni command was found in the service definition')];
   const mismatches = await clusterMismatches(cluster, node, config, existing);
   const remedy = `Correct ${config.file ?? 'the Patroni environment variables'} on ${id}, or correct the cluster file.`;
@@ -144,10 +144,10 @@ export async function joinerObstacles(
 }
 
 /** Describes each difference between a node's Patroni configuration and the cluster file. */
-export async function misfits(
+export async function configMismatches(
   cluster: ClusterSpec,
-  node: Machine,
-  config: Given,
+  node: HostContext,
+  config: PatroniConfig,
   scope: string,
 ): Promise<string[]> {
   const { id, spec, dataDir } = node;
@@ -173,11 +173,11 @@ export async function misfits(
 
 async function clusterMismatches(
   cluster: ClusterSpec,
-  node: Machine,
-  config: Given,
-  { scope, primary }: Joined,
+  node: HostContext,
+  config: PatroniConfig,
+  { scope, primary }: ExistingCluster,
 ): Promise<string[]> {
-  const mismatches = await misfits(cluster, node, config, scope);
+  const mismatches = await configMismatches(cluster, node, config, scope);
   if (mismatches.length > 0) return mismatches;
   const { stdout, failure } = await listMembers(node, config);
   if (failure !== undefined) return [failure];
@@ -200,7 +200,7 @@ const loginOptions = [
   'channel_binding',
 ];
 
-export function replicationLogin(config: Given): Conninfo {
+export function replicationLogin(config: PatroniConfig): Conninfo {
   const option = (name: string) => config.setting(`postgresql.authentication.replication.${name}`);
   const conninfo = new Map([['user', option('username') ?? '']]);
   for (const name of loginOptions) {
@@ -213,11 +213,11 @@ export function replicationLogin(config: Given): Conninfo {
 async function serverObstacles(
   { sessions, host }: GrowthDependencies,
   cluster: ClusterSpec,
-  node: Machine,
-  config: Given,
-  { primary, replicas, shared }: Joined,
+  node: HostContext,
+  config: PatroniConfig,
+  { primary, replicas, shared }: ExistingCluster,
 ): Promise<Obstacle[]> {
-  const bin = await findPrograms(node, primary, binDirectories(config));
+  const bin = await findMatchingBinDir(node, primary, binDirectories(config));
   if (typeof bin !== 'string') return [bin];
   const conninfo = replicationLogin(config);
   const replicator = conninfo.get('user') ?? '';
@@ -226,7 +226,7 @@ async function serverObstacles(
     replicator,
     hasTls: primary.settings['ssl'] === 'on',
   };
-  const source = machineOf(host(primary.spec), node.ctx);
+  const source = createHostContext(host(primary.spec), node.ctx);
   return [
     ...(await softwareObstacles(node, source, primary, { bin, settings: primary.settings })),
     ...(await hostRuleObstacles(cluster, primary, node.spec, rules)),
@@ -238,12 +238,12 @@ async function serverObstacles(
  * Returns the node's future `pg_hba.conf` rules and their location. Patroni writes the file if its local or
  * dynamic configuration has rules. Otherwise, the file comes from the host or the base backup.
  */
-async function readHbaRules(node: Machine, primary: Member, config: Given, shared: unknown) {
+async function readHbaRules(node: HostContext, primary: Member, config: PatroniConfig, shared: unknown) {
   const key = 'postgresql.pg_hba';
   const lines = z.array(z.string()).safeParse(config.value(key) ?? valueAt(shared, key)).data;
   if (lines) return { text: lines.join('\n'), place: `${key} in the Patroni configuration` };
   const { hba_file: path = '', data_directory: data = '' } = primary.settings;
-  const local = isBelow(data, path) ? '' : await textOf(node, path);
+  const local = isBelow(data, path) ? '' : await readHostText(node, path);
   if (local !== '') return { text: local, place: `${path} on ${node.id}` };
-  return { text: await fileOn(primary, path), place: `${path} on ${primary.node}` };
+  return { text: await readServerFile(primary, path), place: `${path} on ${primary.node}` };
 }

@@ -7,13 +7,13 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
-import { takesWrites } from '../server/primary.js';
+import { isPrimaryServer } from '../server/primary.js';
 import type { Candidate, SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
-import { end } from '../upgrade/switchover/resume.js';
+import { ensureStopped } from '../upgrade/switchover/resume.js';
 import type { PatroniClient } from './client.js';
 import { logFailure } from './log-failure.js';
 import type { Maintenance } from './maintenance.js';
-import { askForPromotion } from './promotion.js';
+import { requestPromotion } from './promotion.js';
 import { ClusterStatus, isLeader } from './status.js';
 
 /*
@@ -37,28 +37,28 @@ export interface Dependencies extends Omit<SwitchoverDependencies, 'lead'> {
   readonly maintenance: Maintenance;
 }
 
-export const endedByOthers = ({ name }: ClusterSpec): RollgateError =>
+export const maintenanceEnded = ({ name }: ClusterSpec): RollgateError =>
   new RollgateError(
     'HOST_UNKNOWN',
     `maintenance mode on ${name} ended or expired during the switchover, so Patroni now selects the primary`,
     'rollgate did not promote a node. It rechecks the cluster and continues automatically.',
   );
 
-export const endLingering = (
+export const stopLingering = (
   deps: Dependencies,
   cluster: ClusterSpec,
   node: NodeId,
   limits: Limits,
   ctx: EffectContext,
 ): Promise<void> =>
-  end(deps, cluster, node, { ...limits, lingerMs, isNeeded: () => Promise.resolve(false) }, ctx);
+  ensureStopped(deps, cluster, node, { ...limits, lingerMs, isNeeded: () => Promise.resolve(false) }, ctx);
 
 /**
  * Wakes the fenced primary's Patroni once the server has exited, or returns false if it is still running. If
  * woken earlier, Patroni would find an unresponsive server and keep the lock while sleeping for 0.1 to 0.9 s.
  * See `_is_leader_retry` in Patroni's `postgresql/__init__.py`.
  */
-export async function wakeWhenEnded(
+export async function wakeAfterExit(
   { host, launch, maintenance }: Dependencies,
   cluster: ClusterSpec,
   node: NodeId,
@@ -77,7 +77,7 @@ export async function wakeWhenEnded(
  * Waits until the old primary releases the leader lock, then asks the candidate's Patroni to acquire it and
  * promote.
  */
-export async function lead(
+export async function transferLeaderLock(
   deps: Dependencies,
   cluster: ClusterSpec,
   { id: candidate, client: session }: Candidate,
@@ -101,12 +101,12 @@ export async function lead(
     onPoll();
     const { members, pause } = await client.get(cluster, candidate, '/cluster', ClusterStatus);
     // Outside maintenance mode, Patroni may have restarted the old primary.
-    if (pause !== true) throw endedByOthers(cluster);
+    if (pause !== true) throw maintenanceEnded(cluster);
     lock.holder = members.find(isLeader)?.name;
     if (lock.holder !== old) return true;
     if (performance.now() - wokenAt < wakeEveryMs) return false;
-    if (await wakeWhenEnded(deps, cluster, old, ctx)) wokenAt = performance.now();
-    else await endLingering(deps, cluster, old, { timeoutMs, pollMs: lockPollMs }, ctx);
+    if (await wakeAfterExit(deps, cluster, old, ctx)) wokenAt = performance.now();
+    else await stopLingering(deps, cluster, old, { timeoutMs, pollMs: lockPollMs }, ctx);
     return false;
   };
   if (!(await waitUntil(isFree, { timeoutMs, pollMs: lockPollMs }, ctx)))
@@ -114,9 +114,9 @@ export async function lead(
   if (lock.holder !== undefined && lock.holder !== candidate)
     throw unverified(`${lock.holder} holds the Patroni leader lock`);
   // If this worker was suspended after verifying the fence, the watchdog may be restarting the old primary.
-  if (!maintenance.isRecentlyArmed(cluster, old)) throw endedByOthers(cluster);
+  if (!maintenance.isRecentlyArmed(cluster, old)) throw maintenanceEnded(cluster);
   const request = (): Promise<void> =>
     client.send(cluster, candidate, 'POST', '/failover', { candidate }, timeoutMs);
-  const reason = await askForPromotion(request, () => takesWrites(session), { timeoutMs, onPoll }, ctx);
+  const reason = await requestPromotion(request, () => isPrimaryServer(session), { timeoutMs, onPoll }, ctx);
   if (reason !== undefined) throw unverified(reason);
 }

@@ -2,10 +2,10 @@ import type { ClusterSpec, EffectContext, HostLookup, NodeId, NodeSpec } from '.
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import type { PatroniClient } from './client.js';
-import { endMaintenanceErrand, errandName, patienceMs } from './watchdog.js';
-import { changeNothing, changeShared, readShared } from './shared-settings.js';
+import { maintenanceWatchdog, watchdogName, watchdogTimeoutMs } from './watchdog.js';
+import { triggerHaLoop, patchConfig, readDynamicConfig } from './shared-settings.js';
 import { ClusterStatus, NodeStatus } from './status.js';
-import { dataDirOf, requireTool } from './tool.js';
+import { dataDirOf, requirePatronictl } from './tool.js';
 
 /**
  * Controls Patroni's maintenance mode, which disables automatic failover during a switchover. A watchdog on
@@ -59,7 +59,7 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
   const keyOf = (cluster: ClusterSpec, node: NodeId): string => JSON.stringify([cluster.name, node]);
 
   const wake: Maintenance['wake'] = (cluster, node) =>
-    changeNothing(client, cluster, node).then(
+    triggerHaLoop(client, cluster, node).then(
       () => true,
       () => false,
     );
@@ -73,7 +73,7 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
   const isPausedOn = async (cluster: ClusterSpec, node: NodeId): Promise<boolean> =>
     (await client.get(cluster, node, '/patroni', NodeStatus)).pause === true;
   const isOwnedByRollgate: Maintenance['isOwnedByRollgate'] = async (cluster) =>
-    Boolean((await readShared(client, cluster)).rollgate);
+    Boolean((await readDynamicConfig(client, cluster)).rollgate);
   /**
    * Requires confirmation from every member, because an unreachable Patroni could still act on its running
    * server.
@@ -101,7 +101,7 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
     const host = hostOf(node);
     if (!host.has('watchdog')) throw unsupported(node.id);
     const now = performance.now();
-    const watchdog = endMaintenanceErrand(scope, node.id, dataDirOf(node));
+    const watchdog = maintenanceWatchdog(scope, node.id, dataDirOf(node));
     const isArmed = await host.watchdog.arm(watchdog, ctx);
     if (isArmed) armedAt.set(keyOf(cluster, node.id), now);
     return isArmed;
@@ -113,7 +113,7 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
     if (!(await waitUntil(tryArm, { timeoutMs: noticeMs, pollMs: 500 }, ctx))) throw watchdogsBusy(cluster);
   };
   const isRecentlyArmed: Maintenance['isRecentlyArmed'] = (cluster, node) =>
-    performance.now() - (armedAt.get(keyOf(cluster, node)) ?? -Infinity) < patienceMs - marginMs;
+    performance.now() - (armedAt.get(keyOf(cluster, node)) ?? -Infinity) < watchdogTimeoutMs - marginMs;
 
   return {
     wake,
@@ -122,10 +122,10 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
     isRecentlyArmed,
     async begin(cluster, ctx) {
       const scope = await readScope(cluster);
-      await Promise.all(cluster.nodes.map((node) => requireTool(hostOf(node), scope, ctx)));
+      await Promise.all(cluster.nodes.map((node) => requirePatronictl(hostOf(node), scope, ctx)));
       await armWatchdogs(cluster, scope, ctx);
       try {
-        await changeShared(client, cluster, { pause: true, rollgate: { run: ctx.runId } });
+        await patchConfig(client, cluster, { pause: true, rollgate: { run: ctx.runId } });
       } finally {
         // If this worker was suspended, the watchdogs may have fired before the pause. Rearm them even after
         // cancellation.
@@ -157,13 +157,13 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
     async end(cluster, ctx) {
       if (!(await isOwnedByRollgate(cluster))) return;
       const scope = await readScope(cluster);
-      await changeShared(client, cluster, { pause: null, rollgate: null });
+      await patchConfig(client, cluster, { pause: null, rollgate: null });
       await Promise.allSettled(
         cluster.nodes.map(async (node) => {
           // An unresponsive Patroni reads the change from the DCS. Its watchdog stays armed, because that
           // Patroni may still process a pending pause request.
           if ((await wake(cluster, node.id)) && hostOf(node).has('watchdog'))
-            await hostOf(node).watchdog.cancel(errandName(scope, node.id), ctx);
+            await hostOf(node).watchdog.cancel(watchdogName(scope, node.id), ctx);
         }),
       );
       renewedAt.delete(cluster.name);

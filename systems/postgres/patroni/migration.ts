@@ -1,17 +1,17 @@
 import type { ClusterSpec, MigrationFacet, Obstacle, Pair, Side } from '../../../core/index.js';
 import { RollgateError, senderOf } from '../../../core/index.js';
-import { residueOf } from '../major/closing-down.js';
-import { ofPatroni } from '../major/cutover/clients.js';
-import { ourSlots } from '../server/objects.js';
-import { isUnreachable, primaryIfThere, primaryOf, type Server, serverOf } from '../server/primary.js';
-import { columnOf } from '../server/query.js';
+import { listResidue } from '../major/closing-down.js';
+import { isPatroniSession } from '../major/cutover/clients.js';
+import { rollgateSlots } from '../server/objects.js';
+import { isUnreachable, primaryOrError, locatePrimary, type Server, serverOf } from '../server/primary.js';
+import { queryValues } from '../server/query.js';
 import { isManaged, type Sessions, settingsOf } from '../server/sessions.js';
 import type { PatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
-import { ignoredOf, ignoreSlots } from './ignore-slots.js';
+import { ignoredSlotNames, ignoreSlots } from './ignore-slots.js';
 import { patroniObstacles } from './obstacles.js';
-import { readShared } from './shared-settings.js';
-import { isSynchronous, type SharedSettings } from './status.js';
+import { readDynamicConfig } from './shared-settings.js';
+import { isSynchronous, type DynamicConfig } from './status.js';
 
 /** These blockers concern only restarts and switchovers, so a major upgrade ignores them. */
 const rollingUpgradeCodes: readonly string[] = [
@@ -43,7 +43,7 @@ export function migrationUnderPatroni(
       managed(pair).map((side) => sideObstacles({ client, sessions }, ...side)),
     );
     const nodes = managed(pair).flatMap(([, { nodes: all }]) => all.map((n) => n.id));
-    return [...obstacles.map((o) => inItsWords(o, nodes)), ...blockers.flat()];
+    return [...obstacles.map((o) => withPatroniRemedy(o, nodes)), ...blockers.flat()];
   };
   /**
    * Restores `ignore_slots` on each cluster that has no upgrade objects left, regardless of the other
@@ -51,8 +51,8 @@ export function migrationUnderPatroni(
    */
   const restoreIgnoreSlots = async (pair: Pair): Promise<void> => {
     for (const [, cluster] of managed(pair)) {
-      const primary = await primaryIfThere(sessions, cluster);
-      if (primary instanceof RollgateError || (await primary.on(residueOf)).length > 0) continue;
+      const primary = await primaryOrError(sessions, cluster);
+      if (primary instanceof RollgateError || (await primary.on(listResidue)).length > 0) continue;
       await Promise.all(cluster.nodes.map(({ id }) => dropLeftoverSlots(serverOf(sessions, cluster, id))));
       await ignoreSlots(client, cluster, slots, false);
     }
@@ -64,7 +64,7 @@ export function migrationUnderPatroni(
       const view = await base.inspect(pair, ctx);
       const residue: Record<Side, readonly string[]> = { ...view.residue };
       for (const [side, cluster] of managed(pair)) {
-        const ignored = ignoredOf(slots, await readShared(client, cluster).catch(() => undefined));
+        const ignored = ignoredSlotNames(slots, await readDynamicConfig(client, cluster).catch(() => undefined));
         residue[side] = [...residue[side], ...ignored.map((name) => `${name} in Patroni's ignore_slots`)];
       }
       return { ...view, residue, obstacles: await addPatroniObstacles(pair, view.obstacles) };
@@ -80,7 +80,7 @@ export function migrationUnderPatroni(
     },
     async synchronousRequest(pair, direction, ctx) {
       const cluster = pair[senderOf(direction)];
-      const [blocker] = isManaged(cluster) ? synchronous(cluster, await readShared(client, cluster)) : [];
+      const [blocker] = isManaged(cluster) ? synchronousModeObstacles(cluster, await readDynamicConfig(client, cluster)) : [];
       if (blocker) throw new RollgateError('SYSTEM_REFUSED', blocker.message, blocker.remedy);
       return base.synchronousRequest(pair, direction, ctx);
     },
@@ -103,20 +103,20 @@ export async function sideObstacles(
       (o) => !rollingUpgradeCodes.includes(o.code) && (o.code !== 'PATRONI_CASCADE' || side === 'source'),
     ),
     ...(await lockoutObstacles(sessions, cluster)),
-    ...(side === 'destination' && typeof shared !== 'string' ? synchronous(cluster, shared.settings) : []),
+    ...(side === 'destination' && typeof shared !== 'string' ? synchronousModeObstacles(cluster, shared.settings) : []),
   ];
 }
 
 /** Checks that Patroni connects as rollgate's role, the only role that a fenced cluster accepts. */
 async function lockoutObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const { node, on } = await primaryOf(sessions, cluster);
+  const { node, on } = await locatePrimary(sessions, cluster);
   const { user } = settingsOf(cluster);
   const roles = await on((session) =>
-    columnOf<string>(
+    queryValues<string>(
       session,
       // Any session can use Patroni's application name, so consider only superusers.
       `SELECT DISTINCT a.usename::text FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid AND r.rolsuper
-        WHERE a.backend_type = 'client backend' AND ${ofPatroni}`,
+        WHERE a.backend_type = 'client backend' AND ${isPatroniSession}`,
     ),
   );
   if (roles.length === 1 && roles[0] === user) return [];
@@ -136,7 +136,7 @@ async function lockoutObstacles(sessions: Sessions, cluster: ClusterSpec): Promi
  * Reports that reverse replication cannot be synchronous while Patroni selects the synchronous standbys.
  * https://patroni.readthedocs.io/en/latest/replication_modes.html#synchronous-mode
  */
-export const synchronous = ({ name }: ClusterSpec, settings: SharedSettings): Obstacle[] =>
+export const synchronousModeObstacles = ({ name }: ClusterSpec, settings: DynamicConfig): Obstacle[] =>
   isSynchronous(settings)
     ? [
         {
@@ -148,7 +148,7 @@ export const synchronous = ({ name }: ClusterSpec, settings: SharedSettings): Ob
       ]
     : [];
 
-export const inItsWords = (obstacle: Obstacle, managed: readonly string[]): Obstacle =>
+export const withPatroniRemedy = (obstacle: Obstacle, managed: readonly string[]): Obstacle =>
   obstacle.node !== undefined && managed.includes(obstacle.node) && obstacle.usesAlterSystem
     ? {
         ...obstacle,
@@ -164,10 +164,10 @@ async function dropLeftoverSlots({ on }: Server): Promise<void> {
   const drop =
     'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = ANY ($1)';
   try {
-    await on((session) => columnOf(session, drop, [ourSlots]));
+    await on((session) => queryValues(session, drop, [rollgateSlots]));
   } catch (error) {
     if (!isUnreachable(error)) throw error;
   }
 }
 
-const slots = { names: ourSlots, type: 'logical' } as const;
+const slots = { names: rollgateSlots, type: 'logical' } as const;

@@ -2,10 +2,10 @@ import type { ClusterSpec, ClusterView, NodeView, Obstacle, StopSafety } from '.
 import { known, nodesOf } from '../../../core/index.js';
 import { endpointOf } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
-import { asideOf } from './aside.js';
+import { whyNotPromotable } from './aside.js';
 import type { PatroniFacts } from './facts.js';
 import { patroniObstacles } from './obstacles.js';
-import { confirms, hasTag, isLeader, isStrict, isSynchronous, streams } from './status.js';
+import { isSyncStandby, hasTag, isLeader, isStrict, isSynchronous, isStreaming } from './status.js';
 
 /*
  * Combines PostgreSQL's view of a cluster with Patroni's. The parameter `shared` holds the member list and
@@ -31,7 +31,7 @@ const slotCodes = ['PG_ARCHIVE_SLOT', 'PG_LOGICAL_SLOTS'];
 /** Adjusts a view's durability, stop safety, non-promotable replicas and blockers for Patroni's behavior. */
 export function viewUnderPatroni(cluster: ClusterSpec, view: ClusterView, facts: PatroniFacts): ClusterView {
   const { shared } = facts;
-  const delayed = nodesOf(view).flatMap((n) => (asideOf(n, shared)?.late ? [n.id] : []));
+  const delayed = nodesOf(view).flatMap((n) => (whyNotPromotable(n, shared)?.late ? [n.id] : []));
   return {
     ...view,
     groups: view.groups.map((group) => ({
@@ -40,7 +40,7 @@ export function viewUnderPatroni(cluster: ClusterSpec, view: ClusterView, facts:
         durability: known(isSynchronous(shared.settings) ? 'quorum' : 'asynchronous'),
       }),
       nodes: group.nodes.map((node) => {
-        const aside = asideOf(node, shared);
+        const aside = whyNotPromotable(node, shared);
         return { ...node, stop: stopSafety(node, shared), ...(aside && { aside }) };
       }),
     })),
@@ -67,7 +67,7 @@ function stopSafety(node: NodeView, shared: PatroniFacts['shared']): StopSafety 
   const leader = cluster.members.find(isLeader);
   if (!leader) return { verdict: 'unknown', evidence: 'Patroni has no leader' };
   const remaining = cluster.members
-    .filter((m) => m !== leader && m.name !== node.id && streams(m) && !hasTag(m, 'nosync'))
+    .filter((m) => m !== leader && m.name !== node.id && isStreaming(m) && !hasTag(m, 'nosync'))
     .filter((m) => [undefined, leader.name].includes(m.tags?.replicatefrom))
     .map((m) => m.name);
   if (!isSynchronous(settings)) return { verdict: 'pass', evidence: 'replication is asynchronous' };
@@ -87,7 +87,7 @@ function stopSafety(node: NodeView, shared: PatroniFacts['shared']): StopSafety 
     return { verdict: 'hold', evidence, window: { name, risk, borrow: [] } };
   }
   // After a promotion, Patroni needs a few seconds to select a synchronous standby.
-  if (!cluster.members.some(confirms))
+  if (!cluster.members.some(isSyncStandby))
     return { verdict: 'hold', evidence: 'Patroni has not selected a synchronous standby yet' };
   return { verdict: 'pass', evidence: summary };
 }

@@ -1,7 +1,7 @@
 import type { Obstacle } from '../../../core/index.js';
 import { compareVersions } from '../../../core/plan/version-path.js';
 import type { PatroniFacts } from './facts.js';
-import type { ClusterStatus, NodeStatus, SharedSettings } from './status.js';
+import type { ClusterStatus, NodeStatus, DynamicConfig } from './status.js';
 import { isLeader, isPaused, isSynchronous } from './status.js';
 
 /** Returns the blockers in Patroni's view of a cluster. Each code is documented in `client/codes`. */
@@ -126,7 +126,7 @@ function identityObstacles(
   ];
 }
 
-function stateObstacles(cluster: ClusterStatus, settings: SharedSettings): Obstacle[] {
+function stateObstacles(cluster: ClusterStatus, settings: DynamicConfig): Obstacle[] {
   const obstacles: Obstacle[] = [];
   if (isPaused({ cluster, settings })) {
     const runId = settings.rollgate?.run;

@@ -9,7 +9,7 @@ const pollMs = 5;
  * second after the promotion and does not prove its outcome.
  * @returns Why the candidate does not accept writes, or `undefined` if it does.
  */
-export async function askForPromotion(
+export async function requestPromotion(
   request: () => Promise<void>,
   takesWrites: () => Promise<boolean>,
   { timeoutMs, onPoll }: { readonly timeoutMs: number; readonly onPoll?: () => void },

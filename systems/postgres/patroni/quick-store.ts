@@ -1,4 +1,4 @@
-import { type ClusterSpec, type Done, type EffectContext, messageOf } from '../../../core/index.js';
+import { type ClusterSpec, type NodeChange, type EffectContext, messageOf } from '../../../core/index.js';
 import { endpointOf } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
@@ -14,15 +14,15 @@ const forMs = 10_000;
  * delays by 40 ms. Writes are blocked during several such requests. This is only an optimization, so failures
  * are reported instead of thrown.
  */
-export async function quickenStore(
+export async function enableDcsQuickack(
   { host }: Pick<SwitchoverDependencies, 'host'>,
   cluster: ClusterSpec,
   ctx: EffectContext,
-): Promise<readonly Done[]> {
+): Promise<readonly NodeChange[]> {
   if (!settingsOf(cluster).patroni.quickAcknowledgements) return [];
   const peers = ['127.0.0.1', ...cluster.nodes.map((node) => endpointOf(node).host)];
-  const events = cluster.nodes.map(async (node): Promise<Done[]> => {
-    const event = (text: string): Done[] => [{ node: node.id, text, isSentence: true }];
+  const events = cluster.nodes.map(async (node): Promise<NodeChange[]> => {
+    const event = (text: string): NodeChange[] => [{ node: node.id, text, isSentence: true }];
     try {
       if (!host(node).has('network')) return [];
       const outcome = await host(node).network.enableQuickack({ program: 'etcd', peers, forMs }, ctx);

@@ -1,13 +1,13 @@
 import type { ClusterSpec, EffectContext, Obstacle } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { parseConninfo } from '../server/conninfo.js';
-import { clientsTurnedAway } from '../upgrade/preflight/client-rules.js';
-import { type LogIn, tryLogIns } from '../upgrade/preflight/log-ins.js';
-import { type Answering, askAll } from '../upgrade/preflight/node.js';
-import { pairsOf } from '../upgrade/preflight/rehearse.js';
+import { clientRuleObstacles } from '../upgrade/preflight/client-rules.js';
+import { type LoginTest, checkLogins } from '../upgrade/preflight/log-ins.js';
+import { type PreflightNode, readPreflightNodes } from '../upgrade/preflight/node.js';
+import { replicationPairs } from '../upgrade/preflight/rehearse.js';
 import { connectionTo } from '../upgrade/replica.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
-import { tryAccess } from './access.js';
+import { checkAccess } from './access.js';
 import type { PatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
 import { hasTag } from './status.js';
@@ -22,7 +22,7 @@ import { hasTag } from './status.js';
  * https://github.com/patroni/patroni/blob/master/patroni/postgresql/config.py
  * @param staying Replicas that keep their upstream after the switchover.
  */
-export async function rehearse(
+export async function checkPatroniSwitchover(
   deps: SwitchoverDependencies & { readonly client: PatroniClient },
   cluster: ClusterSpec,
   candidates: readonly string[],
@@ -30,7 +30,7 @@ export async function rehearse(
   staying: readonly string[] = [],
 ): Promise<readonly Obstacle[]> {
   const [{ nodes, unreachable }, facts] = await Promise.all([
-    askAll(deps.sessions, cluster),
+    readPreflightNodes(deps.sessions, cluster),
     readPatroni(deps.client, cluster),
   ]);
   const { shared } = facts;
@@ -39,7 +39,7 @@ export async function rehearse(
   const following = nodes.filter((n) => !staying.includes(n.id));
   const eligible = candidates.filter((id) => !barred.includes(id));
 
-  const connect = async (follower: Answering, candidate: Answering): Promise<LogIn['connection']> => {
+  const connect = async (follower: PreflightNode, candidate: PreflightNode): Promise<LoginTest['connection']> => {
     // The leader has no `primary_conninfo`, so use another member's as a template.
     const template = [follower, candidate, ...nodes].find((n) => n.conninfo !== '') ?? follower;
     const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, template.conninfo));
@@ -52,9 +52,9 @@ export async function rehearse(
     };
   };
   const obstacles = await Promise.all([
-    tryAccess(deps, cluster, facts, ctx),
-    clientsTurnedAway(deps.sessions, cluster, nodes, eligible),
-    tryLogIns(deps, cluster, pairsOf(following, eligible), connect, ctx),
+    checkAccess(deps, cluster, facts, ctx),
+    clientRuleObstacles(deps.sessions, cluster, nodes, eligible),
+    checkLogins(deps, cluster, replicationPairs(following, eligible), connect, ctx),
   ]);
   return [...unreachable, ...obstacles.flat()];
 }
@@ -65,7 +65,7 @@ export async function rehearse(
  */
 async function readPassword(
   { host }: SwitchoverDependencies,
-  { spec, conninfo }: Answering,
+  { spec, conninfo }: PreflightNode,
   ctx: EffectContext,
 ): Promise<string | undefined> {
   const options = parseConninfo(conninfo);
@@ -74,7 +74,7 @@ async function readPassword(
   try {
     const tool = { artifact: '', executable: 'cat', args: [file], timeoutMs: 10_000 };
     const { stdout } = await host(spec).exec.run(tool, ctx);
-    return passwordOf(stdout, options.get('user') ?? '');
+    return findPassword(stdout, options.get('user') ?? '');
   } catch (error) {
     ctx.signal.throwIfAborted();
     if (error instanceof RollgateError) return undefined;
@@ -86,7 +86,7 @@ async function readPassword(
  * Returns the first password for `user` in a file of `host:port:database:user:password` lines with backslash
  * escapes. https://www.postgresql.org/docs/17/libpq-pgpass.html
  */
-export function passwordOf(text: string, user: string): string | undefined {
+export function findPassword(text: string, user: string): string | undefined {
   const field = String.raw`((?:[^:\\\n]|\\.)*)`;
   const line = new RegExp(`^${field}:${field}:${field}:${field}:${field}$`, 'gm');
   const unquote = (value: string): string => value.replace(/\\(.)/g, '$1');

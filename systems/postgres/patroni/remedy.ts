@@ -7,7 +7,7 @@ import type { PatroniSettings } from '../settings.js';
  * Returns the fix for an HTTP error. The matched text comes from `check_access` in
  * https://github.com/patroni/patroni/blob/v4.1.4/patroni/api.py
  */
-export function remedyOfRefusal(
+export function rejectionRemedy(
   node: NodeId,
   { login }: PatroniSettings,
   status: number,
@@ -25,7 +25,7 @@ export function remedyOfRefusal(
 }
 
 /** Returns the fix for a connection failure, based on the error message from OpenSSL or Node.js. */
-export function remedyOfSilence(node: NodeId, { tls }: PatroniSettings, message: string): string {
+export function connectionRemedy(node: NodeId, { tls }: PatroniSettings, message: string): string {
   if (/self.signed|issuer|unable to verify/.test(message)) {
     return "Set settings.patroni.tls.ca to a file that contains Patroni's server certificate or its CA. To skip verification instead, set settings.patroni.tls.rejectUnauthorized to false.";
   }

@@ -1,6 +1,6 @@
 import type { ClusterSpec, NodeId } from '../../../core/index.js';
 import type { PatroniClient } from './client.js';
-import { ClusterStatus, SharedSettings } from './status.js';
+import { ClusterStatus, DynamicConfig } from './status.js';
 
 /* Reads and changes Patroni's dynamic configuration, which all members share through the DCS. */
 
@@ -8,7 +8,7 @@ import { ClusterStatus, SharedSettings } from './status.js';
  * Patches the configuration through the first node that accepts the request. Lists are replaced, and `null`
  * removes a key.
  */
-export const changeShared = (client: PatroniClient, cluster: ClusterSpec, settings: object): Promise<void> =>
+export const patchConfig = (client: PatroniClient, cluster: ClusterSpec, settings: object): Promise<void> =>
   tryEachNode(cluster, async (node) => {
     // Check that Patroni responds. A hung Patroni would apply the change later, when it may no longer be
     // wanted.
@@ -20,15 +20,15 @@ export const changeShared = (client: PatroniClient, cluster: ClusterSpec, settin
  * Sends a change that has no effect. Patroni still authenticates it, and runs its HA loop without waiting for
  * `loop_wait`.
  */
-export const changeNothing = (client: PatroniClient, cluster: ClusterSpec, node: NodeId): Promise<void> =>
+export const triggerHaLoop = (client: PatroniClient, cluster: ClusterSpec, node: NodeId): Promise<void> =>
   client.send(cluster, node, 'PATCH', '/config', { rollgateWakes: null });
 
 /** Returns the current configuration from the DCS. */
-export const readShared = (client: PatroniClient, cluster: ClusterSpec): Promise<SharedSettings> =>
+export const readDynamicConfig = (client: PatroniClient, cluster: ClusterSpec): Promise<DynamicConfig> =>
   tryEachNode(cluster, async (node) => {
     // Patroni serves `/config` from a cache, which a request for `/cluster` refreshes.
     await client.get(cluster, node, '/cluster', ClusterStatus);
-    return client.get(cluster, node, '/config', SharedSettings);
+    return client.get(cluster, node, '/config', DynamicConfig);
   });
 
 /** Tries the nodes in order and returns the first result. If all fail, throws the first node's error. */

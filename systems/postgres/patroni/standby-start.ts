@@ -1,24 +1,24 @@
 import { z } from 'zod';
 import { type ClusterSpec, type Obstacle, RollgateError } from '../../../core/index.js';
-import { type Machine, outputOf } from '../clone/machine.js';
+import { type HostContext, runChecked } from '../clone/machine.js';
 import type { Member } from '../clone/members.js';
-import { columnOf } from '../server/query.js';
+import { queryValues } from '../server/query.js';
 import { isManaged, type Sessions, settingsOf } from '../server/sessions.js';
-import { ownSettingObstacles } from '../standby/machine-needs.js';
+import { targetSettingObstacles } from '../standby/machine-needs.js';
 import type { Manager } from '../standby/site.js';
 import type { PatroniClient } from './client.js';
 import { ignoreSlots } from './ignore-slots.js';
 import {
   binDirectories,
-  ctl,
-  type Given,
-  givenTo,
+  patronictl,
+  type PatroniConfig,
+  readPatroniConfig,
   listMembers,
-  misfits,
+  configMismatches,
   replicationLogin,
 } from './joiner.js';
-import { inItsWords, sideObstacles, synchronous } from './migration.js';
-import { isOn, isStrict, isSynchronous, SharedSettings } from './status.js';
+import { withPatroniRemedy, sideObstacles, synchronousModeObstacles } from './migration.js';
+import { isOn, isStrict, isSynchronous, DynamicConfig } from './status.js';
 
 /**
  * Provides the Patroni-specific parts of a major upgrade whose target cluster is seeded from a physical
@@ -33,7 +33,7 @@ export function patroniAsManager(deps: {
   readonly sessions: Sessions;
 }): Manager {
   return {
-    async given(node) {
+    async readConfig(node) {
       const config = await requireConfig(node);
       const key = 'postgresql.pg_hba';
       const rules = z
@@ -41,7 +41,7 @@ export function patroniAsManager(deps: {
         .safeParse(config.value(key) ?? config.value(`bootstrap.dcs.${key}`)).data;
       const configDir = config.setting('postgresql.config_dir');
       return {
-        places: binDirectories(config),
+        directories: binDirectories(config),
         conninfo: replicationLogin(config),
         hostRules: rules?.join('\n'),
         hasFilesElsewhere: configDir !== undefined && configDir !== config.setting('postgresql.data_dir'),
@@ -58,15 +58,15 @@ export function patroniAsManager(deps: {
         obstacles.push(...(await nodeObstacles(destination, primary, node, config, scope)));
       return [...new Map(obstacles.map((o) => [o.message, o])).values()];
     },
-    inItsWords: ({ source }, obstacle) =>
-      inItsWords(obstacle, isManaged(source) ? source.nodes.map((n) => n.id) : []),
-    spare: (cluster, type, names, ignore) => ignoreSlots(deps.client, cluster, { type, names }, ignore),
+    adaptRemedy: ({ source }, obstacle) =>
+      withPatroniRemedy(obstacle, isManaged(source) ? source.nodes.map((n) => n.id) : []),
+    ignoreSlots: (cluster, type, names, ignore) => ignoreSlots(deps.client, cluster, { type, names }, ignore),
     async forget(node, identity) {
       const config = await requireConfig(node);
-      const listing = await outputOf(
+      const listing = await runChecked(
         node,
         'query the DCS with patronictl',
-        ctl(config, 'list', '--extended'),
+        patronictl(config, 'list', '--extended'),
       );
       if (!listing.includes(`(${identity})`)) return;
       const scope = config.setting('scope') ?? '';
@@ -75,17 +75,17 @@ export function patroniAsManager(deps: {
       const input = [scope, 'Yes I am aware', /^\| (\S+) .*\| Leader /m.exec(listing)?.[1] ?? '', ''].join(
         '\n',
       );
-      await outputOf(node, `remove scope ${scope} from the DCS with patronictl`, {
-        ...ctl(config, 'remove', scope),
+      await runChecked(node, `remove scope ${scope} from the DCS with patronictl`, {
+        ...patronictl(config, 'remove', scope),
         input,
       });
     },
   };
 }
 
-async function requireConfig(node: Machine): Promise<Given> {
+async function requireConfig(node: HostContext): Promise<PatroniConfig> {
   const next = await node.host.lifecycle.nextStart?.(node.ctx);
-  const config = next && (await givenTo(node, next));
+  const config = next && (await readPatroniConfig(node, next));
   if (config) return config;
   throw new RollgateError(
     'SYSTEM_REFUSED',
@@ -98,7 +98,7 @@ async function requireConfig(node: Machine): Promise<Given> {
  * Reports a Patroni unit that starts at boot, as Debian's does. The data directory stays empty for hours,
  * during which the host could reboot.
  */
-async function bootObstacles({ id, host, ctx }: Machine): Promise<Obstacle[]> {
+async function bootObstacles({ id, host, ctx }: HostContext): Promise<Obstacle[]> {
   if (!(await host.lifecycle.nextStart?.(ctx))?.isAtBoot) return [];
   return [
     {
@@ -112,14 +112,14 @@ async function bootObstacles({ id, host, ctx }: Machine): Promise<Obstacle[]> {
 }
 
 /** Patroni reads YAML 1.1, in which `on` and `no` are booleans. */
-const BootstrapSettings = SharedSettings.extend({ pause: z.unknown().optional().transform(isOn) });
+const BootstrapSettings = DynamicConfig.extend({ pause: z.unknown().optional().transform(isOn) });
 const Parameters = z.record(z.string(), z.coerce.string()).catch({});
 
 async function nodeObstacles(
   destination: ClusterSpec,
   primary: Member,
-  node: Machine,
-  config: Given,
+  node: HostContext,
+  config: PatroniConfig,
   scope: string,
 ): Promise<Obstacle[]> {
   const { id } = node;
@@ -132,9 +132,9 @@ async function nodeObstacles(
   const [superuser = 'postgres', rewind] = ['superuser', 'rewind'].map((role) =>
     config.setting(`postgresql.authentication.${role}.username`),
   );
-  const roles = await primary.on((client) => columnOf<string>(client, 'SELECT rolname::text FROM pg_roles'));
+  const roles = await primary.on((client) => queryValues<string>(client, 'SELECT rolname::text FROM pg_roles'));
   const problems = [
-    ...(await misfits(destination, node, config, scope)),
+    ...(await configMismatches(destination, node, config, scope)),
     ...(superuser === user
       ? []
       : [
@@ -167,11 +167,11 @@ async function nodeObstacles(
   return [
     ...(problems.length > 0 ? [{ code: 'PATRONI_JOINER', node: id, message, remedy }] : []),
     ...(await bootObstacles(node)),
-    ...synchronous(destination, shared).map((o) => ({
+    ...synchronousModeObstacles(destination, shared).map((o) => ({
       ...o,
       remedy:
         'Remove synchronous_mode from bootstrap.dcs. If the source cluster uses synchronous replication, rollgate enables the mode when you finalize the upgrade. Alternatively, set observe.synchronousReverse to false and use --accept reverse-asynchronous.',
     })),
-    ...ownSettingObstacles(id, location, parameters, primary),
+    ...targetSettingObstacles(id, location, parameters, primary),
   ];
 }

@@ -63,7 +63,7 @@ export type ClusterStatus = z.infer<typeof ClusterStatus>;
 export type Member = ClusterStatus['members'][number];
 
 /** The response to `GET /config`, which is the dynamic configuration. */
-export const SharedSettings = z.looseObject({
+export const DynamicConfig = z.looseObject({
   pause: z.boolean().nullish(),
   /** A boolean value or, since Patroni 4.0, `quorum`. */
   synchronous_mode: z.union([z.boolean(), z.string()]).nullish(),
@@ -76,18 +76,18 @@ export const SharedSettings = z.looseObject({
   /** The rollgate run that enabled maintenance mode. Patroni preserves keys that it does not know. */
   rollgate: z.looseObject({ run: z.string() }).nullish(),
 });
-export type SharedSettings = z.infer<typeof SharedSettings>;
+export type DynamicConfig = z.infer<typeof DynamicConfig>;
 
 export const isOn = (value: unknown): boolean =>
   value === true ||
   (typeof value === 'string' && ['on', 'true', 'yes', '1', 'quorum'].includes(value.toLowerCase()));
 
-export const isSynchronous = (settings: SharedSettings): boolean => isOn(settings.synchronous_mode);
+export const isSynchronous = (settings: DynamicConfig): boolean => isOn(settings.synchronous_mode);
 export const isPaused = (shared: {
   readonly cluster: ClusterStatus;
-  readonly settings: SharedSettings;
+  readonly settings: DynamicConfig;
 }): boolean => shared.cluster.pause === true || shared.settings.pause === true;
-export const isStrict = (settings: SharedSettings): boolean => isOn(settings.synchronous_mode_strict);
+export const isStrict = (settings: DynamicConfig): boolean => isOn(settings.synchronous_mode_strict);
 
 /**
  * If a tag is absent, a corresponding priority of 0 or less implies it.
@@ -103,5 +103,5 @@ export function hasTag({ tags }: Member, tag: keyof typeof priorityOf): boolean 
 export const isLeader = ({ role }: Pick<Member, 'role'>): boolean =>
   ['leader', 'master', 'primary'].includes(role);
 /** Returns whether a member acknowledges commits, individually or as part of a quorum. */
-export const confirms = ({ role }: Member): boolean => ['sync_standby', 'quorum_standby'].includes(role);
-export const streams = ({ state }: Member): boolean => state === 'streaming';
+export const isSyncStandby = ({ role }: Member): boolean => ['sync_standby', 'quorum_standby'].includes(role);
+export const isStreaming = ({ state }: Member): boolean => state === 'streaming';

@@ -5,7 +5,7 @@ import {
   nodeSpec,
   RollgateError,
 } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { standbySignal } from '../upgrade/replica.js';
 import type { Dependencies } from './lead.js';
 import { NodeStatus } from './status.js';
@@ -18,13 +18,13 @@ import { dataDirOf } from './tool.js';
 
 type Deps = Pick<Dependencies, 'host' | 'client'>;
 
-const printCallbacks = `${program(import.meta.url, './own-tool.sh')}\n${program(import.meta.url, './print-callbacks.sh')}`;
+const printCallbacks = `${loadScript(import.meta.url, './own-tool.sh')}\n${loadScript(import.meta.url, './print-callbacks.sh')}`;
 
 /**
  * Parses the `on_stop` callback from configuration lines, or returns `undefined` if there is none. rollgate
  * can run it only if all three callbacks are the same absolute path without arguments.
  */
-export function stopCallbackIn(
+export function parseStopCallback(
   lines: string,
 ): { readonly command: string; readonly isRunnable: boolean } | undefined {
   const [stop = [], start = [], restart = []] = ['stop', 'start', 'restart'].map((action) =>
@@ -50,7 +50,7 @@ export async function findStopCallback(
   running: NodeId,
   ctx: EffectContext,
 ): Promise<readonly string[]> {
-  const callback = stopCallbackIn(await runScript(deps, cluster, node, [printCallbacks], ctx));
+  const callback = parseStopCallback(await runScript(deps, cluster, node, [printCallbacks], ctx));
   if (!callback?.isRunnable) return [];
   const { version, scope } = (await deps.client.get(cluster, running, '/patroni', NodeStatus)).patroni;
   return [callback.command, 'on_stop', parseInt(version, 10) < 4 ? 'master' : 'primary', scope];

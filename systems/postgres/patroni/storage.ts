@@ -8,7 +8,7 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import type { StorageFacet } from '../../../core/ports/storage.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { runScript } from '../server/job.js';
 import { shadowName } from '../server/objects.js';
 import { isManaged } from '../server/sessions.js';
@@ -16,13 +16,13 @@ import type { StorageDependencies } from '../storage/disks.js';
 import { createStorage } from '../storage/storage.js';
 import type { PatroniClient } from './client.js';
 import { ignoreSlots } from './ignore-slots.js';
-import { readShared } from './shared-settings.js';
+import { readDynamicConfig } from './shared-settings.js';
 import { isStrict } from './status.js';
 import { dataDirOf } from './tool.js';
 
 type Dependencies = StorageDependencies & { readonly client: PatroniClient };
 
-const findRewindScript = program(import.meta.url, './own-rewind.sh');
+const findRewindScript = loadScript(import.meta.url, './own-rewind.sh');
 const slots = { names: [shadowName], type: 'physical' } as const;
 
 /**
@@ -35,7 +35,7 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
   // In strict mode, Patroni sets `synchronous_standby_names` to `*` while no replica is available.
   const base = createStorage(
     deps,
-    async (cluster) => isManaged(cluster) && isStrict(await readShared(client, cluster)),
+    async (cluster) => isManaged(cluster) && isStrict(await readDynamicConfig(client, cluster)),
   );
   const setIgnored = async (cluster: ClusterSpec, node: string, isIgnored: boolean, ctx: EffectContext) => {
     const spec = nodeSpec(cluster, node);
@@ -110,7 +110,7 @@ async function rewindObstacles(
     const fix = `Set "use_pg_rewind: false" in ${file}, then run patronictl reload.`;
     return file === '' ? [] : [{ ...obstacle(`${file} on ${node.id}`, fix), node: node.id }];
   });
-  const [{ postgresql }, ...obstacles] = await Promise.all([readShared(client, cluster), ...local]);
+  const [{ postgresql }, ...obstacles] = await Promise.all([readDynamicConfig(client, cluster), ...local]);
   const shared = obstacle(
     'the dynamic configuration',
     'Run: patronictl edit-config -s postgresql.use_pg_rewind=false',

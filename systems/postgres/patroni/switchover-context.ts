@@ -6,8 +6,8 @@ import {
   RollgateError,
 } from '../../../core/index.js';
 import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
-import { answersAs } from '../upgrade/switchover/resume.js';
-import { type Dependencies, endedByOthers } from './lead.js';
+import { respondsAs } from '../upgrade/switchover/resume.js';
+import { type Dependencies, maintenanceEnded } from './lead.js';
 import { logFailure } from './log-failure.js';
 import { isLeader } from './status.js';
 
@@ -36,7 +36,7 @@ export const requireMaintenance = async (
   ctx: EffectContext,
 ): Promise<void> => {
   if ((await deps.maintenance.ensureArmed(cluster, fenced, ctx)) && (await isPaused(deps, cluster))) return;
-  throw endedByOthers(cluster);
+  throw maintenanceEnded(cluster);
 };
 
 /**
@@ -51,7 +51,7 @@ export const endMaintenance = async (
   const { pause, members } = await deps.maintenance.look(cluster);
   const leader = members.find(isLeader)?.name;
   if (pause !== true) return deps.maintenance.end(cluster, ctx);
-  if (leader !== undefined && (await answersAs(deps, cluster, leader, 'primary'))) {
+  if (leader !== undefined && (await respondsAs(deps, cluster, leader, 'primary'))) {
     // Patroni is about to restart the previous primary as a standby. An unreachable host must not prevent that, and `rejoin` tries again.
     const stopped = members.filter(
       ({ name, state }) =>

@@ -10,13 +10,13 @@ import {
 import { sleepUnlessAborted, waitUntil } from '../../../util/poll.js';
 import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
 import { standbySignal } from '../upgrade/replica.js';
-import { liftResuming } from '../upgrade/switchover/guard.js';
+import { clearResumeGuard } from '../upgrade/switchover/guard.js';
 import { requireNoPrimary } from '../upgrade/switchover/node-state.js';
 import { awaitStream } from '../upgrade/switchover/rejoin.js';
-import { answersAs, awaitRole } from '../upgrade/switchover/resume.js';
-import { type Dependencies, endLingering, wakeEveryMs } from './lead.js';
+import { respondsAs, awaitRole } from '../upgrade/switchover/resume.js';
+import { type Dependencies, stopLingering, wakeEveryMs } from './lead.js';
 import { logFailure } from './log-failure.js';
-import { ClusterStatus, confirms, isLeader, isSynchronous, SharedSettings } from './status.js';
+import { ClusterStatus, isSyncStandby, isLeader, isSynchronous, DynamicConfig } from './status.js';
 import {
   endMaintenance,
   isPaused,
@@ -50,18 +50,18 @@ export const resume =
     const { client, idle } = deps;
     const spec = nodeSpec(cluster, node);
     const host = deps.host(spec);
-    if (!(await answersAs(deps, cluster, node, 'primary'))) {
+    if (!(await respondsAs(deps, cluster, node, 'primary'))) {
       await awaitLock(deps, cluster, node, options.timeoutMs, ctx);
       await requireMaintenance(deps, cluster, node, ctx);
       await requireNoOtherPrimary(idle, cluster, node, ctx);
-      await endLingering(idle, cluster, node, options, ctx);
+      await stopLingering(idle, cluster, node, options, ctx);
       await host.files.remove(standbySignal, ctx);
       await client.send(cluster, node, 'POST', '/restart', {}, Math.max(options.timeoutMs, restartMs));
       await awaitRole(idle, cluster, node, 'primary', options, ctx);
       await awaitLeader(deps, cluster, options.timeoutMs, ctx, node);
     }
     await host.files.remove(standbySignal, ctx);
-    await liftResuming(host, ctx);
+    await clearResumeGuard(host, ctx);
   };
 
 /** Stops a replica. In maintenance mode only the server stops, and its Patroni keeps running. */
@@ -202,9 +202,9 @@ async function awaitSynchronous(
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<void> {
-  if (!isSynchronous(await client.get(cluster, primary, '/config', SharedSettings))) return;
+  if (!isSynchronous(await client.get(cluster, primary, '/config', DynamicConfig))) return;
   const hasSyncStandby = async (): Promise<boolean> => {
-    if ((await client.get(cluster, primary, '/cluster', ClusterStatus)).members.some(confirms)) return true;
+    if ((await client.get(cluster, primary, '/cluster', ClusterStatus)).members.some(isSyncStandby)) return true;
     await maintenance.wake(cluster, primary);
     return false;
   };

@@ -12,15 +12,15 @@ import {
 import { sleep } from '../../../util/poll.js';
 import { settingsOf } from '../server/sessions.js';
 import { awaitStream } from '../upgrade/switchover/rejoin.js';
-import { answersAs } from '../upgrade/switchover/resume.js';
+import { respondsAs } from '../upgrade/switchover/resume.js';
 import { createSwitchover } from '../upgrade/switchover/switchover.js';
 import { handOver } from './handover.js';
-import { type Dependencies, lead, wakeEveryMs, wakeWhenEnded } from './lead.js';
+import { type Dependencies, transferLeaderLock, wakeEveryMs, wakeAfterExit } from './lead.js';
 import { logFailure } from './log-failure.js';
-import { quickenStore } from './quick-store.js';
-import { rehearse } from './rehearse.js';
+import { enableDcsQuickack } from './quick-store.js';
+import { checkPatroniSwitchover } from './rehearse.js';
 import type { Member } from './status.js';
-import { confirms, hasTag, isLeader } from './status.js';
+import { isSyncStandby, hasTag, isLeader } from './status.js';
 import { findStopCallback, runStopCallback } from './stop-callback.js';
 import {
   endMaintenance,
@@ -52,7 +52,7 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     supervisor: 'idle',
   });
   const idle = { ...base, launch };
-  const postgres = createSwitchover({ ...idle, lead: (...input) => lead(idle, ...input) });
+  const postgres = createSwitchover({ ...idle, lead: (...input) => transferLeaderLock(idle, ...input) });
   const deps: PatroniSwitchoverDeps = { ...base, idle, postgres, stopCallbacks: new Map() };
   const handover = (cluster: ClusterSpec): Handover | undefined =>
     usesHandover(cluster) ? (from, options, ctx) => handOver(deps, cluster, from, options, ctx) : undefined;
@@ -62,12 +62,12 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     // Patroni manages primary_conninfo and its own metadata.
     reconcile: undefined,
     handover,
-    rehearse: (...input) => rehearse(deps, ...input),
+    rehearse: (...input) => checkPatroniSwitchover(deps, ...input),
     look: observe(deps),
     prepare: prepare(deps),
     makeReady: makeReady(deps),
 
-    quicken: (cluster, ctx) => quickenStore(deps, cluster, ctx),
+    quicken: (cluster, ctx) => enableDcsQuickack(deps, cluster, ctx),
     fence: fence(deps),
 
     async promote(cluster, candidate, fence, options, ctx) {
@@ -120,9 +120,9 @@ const observe =
     }
     const { members } = status;
     // In synchronous mode, Patroni switches over only to a synchronous standby.
-    const needsSyncStandby = usesHandover(cluster) && members.some(confirms);
+    const needsSyncStandby = usesHandover(cluster) && members.some(isSyncStandby);
     const barred = members
-      .filter((m) => hasTag(m, 'nofailover') || (needsSyncStandby && !confirms(m)))
+      .filter((m) => hasTag(m, 'nofailover') || (needsSyncStandby && !isSyncStandby(m)))
       .map((m) => m.name);
     return applyLeaderLock(nodes, members).map((n) => (barred.includes(n.node) ? withoutPosition(n) : n));
   };
@@ -149,7 +149,7 @@ const makeReady =
     stopCallbacks.set(address, await findStopCallback(deps, cluster, primary, primary, ctx));
     // Idle sessions expire quickly. Reopen them now instead of while writes are blocked.
     for (const { id } of cluster.nodes)
-      void answersAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
+      void respondsAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
     // Maintenance mode may have expired during the canary write, or an operator may have ended it.
     if (!(await isPaused(deps, cluster))) await maintenance.begin(cluster, ctx);
     // The primary may have restarted since the canary write. Until the candidate streams again, another
@@ -175,7 +175,7 @@ const fence =
     const fence = await postgres.fence(cluster, primary, { ...options, beforeStop }, ctx);
     // Patroni releases the leader lock eventually in any case, so trigger that before checking the candidates.
     // If this fails, `lead` repeats it.
-    void wakeWhenEnded(idle, cluster, primary, ctx).catch(
+    void wakeAfterExit(idle, cluster, primary, ctx).catch(
       logFailure(ctx, `trigger the Patroni HA loop on ${primary}`),
     );
     // Patroni does not wait for its callbacks either.

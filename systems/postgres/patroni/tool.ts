@@ -1,10 +1,10 @@
 import type { EffectContext, NodeHost, NodeSpec } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 
 /** A script that succeeds if the watchdog would be able to use `patronictl`. */
-export const tryTool = program(import.meta.url, './try-tool.sh');
+export const checkPatronictlScript = loadScript(import.meta.url, './try-tool.sh');
 
 export const dataDirOf = (node: NodeSpec): string => DataDirectory.parse(node.host) ?? '';
 
@@ -13,13 +13,13 @@ export const dataDirOf = (node: NodeSpec): string => DataDirectory.parse(node.ho
  * @returns The lines of the Patroni configuration that define callbacks.
  * @throws `SYSTEM_REFUSED` or `HOST_UNKNOWN`.
  */
-export async function requireTool(host: NodeHost, scope: string, ctx: EffectContext): Promise<string> {
+export async function requirePatronictl(host: NodeHost, scope: string, ctx: EffectContext): Promise<string> {
   const { code, stdout, stderr } = await host.exec.run(
     {
       artifact: '',
       executable: '/bin/sh',
       timeoutMs: 20_000,
-      args: ['-c', tryTool, 'rollgate', dataDirOf(host.node), scope, host.node.id],
+      args: ['-c', checkPatronictlScript, 'rollgate', dataDirOf(host.node), scope, host.node.id],
     },
     ctx,
   );

@@ -2,7 +2,7 @@ import type { ClientBase } from 'pg';
 import { identityKey, type ServerIdentity } from '../../../core/identity.js';
 import { type EffectContext, type NodeHost, type NodeSpec, RollgateError } from '../../../core/index.js';
 import { queryRow } from './query.js';
-import { describeProcess, processOnHost, readPidFile, whyNotOnHost } from './same-server.js';
+import { describeProcess, processOnHost, pidFileSql, whyNotOnHost } from './same-server.js';
 
 /*
  * A run records (pins) the identity of each server when it is planned. Sessions verify that identity before
@@ -17,7 +17,7 @@ interface Server {
 const readServer = (client: ClientBase): Promise<Server> =>
   queryRow(
     client,
-    `SELECT system_identifier::text AS "systemIdentifier", ${readPidFile} AS "pidFile" FROM pg_control_system()`,
+    `SELECT system_identifier::text AS "systemIdentifier", ${pidFileSql} AS "pidFile" FROM pg_control_system()`,
   );
 
 export async function identifyServer(

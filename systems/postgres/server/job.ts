@@ -6,7 +6,7 @@ import {
   RollgateError,
   type ToolResult,
 } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { poll } from '../../../util/poll.js';
 
 /*
@@ -14,7 +14,7 @@ import { poll } from '../../../util/poll.js';
  * worker. job.sh controls the jobs and defines their states.
  */
 
-const controlScript = program(import.meta.url, './job.sh');
+const controlScript = loadScript(import.meta.url, './job.sh');
 
 /** A POSIX shell script that runs as the PostgreSQL system user. */
 export interface Script {

@@ -20,18 +20,18 @@ export const streamName = (direction: Direction): string => `rollgate_${directio
 export const markerPublication = (direction: Direction): string => `${streamName(direction)}_marker`;
 
 /** The publication and slot with which a fenced cluster is audited for writes. They have no subscriber. */
-export const lookPublication = (direction: Direction): string => `${streamName(direction)}_look`;
-export const lookSlot = 'rollgate_look';
+export const auditPublication = (direction: Direction): string => `${streamName(direction)}_look`;
+export const auditSlot = 'rollgate_look';
 
 export const publicationsOf = (direction: Direction): string[] => [
   streamName(direction),
   markerPublication(direction),
-  lookPublication(direction),
+  auditPublication(direction),
 ];
 
 /** All publications and slots that a major upgrade may create on a cluster. */
-export const ourPublications: readonly string[] = [...publicationsOf('forward'), ...publicationsOf('back')];
-export const ourSlots: readonly string[] = [streamName('forward'), streamName('back'), lookSlot];
+export const rollgatePublications: readonly string[] = [...publicationsOf('forward'), ...publicationsOf('back')];
+export const rollgateSlots: readonly string[] = [streamName('forward'), streamName('back'), auditSlot];
 
 /**
  * The role of the write probe during a major upgrade. It is unprivileged, so a fence blocks it like any other
@@ -40,10 +40,10 @@ export const ourSlots: readonly string[] = [streamName('forward'), streamName('b
 export const probeRole = 'rollgate_probe';
 
 /** A superuser session with this setting `on` bypasses the guard that blocks DDL during a major upgrade. */
-export const guardPass = 'rollgate.migration';
+export const guardBypassSetting = 'rollgate.migration';
 
 /** Lets the current transaction bypass the DDL guard. */
-export const passGuard = `SET LOCAL ${guardPass} = 'on'`;
+export const bypassDdlGuard = `SET LOCAL ${guardBypassSetting} = 'on'`;
 
 /** The schema of the trigger function that fences a database, and the database setting that activates it. */
 export const fenceSchema = 'rollgate_fence';

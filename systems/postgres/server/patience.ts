@@ -13,7 +13,7 @@ const tickMs = 50;
  * Calls `callback` after the event loop has been active for `ms` and has processed pending I/O.
  * @returns A function that cancels the timeout.
  */
-export function afterAwake(ms: number, callback: () => void): () => void {
+export function setActiveTimeout(ms: number, callback: () => void): () => void {
   let remainingMs = ms;
   let isCanceled = false;
   const timer = setInterval(
@@ -38,19 +38,19 @@ type StallTolerantConfig = ClientConfig & { readonly activeTimeoutMs?: number };
  * Moves the connection timeout to {@link StallTolerantClient}. The driver's own timer remains as a fallback,
  * one minute later.
  */
-export const patiently = (options: ClientConfig): StallTolerantConfig => ({
+export const withActiveTimeout = (options: ClientConfig): StallTolerantConfig => ({
   ...options,
   activeTimeoutMs: options.connectionTimeoutMillis ?? 0,
   connectionTimeoutMillis: (options.connectionTimeoutMillis ?? 0) + 60_000,
 });
 
-export class PatientClient extends Client {
+export class StallTolerantClient extends Client {
   constructor(options: StallTolerantConfig = {}) {
     super(options);
     const { activeTimeoutMs = 0 } = options;
     if (activeTimeoutMs === 0) return;
     const onTimeout = (): void => void this.connection.stream.destroy(new Error('timeout expired'));
-    const cancel = afterAwake(activeTimeoutMs, onTimeout);
+    const cancel = setActiveTimeout(activeTimeoutMs, onTimeout);
     this.once('connect', cancel);
     this.once('end', cancel);
   }

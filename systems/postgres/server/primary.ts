@@ -28,9 +28,9 @@ export const serverOf = (sessions: Sessions, cluster: ClusterSpec, node: string)
  * Queries all nodes and returns the current primary.
  * @throws SYSTEM_UNREACHABLE unless exactly one reachable node is a primary.
  */
-export async function primaryOf(sessions: Sessions, cluster: ClusterSpec): Promise<Server> {
+export async function locatePrimary(sessions: Sessions, cluster: ClusterSpec): Promise<Server> {
   const primaries = await filterNodes(cluster, ({ id }) =>
-    ifReachable(sessions.on(cluster, id, takesWrites)),
+    ifReachable(sessions.on(cluster, id, isPrimaryServer)),
   );
   const [primary] = primaries;
   if (primary !== undefined && primaries.length === 1) return serverOf(sessions, cluster, primary);
@@ -48,14 +48,14 @@ export const onPrimary = async <T>(
   sessions: Sessions,
   cluster: ClusterSpec,
   body: (client: ClientBase) => Promise<T>,
-): Promise<T> => (await primaryOf(sessions, cluster)).on(body);
+): Promise<T> => (await locatePrimary(sessions, cluster)).on(body);
 
 /**
  * Returns the primary, or the SYSTEM_UNREACHABLE error that explains why there is none. Other errors are
  * thrown.
  */
-export const primaryIfThere = (sessions: Sessions, cluster: ClusterSpec): Promise<Server | RollgateError> =>
-  primaryOf(sessions, cluster).catch((error: unknown) => {
+export const primaryOrError = (sessions: Sessions, cluster: ClusterSpec): Promise<Server | RollgateError> =>
+  locatePrimary(sessions, cluster).catch((error: unknown) => {
     if (isUnreachable(error)) return error;
     throw error;
   });
@@ -83,7 +83,7 @@ export async function filterNodes(
  * Returns the nodes whose server responds at all, even with an error. Any of them could accept writes: a
  * standby may be promoted, and a server that is starting or out of connections may still serve other clients.
  */
-export const answeringNodes = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
+export const findRespondingNodes = (sessions: Sessions, cluster: ClusterSpec): Promise<string[]> =>
   filterNodes(cluster, async (node) =>
     testConnection(await sessions.config(cluster, node, applicationName)).then(
       () => true,
@@ -102,16 +102,16 @@ const isNoResponse = (error: unknown): boolean =>
       errorCode(error) ?? '',
     ));
 
-export const takesWrites = async (client: ClientBase): Promise<boolean> =>
+export const isPrimaryServer = async (client: ClientBase): Promise<boolean> =>
   (await scalar<boolean>(client, 'SELECT NOT pg_is_in_recovery()')) === true;
 
 /**
  * An SQL expression for a primary's timeline, which is the first eight digits of the current WAL file name.
  */
-export const readTimeline = "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int";
+export const timelineSql = "('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int";
 
-export const timelineOf = (client: ClientBase): Promise<number | undefined> =>
-  scalar(client, `SELECT ${readTimeline}`);
+export const queryTimeline = (client: ClientBase): Promise<number | undefined> =>
+  scalar(client, `SELECT ${timelineSql}`);
 
 /**
  * Parses an LSN such as `0/3000148`. The byte offset is exact up to 2^53 (8 PiB of WAL).

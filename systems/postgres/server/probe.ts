@@ -2,7 +2,7 @@ import { type Client, type ClientConfig, DatabaseError } from 'pg';
 import type { ClusterSpec, ProbeClient, ProbeFacet, ProbeKey, WriteOutcome } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
 import { fenceBypass } from './objects.js';
-import { primaryOf, takesWrites } from './primary.js';
+import { locatePrimary, isPrimaryServer } from './primary.js';
 import { hasSqlState } from './query.js';
 import { hasScratchDatabase, locateScratch, scratchDatabase } from './scratch-database.js';
 import { probeConfig } from './scratch.js';
@@ -28,7 +28,7 @@ export function createProbe(sessions: Sessions): ProbeFacet {
 
     async *readBack(cluster, runId): AsyncIterable<ProbeKey> {
       const schema = settingsOf(cluster).scratchSchema;
-      const primary = await primaryOf(sessions, cluster);
+      const primary = await locatePrimary(sessions, cluster);
       const scratch = await locateScratch(cluster, primary);
       const pageSize = 20_000;
       let last = { writer: -1, seq: '-1' };
@@ -116,7 +116,7 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
         const session = existing && !existing.lost() ? existing : await open(endpoint, timeoutMs);
         candidates.set(endpoint.node, session);
         try {
-          if (await takesWrites(session.client)) return { node: endpoint.node, session };
+          if (await isPrimaryServer(session.client)) return { node: endpoint.node, session };
         } catch (error) {
           session.end();
           throw error;

@@ -14,7 +14,7 @@ export async function transaction<T>(client: ClientBase, body: () => Promise<T>)
     return result;
   } catch (error) {
     // An unresponsive server would not answer ROLLBACK either. Closing the session aborts the transaction.
-    if (!isSilence(error)) await client.query('ROLLBACK').catch(() => undefined);
+    if (!isQueryTimeout(error)) await client.query('ROLLBACK').catch(() => undefined);
     throw error;
   }
 }
@@ -38,7 +38,7 @@ export async function queryRow<T extends QueryResultRow>(
 }
 
 /** Returns the first column of every row. */
-export async function columnOf<T>(
+export async function queryValues<T>(
   client: ClientBase,
   statement: string,
   values: readonly unknown[] = [],
@@ -52,25 +52,25 @@ export const scalar = async <T>(
   client: ClientBase,
   statement: string,
   values?: readonly unknown[],
-): Promise<T | undefined> => (await columnOf<T>(client, statement, values))[0];
+): Promise<T | undefined> => (await queryValues<T>(client, statement, values))[0];
 
 /** Returns the server's major version, such as 17. */
 export const majorVersion = async (client: ClientBase): Promise<number> =>
   (await scalar<number>(client, "SELECT current_setting('server_version_num')::int / 10000")) ?? 0;
 
 /** Whether the statement returns or changes at least one row. */
-export const finds = async (
+export const yieldsRows = async (
   client: ClientBase,
   statement: string,
   values: readonly unknown[] = [],
 ): Promise<boolean> => ((await client.query(statement, [...values])).rowCount ?? 0) > 0;
 
 export const relationExists = (client: ClientBase, name: string): Promise<boolean> =>
-  finds(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [name]);
+  yieldsRows(client, 'SELECT WHERE to_regclass($1) IS NOT NULL', [name]);
 
 /** Returns the session's values of the given settings, in the same order. */
 export const currentSettings = (client: ClientBase, ...names: readonly string[]): Promise<string[]> =>
-  columnOf(client, 'SELECT current_setting(name) FROM unnest($1::text[]) name', [names]);
+  queryValues(client, 'SELECT current_setting(name) FROM unnest($1::text[]) name', [names]);
 
 /** Repeats `query` until its result is empty, and returns the rows that remain at the timeout. */
 export const pollUntilEmpty = <T>(
@@ -86,7 +86,7 @@ export const nullableLiteral = (text: string | null): string =>
 export const currentDatabaseOid = '(SELECT oid FROM pg_database WHERE datname = current_database())';
 
 /** Whether the client's `query_timeout` expired. The statement may still be running, so the session is unusable. */
-export const isSilence = (error: unknown): boolean =>
+export const isQueryTimeout = (error: unknown): boolean =>
   error instanceof Error && error.message === 'Query read timeout';
 
 /** Returns the SQLSTATE of an error. https://www.postgresql.org/docs/17/errcodes-appendix.html */
@@ -125,13 +125,13 @@ export const invalidAuthorization = '28000';
  * Whether rollgate's schema exists. It must be owned by a superuser and have `marker` as its comment.
  * @throws SYSTEM_REFUSED if a different schema has the same name.
  */
-export async function isOurSchema(
+export async function hasRollgateSchema(
   client: ClientBase,
   schema: string,
   marker: string,
   remedy: string,
 ): Promise<boolean> {
-  const comments = await columnOf<string | null>(
+  const comments = await queryValues<string | null>(
     client,
     `SELECT CASE WHEN r.rolsuper THEN obj_description(n.oid, 'pg_namespace') END
        FROM pg_namespace n JOIN pg_roles r ON r.oid = n.nspowner WHERE n.nspname = $1`,

@@ -1,5 +1,5 @@
 import { type ClusterSpec, messageOf, type NodeId, nodeSpec } from '../../../core/index.js';
-import { afterAwake } from './patience.js';
+import { setActiveTimeout } from './patience.js';
 import { settingsOf } from './sessions.js';
 
 /*
@@ -12,7 +12,7 @@ const margin = 4;
 /** A response counts as recent for one to two periods. */
 const periodMs = 60_000;
 /** Caps a derived timeout. Otherwise, one response from a frozen server would delay every later check. */
-export const longestMs = 10_000;
+export const maxResponseTimeoutMs = 10_000;
 
 /** A node's slowest response times in the current and the previous period, in milliseconds. */
 interface Slowest {
@@ -57,7 +57,7 @@ export function queryInTime<T extends object>(
 /** Derives a timeout in milliseconds from the recent response times of `address`. */
 export function derivedTimeout(address: string, shortestMs: number): number {
   const { current, previous } = slowestOf(address);
-  return Math.max(shortestMs, Math.min(longestMs, Math.ceil(margin * Math.max(current, previous))));
+  return Math.max(shortestMs, Math.min(maxResponseTimeoutMs, Math.ceil(margin * Math.max(current, previous))));
 }
 
 /** Records the response time of `query`. Returns its result, or a message if it fails or times out. */
@@ -68,7 +68,7 @@ export async function measureResponse<T extends object>(
 ): Promise<T | string> {
   let cancel = (): void => undefined;
   const timeout = new Promise<string>((resolve) => {
-    cancel = afterAwake(timeoutMs, () => resolve(`no response within ${timeoutMs} ms`));
+    cancel = setActiveTimeout(timeoutMs, () => resolve(`no response within ${timeoutMs} ms`));
   });
   const startedAt = performance.now();
   const response = query().then((result) => {

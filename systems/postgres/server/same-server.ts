@@ -9,7 +9,7 @@ import { hostUnreadable } from '../../../core/plan/refusals.js';
 const pidFile = 'postmaster.pid';
 
 /** An SQL expression that reads the connected server's PID file. It requires superuser privileges. */
-export const readPidFile = `pg_read_file('${pidFile}')`;
+export const pidFileSql = `pg_read_file('${pidFile}')`;
 
 /**
  * Compares the connected server's postmaster.pid with the one in the data directory from the cluster file.

@@ -1,8 +1,8 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, messageOf, notTried, type Obstacle } from '../../../core/index.js';
-import { ourPublications } from './objects.js';
+import { rollgatePublications } from './objects.js';
 import type { Server } from './primary.js';
-import { columnOf, finds, hasSqlState, sqlState } from './query.js';
+import { queryValues, yieldsRows, hasSqlState, sqlState } from './query.js';
 import { applicationName, inDatabase, type Sessions, settingsOf, testConnection } from './sessions.js';
 
 /*
@@ -23,12 +23,12 @@ const invalidAuthorization = '28';
  * to -2 if `DROP DATABASE` is interrupted.
  */
 export const hasScratchDatabase = (client: ClientBase): Promise<boolean> =>
-  finds(client, 'SELECT FROM pg_database WHERE datname = $1 AND datconnlimit IN (0, -2)', [scratchDatabase]);
+  yieldsRows(client, 'SELECT FROM pg_database WHERE datname = $1 AND datconnlimit IN (0, -2)', [scratchDatabase]);
 
 /** The user's publications that would include the scratch tables. */
 export const publicationsOfAllTables = (client: ClientBase): Promise<string[]> =>
-  columnOf(client, 'SELECT pubname::text FROM pg_publication WHERE puballtables AND pubname <> ALL ($1)', [
-    ourPublications,
+  queryValues(client, 'SELECT pubname::text FROM pg_publication WHERE puballtables AND pubname <> ALL ($1)', [
+    rollgatePublications,
   ]);
 
 /** Returns a cluster spec that connects to the database with the scratch tables, according to `server`. */

@@ -10,9 +10,9 @@ import {
   type ScratchFacet,
 } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
-import { passGuard, probeRole } from './objects.js';
-import { filterNodes, onPrimary, primaryIfThere, primaryOf, serverOf } from './primary.js';
-import { finds, hasSqlState, isOurSchema, nullableLiteral, pollUntilEmpty, relationExists } from './query.js';
+import { bypassDdlGuard, probeRole } from './objects.js';
+import { filterNodes, onPrimary, primaryOrError, locatePrimary, serverOf } from './primary.js';
+import { yieldsRows, hasSqlState, hasRollgateSchema, nullableLiteral, pollUntilEmpty, relationExists } from './query.js';
 import {
   createScratchDatabase,
   dropScratchDatabase,
@@ -37,7 +37,7 @@ export function createScratch(sessions: Sessions): ScratchFacet {
   return {
     async create(cluster, ctx) {
       const schema = settingsOf(cluster).scratchSchema;
-      const primary = await primaryOf(sessions, cluster);
+      const primary = await locatePrimary(sessions, cluster);
       if (await primary.on((client) => needsOwnDatabase(client, schema)))
         await createScratchDatabase(primary);
       const scratch = await locateScratch(cluster, primary);
@@ -57,7 +57,7 @@ export function createScratch(sessions: Sessions): ScratchFacet {
 
     async drop(cluster) {
       const schema = settingsOf(cluster).scratchSchema;
-      const primary = await primaryOf(sessions, cluster);
+      const primary = await locatePrimary(sessions, cluster);
       await primary.on(async (client) => {
         if (await schemaExists(client, schema)) await client.query(`DROP SCHEMA ${schema} CASCADE`);
         await dropProbeRole(client);
@@ -79,7 +79,7 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       if (!written) return { seenOn: [], ms: Date.now() - startedAt };
       const seenOn = new Set<string>();
       const hasToken = (client: ClientBase): Promise<boolean> =>
-        finds(client, `SELECT FROM ${canary} WHERE token = $1`, [token]);
+        yieldsRows(client, `SELECT FROM ${canary} WHERE token = $1`, [token]);
       const isReplicated = async (): Promise<boolean> => {
         const checks = nodes.map(async (node) => {
           if (!seenOn.has(node) && (await sessions.on(scratch, node, hasToken))) seenOn.add(node);
@@ -109,7 +109,7 @@ const createSchemaSql = (schema: string): string => `
  */
 export async function tryScratch(sessions: Sessions, cluster: ClusterSpec): Promise<readonly Obstacle[]> {
   const schema = settingsOf(cluster).scratchSchema;
-  const primary = await primaryIfThere(sessions, cluster);
+  const primary = await primaryOrError(sessions, cluster);
   // Another check reports a missing primary.
   if (primary instanceof RollgateError) return [];
   try {
@@ -130,7 +130,7 @@ export async function tryScratch(sessions: Sessions, cluster: ClusterSpec): Prom
 }
 
 const schemaExists = (client: ClientBase, schema: string): Promise<boolean> =>
-  isOurSchema(
+  hasRollgateSchema(
     client,
     schema,
     schemaMarker,
@@ -143,7 +143,7 @@ const needsOwnDatabase = async (client: ClientBase, schema: string): Promise<boo
 
 /** A note for the plan if the run creates a database. */
 export async function scratchNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
-  const primary = await primaryIfThere(sessions, cluster);
+  const primary = await primaryOrError(sessions, cluster);
   if (primary instanceof RollgateError) return [];
   const publications = await primary.on(publicationsOfAllTables);
   return publications.length === 0
@@ -161,7 +161,7 @@ function findLaggingNodes(sessions: Sessions, cluster: ClusterSpec, scratch: Clu
   const ledger = `${settingsOf(cluster).scratchSchema}.ledger`;
   const isDelayed = `SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0' AND pg_is_in_recovery()`;
   const isReady = async (id: string): Promise<boolean> => {
-    if (await sessions.on(cluster, id, (client) => finds(client, isDelayed))) return true;
+    if (await sessions.on(cluster, id, (client) => yieldsRows(client, isDelayed))) return true;
     if (scratch !== cluster && !(await sessions.on(cluster, id, hasScratchDatabase))) return false;
     return sessions.on(scratch, id, (client) => relationExists(client, ledger));
   };
@@ -216,7 +216,7 @@ export async function probeConfig(
 }
 
 const hasProbeRole = (client: ClientBase): Promise<boolean> =>
-  finds(client, 'SELECT FROM pg_roles WHERE rolname = $1', [probeRole]);
+  yieldsRows(client, 'SELECT FROM pg_roles WHERE rolname = $1', [probeRole]);
 
 /** Creates or updates the probe's role, and grants access to the scratch tables, which must exist. */
 export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
@@ -227,7 +227,7 @@ export async function createProbeRole(sessions: Sessions, cluster: ClusterSpec):
   await onPrimary(sessions, cluster, async (client) =>
     client.query(
       `BEGIN;
-       ${passGuard};
+       ${bypassDdlGuard};
        ${(await hasProbeRole(client)) ? 'ALTER' : 'CREATE'} ROLE ${probeRole} LOGIN PASSWORD ${nullableLiteral(password ?? null)};
        COMMENT ON ROLE ${probeRole} IS 'rollgate: the probe of a migration';
        GRANT USAGE ON SCHEMA ${schema} TO ${probeRole};

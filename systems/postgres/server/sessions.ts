@@ -13,8 +13,8 @@ import { PostgresSettings } from '../settings.js';
 import { endpointOf } from './conninfo.js';
 import { fenceBypass } from './objects.js';
 import { requirePinnedServer } from './identity.js';
-import { patiently, PatientClient } from './patience.js';
-import { finds, hasSqlState, isSilence } from './query.js';
+import { withActiveTimeout, StallTolerantClient } from './patience.js';
+import { yieldsRows, hasSqlState, isQueryTimeout } from './query.js';
 
 /*
  * Opens and pools rollgate's database sessions. An activity that makes changes has a fencing token, which
@@ -63,7 +63,7 @@ export interface Sessions {
    * Opens a dedicated session for long-running work, or for work that spans several calls.
    * @throws SYSTEM_UNREACHABLE
    */
-  open(cluster: ClusterSpec, node: string, options?: OpenOptions): Promise<OwnSession & { pid: number }>;
+  open(cluster: ClusterSpec, node: string, options?: OpenOptions): Promise<DedicatedSession & { pid: number }>;
   config(cluster: ClusterSpec, node: NodeSpec, name: string): Promise<ClientConfig>;
 }
 
@@ -92,7 +92,7 @@ export interface OpenOptions {
 }
 
 /** A session that the caller must close. */
-export interface OwnSession {
+export interface DedicatedSession {
   readonly client: Client;
   /**
    * Returns the error that ended the session, such as a server-side timeout, or `undefined` if none has
@@ -178,7 +178,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
       const timeout = options.statementTimeoutMs ?? 10_000;
       const ctx = fencing?.effect();
       const settings = {
-        ...(await config(cluster, node, ofEffect(applicationName, ctx))),
+        ...(await config(cluster, node, nameWithToken(applicationName, ctx))),
         statement_timeout: timeout,
         // The client-side timeout covers a server that disappears without closing the connection.
         query_timeout: timeout + 5000,
@@ -202,7 +202,7 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         failed = false;
         return result;
       } catch (error) {
-        const isLost = isSilence(error) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown');
+        const isLost = isQueryTimeout(error) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown');
         const cause = lost() ?? (isLost ? error : undefined);
         if (cause !== undefined) throw unreachable(id, node.address, cause);
         // These sessions override `default_transaction_read_only`, so only a standby raises this error.
@@ -233,10 +233,10 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
         signal?.addEventListener('abort', abort);
         try {
           signal?.throwIfAborted();
-          const pid = await answeredWithin(setupTimeoutMs, client, () => applySettings(client, settings));
+          const pid = await withSocketTimeout(setupTimeoutMs, client, () => applySettings(client, settings));
           const ctx = fencing?.effect();
           if (fencing && ctx)
-            await answeredWithin(setupTimeoutMs, client, () =>
+            await withSocketTimeout(setupTimeoutMs, client, () =>
               requirePinnedServer(client, fencing.host(node), ctx),
             );
           return { client, pid, lost, end };
@@ -266,7 +266,7 @@ interface Fencing {
  * Appends the fencing token to a session name, so that a newer activity terminates the session. See
  * {@link terminateSuperseded}.
  */
-export const ofEffect = (name: string, ctx: Pick<EffectContext, 'token'> | undefined): string =>
+export const nameWithToken = (name: string, ctx: Pick<EffectContext, 'token'> | undefined): string =>
   ctx?.token === undefined ? name : `${name} ${ctx.token}`;
 
 /**
@@ -288,7 +288,7 @@ async function terminateSuperseded(client: ClientBase, { token = 0 }: EffectCont
   const tokenSql = `substring(application_name FROM '^(?:${applicationName}|${fenceSessionName}) ([0-9]+)$')`;
   const terminate = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
         WHERE usename = current_user AND ${tokenSql}::numeric < $1`;
-  const areGone = async (): Promise<boolean> => !(await finds(client, terminate, [token]));
+  const areGone = async (): Promise<boolean> => !(await yieldsRows(client, terminate, [token]));
   if (!(await waitUntil(areGone, { timeoutMs: terminateTimeoutMs, pollMs: 2 })))
     throw new Error(
       'could not terminate a database session left by an earlier attempt of a rollgate operation',
@@ -297,8 +297,8 @@ async function terminateSuperseded(client: ClientBase, { token = 0 }: EffectCont
 }
 
 /** Opens an unpooled session. Rejects with the driver's error if that fails. */
-export async function connect(options: ClientConfig): Promise<OwnSession> {
-  const client: Client = new PatientClient(patiently(options));
+export async function connect(options: ClientConfig): Promise<DedicatedSession> {
+  const client: Client = new StallTolerantClient(withActiveTimeout(options));
   let lost: Error | undefined;
   // Without a listener, a terminated session would crash this process. Errors can arrive even after `connect`
   // has failed.
@@ -325,8 +325,8 @@ function createPools() {
     const existing = pools.get(key);
     if (existing) return existing;
     const pool = new Pool({
-      ...patiently(options),
-      Client: PatientClient,
+      ...withActiveTimeout(options),
+      Client: StallTolerantClient,
       max: maxPoolSize,
       idleTimeoutMillis: idleTimeoutMs,
       allowExitOnIdle: true,
@@ -376,10 +376,10 @@ const closeTimeoutMs = 1000;
  * minutes or more. See `tcp_retries2` in https://man7.org/linux/man-pages/man7/tcp.7.html
  */
 const endSession = (client: Client): Promise<void> =>
-  answeredWithin(closeTimeoutMs, client, () => client.end());
+  withSocketTimeout(closeTimeoutMs, client, () => client.end());
 
 /** Destroys the connection if `body` takes longer than `ms`, which fails the current statement. */
-export async function answeredWithin<T>(ms: number, client: Client, body: () => Promise<T>): Promise<T> {
+export async function withSocketTimeout<T>(ms: number, client: Client, body: () => Promise<T>): Promise<T> {
   const timer = setTimeout(() => client.connection.stream.destroy(), ms);
   try {
     return await body();

@@ -2,9 +2,9 @@ import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, type HostLookup, nodeSpec } from '../../../core/index.js';
 import { shadowName } from './objects.js';
 import type { Server } from './primary.js';
-import { finds, scalar } from './query.js';
+import { yieldsRows, scalar } from './query.js';
 import type { Sessions } from './sessions.js';
-import { writtenSetting } from './system-setting.js';
+import { queryAutoSetting } from './system-setting.js';
 import { ifUnreachable } from './unreachable.js';
 
 /*
@@ -35,7 +35,7 @@ export async function limitSlots(
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
   await on(async (client) => {
-    if (!(await finds(client, isUnlimited)) || (await writtenSetting(client, setting)) !== undefined) return;
+    if (!(await yieldsRows(client, isUnlimited)) || (await queryAutoSetting(client, setting)) !== undefined) return;
     const disk = await host(spec).data.inspect(ctx, 'pg_wal');
     if (!disk) return;
     // The setting applies to every slot, so a slot that already lags gets the same headroom.
@@ -49,8 +49,8 @@ export async function limitSlots(
 
 /** Whether the node has a limit from {@link limitSlots} that no storage change still needs. */
 export const hasRemovableSlotLimit = async (client: ClientBase): Promise<boolean> =>
-  (await writtenSetting(client, setting))?.startsWith('+') === true &&
-  !(await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [shadowName]));
+  (await queryAutoSetting(client, setting))?.startsWith('+') === true &&
+  !(await yieldsRows(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [shadowName]));
 
 /** Reverts {@link limitSlots}. This is idempotent. */
 export async function removeSlotLimit(client: ClientBase): Promise<void> {

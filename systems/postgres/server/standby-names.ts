@@ -36,7 +36,7 @@ function parseNames(list: string): string[] {
 }
 
 /** Returns the streaming standbys that the rule lists. Like PostgreSQL, it ignores case. */
-export function counted(rule: StandbyRule, streaming: readonly string[]): string[] {
+export function matchingStandbys(rule: StandbyRule, streaming: readonly string[]): string[] {
   if (rule.names.includes('*')) return [...streaming];
   const names = rule.names.map((n) => n.toLowerCase());
   return streaming.filter((s) => names.includes(s.toLowerCase()));

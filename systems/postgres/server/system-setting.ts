@@ -6,7 +6,7 @@ import { currentSettings, scalar } from './query.js';
 /* Reads and changes the settings that `ALTER SYSTEM` stores in postgresql.auto.conf. */
 
 /** Returns a setting's value in postgresql.auto.conf, or `undefined` if it has no entry there. */
-export const writtenSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
+export const queryAutoSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
   scalar(
     client,
     `SELECT setting FROM pg_file_settings
@@ -17,7 +17,7 @@ export const writtenSetting = (client: ClientBase, name: string): Promise<string
 /**
  * Returns a setting's value in the other configuration files, or `undefined` if they leave it at the default.
  */
-export const settingBelow = (client: ClientBase, name: string): Promise<string | undefined> =>
+export const queryBaseSetting = (client: ClientBase, name: string): Promise<string | undefined> =>
   scalar(
     client,
     `SELECT setting FROM pg_file_settings

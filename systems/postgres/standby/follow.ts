@@ -1,20 +1,20 @@
 import { type Pair, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { backupCommand } from '../clone/base-backup.js';
 import { connectionFor } from '../clone/login.js';
-import type { Machine } from '../clone/machine.js';
-import { askPrimary, type Member } from '../clone/members.js';
+import type { HostContext } from '../clone/machine.js';
+import { queryPrimary, type Member } from '../clone/members.js';
 import { inheritedSettings, settingsText } from '../clone/settings.js';
 import { formatConninfo } from '../server/conninfo.js';
-import { primaryIfThere } from '../server/primary.js';
+import { primaryOrError } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';
-import { newDataOf } from './new-data.js';
-import { machinesOf, type Site, siteOf, type StandbyDependencies } from './site.js';
-import { dropSlots, keepLog, slotFor } from './slots.js';
+import { newClusterInput } from './new-data.js';
+import { hostContextsFor, type TargetNode, requireTargetNode, type StandbyDependencies } from './site.js';
+import { dropSlots, reserveStandbySlot, slotFor } from './slots.js';
 import { wipe } from './wipe.js';
-import { markMachine, notesOf, onCopy } from './work.js';
+import { reserveHost, syncHostState, runStandbyJob } from './work.js';
 
 /*
  * The first step of a major upgrade from a physical standby (see standby-start.ts). It reserves the target
@@ -23,30 +23,30 @@ import { markMachine, notesOf, onCopy } from './work.js';
  * base backup.
  */
 
-const copyScript = program(import.meta.url, './copy.sh');
-const followScript = program(import.meta.url, './follow.sh');
-const checkScript = program(import.meta.url, './check.sh');
+const copyScript = loadScript(import.meta.url, './copy.sh');
+const followScript = loadScript(import.meta.url, './follow.sh');
+const checkScript = loadScript(import.meta.url, './check.sh');
 
 /** Selects two hosts for the standbys: the future primary, and a spare in case its upgrade fails. */
-export const firstChoice = (hosts: readonly Machine[]): Machine[] =>
+export const chooseStandbyHosts = (hosts: readonly HostContext[]): HostContext[] =>
   hosts.filter(({ spec }) => spec.promote !== 'never').slice(0, 2);
 
 export const createFollow =
   (deps: StandbyDependencies): StandbyStart['follow'] =>
   async (pair, { maxRate }, ctx) => {
     const { source, destination } = pair;
-    const primary = await askPrimary(deps.sessions, source);
+    const primary = await queryPrimary(deps.sessions, source);
     const targets = await Promise.all(
-      machinesOf(deps, destination, ctx).map((hostCtx) => siteOf(deps, pair, primary, hostCtx)),
+      hostContextsFor(deps, destination, ctx).map((hostCtx) => requireTargetNode(deps, pair, primary, hostCtx)),
     );
     const claim = {
       user: settingsOf(destination).user,
-      places: primary.tablespaces.map((t) => t.location),
+      directories: primary.tablespaces.map((t) => t.location),
     };
-    for (const target of targets) await markMachine(target.hostCtx, pair, { ...target, ...claim });
+    for (const target of targets) await reserveHost(target.hostCtx, pair, { ...target, ...claim });
 
     const states = await Promise.all(
-      targets.map(async (target) => ({ target, ...(await notesOf(target.hostCtx)) })),
+      targets.map(async (target) => ({ target, ...(await syncHostState(target.hostCtx)) })),
     );
     const usedUp = states.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
     const spares = states.filter((n) => n.copied !== undefined && !usedUp.includes(n));
@@ -57,7 +57,7 @@ export const createFollow =
       pair,
       usedUp.map((n) => n.hostCtx),
     );
-    const preferred = firstChoice(targets.map((s) => s.hostCtx));
+    const preferred = chooseStandbyHosts(targets.map((s) => s.hostCtx));
     const chosen =
       hasFailed && spares.length > 0 ? spares : states.filter((n) => preferred.includes(n.hostCtx));
     const idleSlots = states
@@ -71,9 +71,9 @@ export const createFollow =
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
     for (const { target } of chosen)
-      await onCopy(target.hostCtx, `complete the pg_upgrade check for ${target.version}`, {
+      await runStandbyJob(target.hostCtx, `complete the pg_upgrade check for ${target.version}`, {
         script: checkScript,
-        ...(await newDataOf(primary, target)),
+        ...(await newClusterInput(primary, target)),
       });
     return chosen.map(({ target }) => target.hostCtx.id);
   };
@@ -82,17 +82,17 @@ async function makeStandby(
   deps: StandbyDependencies,
   pair: Pair,
   primary: Member,
-  target: Site,
+  target: TargetNode,
   maxRate: number | undefined,
 ): Promise<void> {
   const { hostCtx, login } = target;
   const slot = slotFor(pair.destination, hostCtx.id);
   const { options, env } = backupCommand(login, primary, slot, maxRate);
-  const wasCopiedEarlier = (await notesOf(hostCtx)).copied !== undefined;
+  const wasCopiedEarlier = (await syncHostState(hostCtx)).copied !== undefined;
   const instance = await identifyPrimary(deps, pair);
   try {
-    await keepLog(deps, pair, primary, hostCtx);
-    await onCopy(hostCtx, 'take a base backup', {
+    await reserveStandbySlot(deps, pair, primary, hostCtx);
+    await runStandbyJob(hostCtx, 'take a base backup', {
       script: copyScript,
       args: options,
       env,
@@ -125,7 +125,7 @@ async function identifyPrimary(
   { sessions }: StandbyDependencies,
   { source }: Pair,
 ): Promise<string | undefined> {
-  const primary = await primaryIfThere(sessions, source);
+  const primary = await primaryOrError(sessions, source);
   if (primary instanceof RollgateError) return undefined;
   const statement = "SELECT $1 || backend_start FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
   return primary.on((client) => scalar<string>(client, statement, [primary.node]));
@@ -139,12 +139,12 @@ async function identifyPrimary(
 export async function catchUp(
   deps: StandbyDependencies,
   pair: Pair,
-  { hostCtx, login }: Site,
+  { hostCtx, login }: TargetNode,
   then: 'continue' | 'stop',
 ): Promise<void> {
-  const primary = await askPrimary(deps.sessions, pair.source);
+  const primary = await queryPrimary(deps.sessions, pair.source);
   const slot = slotFor(pair.destination, hostCtx.id);
-  await keepLog(deps, pair, primary, hostCtx);
+  await reserveStandbySlot(deps, pair, primary, hostCtx);
   const { options, env } = connectionFor(login, primary);
   const { PGPASSWORD: password = '', ...rest } = env;
   const settings = settingsText({
@@ -166,7 +166,7 @@ export async function catchUp(
     await client.query('COMMIT');
     return lsn ?? '';
   });
-  await onCopy(hostCtx, `stream WAL from ${primary.node}`, {
+  await runStandbyJob(hostCtx, `stream WAL from ${primary.node}`, {
     script: followScript,
     args: [position, then === 'stop' ? 'stop' : ''],
     env: {

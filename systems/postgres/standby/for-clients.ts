@@ -1,12 +1,12 @@
 import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../../core/index.js';
-import { settingsAtRest } from '../growth/configuration.js';
-import { type HostRules, letsIn, linesFor, rulesIn, workerAt } from '../growth/host-rules.js';
+import { readOfflineSettings } from '../growth/configuration.js';
+import { type HostRules, hbaAllows, formatHbaRules, parseHbaRules, workerConnectionTo } from '../growth/host-rules.js';
 import type { Member } from '../clone/members.js';
-import { differingRules, differingSettings, noticedSettings } from '../major/obstacles/configuration.js';
-import { probeTurnedAway } from '../major/obstacles/probe.js';
+import { differingRules, differingSettings, readClientSettings } from '../major/obstacles/configuration.js';
+import { probeLoginObstacle } from '../major/obstacles/probe.js';
 import { probeRole } from '../server/objects.js';
 import { queryRows } from '../server/query.js';
-import type { Site } from './site.js';
+import type { TargetNode } from './site.js';
 
 // Preflight checks that clients can use a major upgrade's target as they use the source. The target has no
 // server yet, so these checks read its configuration files. Both running servers are compared again before
@@ -21,17 +21,17 @@ export async function probeObstacles(
   spec: NodeSpec,
   { text, place }: Rules,
 ): Promise<Obstacle[]> {
-  const probe = { ...(await workerAt(destination, primary, spec)), user: probeRole };
-  if (spec.promote === 'never' || letsIn(text, probe) !== false) return [];
-  const message = `${spec.id} would reject connections from the write probe: no pg_hba.conf entry allows ${linesFor([probe])}`;
-  return [probeTurnedAway(spec.id, message, place)];
+  const probe = { ...(await workerConnectionTo(destination, primary, spec)), user: probeRole };
+  if (spec.promote === 'never' || hbaAllows(text, probe) !== false) return [];
+  const message = `${spec.id} would reject connections from the write probe: no pg_hba.conf entry allows ${formatHbaRules([probe])}`;
+  return [probeLoginObstacle(spec.id, message, place)];
 }
 
 /**
  * Compares the pg_hba.conf rules for application clients. Files with includes are skipped until both servers
  * are running.
  */
-export function noticedRules(
+export function offlineHbaObstacles(
   node: string,
   { text, place }: Rules,
   primary: Pick<Member, 'node' | 'settings'>,
@@ -40,7 +40,7 @@ export function noticedRules(
 ): Obstacle[] {
   const isRollgateRole = (role: string): boolean => role === user || /^\/?\^?rollgate/.test(role);
   const clientRules = (file: string): string[] =>
-    rulesIn(file)
+    parseHbaRules(file)
       .map((fields) => fields.map((field) => field.replaceAll('"', '')))
       .filter(
         ([, database, roles = '']) => database !== 'replication' && !roles.split(',').every(isRollgateRole),
@@ -68,15 +68,15 @@ const withUnits = `
   SELECT v.name, CASE WHEN s.unit IS NULL THEN v.value ELSE set_config(s.name, v.value, true) END AS value
     FROM json_each_text($1) v (name, value) JOIN pg_settings s ON lower(s.name) = v.name`;
 
-export async function noticedSettingsAtRest(
+export async function offlineSettingObstacles(
   primary: Member,
-  { hostCtx, newBin }: Site,
+  { hostCtx, newBin }: TargetNode,
   file: string,
   autoConf: string,
 ): Promise<Obstacle[]> {
-  const source = await primary.on((client) => noticedSettings({ client }));
+  const source = await primary.on((client) => readClientSettings({ client }));
   const names = source.map((s) => s.name);
-  const offline = JSON.stringify(await settingsAtRest(hostCtx, newBin, file, autoConf, names));
+  const offline = JSON.stringify(await readOfflineSettings(hostCtx, newBin, file, autoConf, names));
   const target = await primary.on((client) =>
     queryRows<(typeof source)[number]>(client, withUnits, [offline]),
   );

@@ -3,9 +3,9 @@ import { messageOf, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { isUserSchema, readFact, writeFact } from '../major/bookkeeping.js';
 import { longSession } from '../major/long-session.js';
-import { bookkeeping, guardPass } from '../server/objects.js';
-import { primaryOf } from '../server/primary.js';
-import { finds, majorVersion, scalar, sqlState, transaction } from '../server/query.js';
+import { bookkeeping, guardBypassSetting } from '../server/objects.js';
+import { locatePrimary } from '../server/primary.js';
+import { yieldsRows, majorVersion, scalar, sqlState, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 
 /*
@@ -81,11 +81,11 @@ type Verdict = 'in order' | 'built anew';
 export const createCheckIndexes =
   (sessions: Sessions): StandbyStart['checkIndexes'] =>
   async ({ source, destination }, scope, ctx) => {
-    const sourceVersions = await (await primaryOf(sessions, source)).on(queryCollationVersions);
+    const sourceVersions = await (await locatePrimary(sessions, source)).on(queryCollationVersions);
     const progress = { index: '' };
     const session = { name: 'indexes', progress: () => ({ ...progress }) };
-    return longSession(await primaryOf(sessions, destination), ctx, session, async (client) => {
-      await client.query(`SET ${guardPass} = on`);
+    return longSession(await locatePrimary(sessions, destination), ctx, session, async (client) => {
+      await client.query(`SET ${guardBypassSetting} = on`);
       const targetVersions = await queryCollationVersions(client);
       const differs = (name: string): boolean =>
         !targetVersions.has(name) || targetVersions.get(name) !== sourceVersions.get(name);
@@ -134,7 +134,7 @@ const corruptionStates = ['XX001', 'XX002'];
  * https://www.postgresql.org/docs/18/amcheck.html
  */
 async function isInOrder(client: Client, index: string): Promise<boolean> {
-  if (!(await finds(client, "SELECT FROM pg_available_extensions WHERE name = 'amcheck'"))) return false;
+  if (!(await yieldsRows(client, "SELECT FROM pg_available_extensions WHERE name = 'amcheck'"))) return false;
   await client.query('BEGIN');
   try {
     await client.query(`CREATE EXTENSION IF NOT EXISTS amcheck SCHEMA ${bookkeeping}`);

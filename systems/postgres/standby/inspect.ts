@@ -8,34 +8,34 @@ import {
   type Pair,
 } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { machineOf } from '../clone/machine.js';
-import { askPrimary, type Member } from '../clone/members.js';
-import { obstacleOf, sourceObstacles } from '../clone/prerequisites.js';
+import { createHostContext } from '../clone/machine.js';
+import { queryPrimary, type Member } from '../clone/members.js';
+import { errorToObstacle, sourceObstacles } from '../clone/prerequisites.js';
 import { unmetMinimums } from '../clone/settings.js';
 import { ruleOf } from '../growth/rule.js';
-import { residueOf } from '../major/closing-down.js';
+import { listResidue } from '../major/closing-down.js';
 import { shortestWritePauseMs } from '../major/cutover/fence-time.js';
-import { contentOf, databaseObstacle, fenceNotes, nothingMore, sourceQuestions } from '../major/inspect.js';
+import { measureContent, databaseObstacle, fenceNotes, blockedView, sourceChecks } from '../major/inspect.js';
 import { receiverNotes } from '../major/obstacles/durability.js';
 import {
-  askAll,
-  type Look,
-  namesInTheWay,
-  placeOf,
-  type Question,
-  withLook,
+  runChecks,
+  type Inspected,
+  nameCheck,
+  serverLabel,
+  type UpgradeCheck,
+  inspectPrimary,
 } from '../major/obstacles/look.js';
-import { goneFrom } from '../major/obstacles/old-source.js';
-import { privileges, versions, walOfSource } from '../major/obstacles/server.js';
-import { answeringNodes, isUnreachable } from '../server/primary.js';
+import { fixedInVersions } from '../major/obstacles/old-source.js';
+import { checkSuperuser, checkVersions, checkSourceWalSpace } from '../major/obstacles/server.js';
+import { findRespondingNodes, isUnreachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
-import { firstChoice } from './follow.js';
-import { machineObstacles } from './machine-needs.js';
-import { originOf } from './new-data.js';
-import { lookAtSite, machinesOf, type Site, type StandbyDependencies } from './site.js';
+import { chooseStandbyHosts } from './follow.js';
+import { targetHostObstacles } from './machine-needs.js';
+import { queryInitdbParameters } from './new-data.js';
+import { inspectTargetNode, hostContextsFor, type TargetNode, type StandbyDependencies } from './site.js';
 import { slotsFor } from './slots.js';
-import { notesOf } from './work.js';
+import { syncHostState } from './work.js';
 
 /**
  * Runs the read-only preflight checks for a major upgrade from a physical standby (see standby-start.ts). The
@@ -46,36 +46,36 @@ export const createInspect =
   (deps: StandbyDependencies): StandbyStart['inspect'] =>
   async (pair, ctx) => {
     const missing = await databaseObstacle(deps.sessions, 'source', pair.source);
-    if (missing) return nothingMore([missing]);
-    const view = await withLook(deps.sessions, 'source', pair.source, (source) =>
+    if (missing) return blockedView([missing]);
+    const view = await inspectPrimary(deps.sessions, 'source', pair.source, (source) =>
       inspect(deps, pair, source, ctx),
     );
-    return { ...view, obstacles: view.obstacles.map((o) => deps.manager.inItsWords(pair, o)) };
+    return { ...view, obstacles: view.obstacles.map((o) => deps.manager.adaptRemedy(pair, o)) };
   };
 
 async function inspect(
   deps: StandbyDependencies,
   pair: Pair,
-  source: Look,
+  source: Inspected,
   ctx: EffectContext,
 ): Promise<MigrationView> {
-  if (!source.superuser) return nothingMore(privileges(source));
-  const primary = await askPrimary(deps.sessions, pair.source);
+  if (!source.superuser) return blockedView(checkSuperuser(source));
+  const primary = await queryPrimary(deps.sessions, pair.source);
   const { targets, marked, blockers } = await inspectTargets(deps, pair, primary, ctx);
   const [target] = targets;
   const slots = primary.slots.filter((s) => slotsFor(pair.destination).includes(s.name));
   const view = {
     versions: { source: source.version, destination: target?.version ?? 'unknown' },
     residue: {
-      source: [...(await residueOf(source.client)), ...slots.map((s) => `slot ${s.name}`)],
+      source: [...(await listResidue(source.client)), ...slots.map((s) => `slot ${s.name}`)],
       destination: marked,
     },
   };
-  if (!target || blockers.length > 0 || marked.length > 0) return { ...nothingMore(blockers), ...view };
+  if (!target || blockers.length > 0 || marked.length > 0) return { ...blockedView(blockers), ...view };
 
   const [major = 0, minor = 0] = target.version.split('.').map((part) => parseInt(part, 10));
   // The target will be a copy of the source, so it differs only in name and version.
-  const destination: Look = {
+  const destination: Inspected = {
     ...source,
     side: 'destination',
     cluster: pair.destination,
@@ -83,16 +83,16 @@ async function inspect(
     version: target.version,
     versionNumber: major * 10_000 + minor,
   };
-  const versionBlockers = versions(source, destination);
-  if (versionBlockers.length > 0) return { ...nothingMore(versionBlockers), ...view };
-  const { tables, sequences, obstacles } = await contentOf(source);
+  const versionBlockers = checkVersions(source, destination);
+  if (versionBlockers.length > 0) return { ...blockedView(versionBlockers), ...view };
+  const { tables, sequences, obstacles } = await measureContent(source);
   const hostBlockers = (
-    await Promise.all(targets.map((node) => machineObstacles(deps, pair, primary, node)))
+    await Promise.all(targets.map((node) => targetHostObstacles(deps, pair, primary, node)))
   ).flat();
   const libcMismatches = hostBlockers.filter((o) => o.code === 'PG_COLLATIONS');
-  const wal = await walOfSource(primary, deps.host, ctx);
+  const wal = await checkSourceWalSpace(primary, deps.host, ctx);
   const checks = [
-    ...sourceQuestions(deps.sessions, source, destination),
+    ...sourceChecks(deps.sessions, source, destination),
     textPartitions(source, libcMismatches.length > 0),
   ];
   const hosts = targets.map((s) => s.hostCtx);
@@ -100,12 +100,12 @@ async function inspect(
     ...view,
     tables,
     sequences,
-    goneFrom: goneFrom(source),
+    goneFrom: fixedInVersions(source),
     shortestWritePauseMs: await shortestWritePauseMs(source.client),
     obstacles: [
       ...obstacles,
-      ...(await askAll(source, checks)),
-      ...(await cloneSourceObstacles(deps, pair, primary, firstChoice(hosts).length, ctx)),
+      ...(await runChecks(source, checks)),
+      ...(await cloneSourceObstacles(deps, pair, primary, chooseStandbyHosts(hosts).length, ctx)),
       ...wal.obstacles,
       ...hostBlockers.filter((o) => !libcMismatches.includes(o)),
       ...(await deps.manager.obstacles(pair, primary, hosts)),
@@ -135,12 +135,12 @@ async function inspect(
  */
 async function inspectTargets(deps: StandbyDependencies, pair: Pair, primary: Member, ctx: EffectContext) {
   const { destination } = pair;
-  const responding = await answeringNodes(deps.sessions, destination);
-  const [targets, marked, blockers]: [Site[], string[], Obstacle[]] = [[], [], []];
-  for (const hostCtx of machinesOf(deps, destination, ctx)) {
+  const responding = await findRespondingNodes(deps.sessions, destination);
+  const [targets, marked, blockers]: [TargetNode[], string[], Obstacle[]] = [[], [], []];
+  for (const hostCtx of hostContextsFor(deps, destination, ctx)) {
     const { id, dataDir, spec } = hostCtx;
     try {
-      const { data, mark } = await notesOf(hostCtx);
+      const { data, mark } = await syncHostState(hostCtx);
       if (mark !== undefined) marked.push(`${dataDir}.rollgate-major on ${id}`);
       else if (data !== 'none' || responding.includes(id)) {
         blockers.push({
@@ -150,7 +150,7 @@ async function inspectTargets(deps: StandbyDependencies, pair: Pair, primary: Me
           remedy: `Stop the service on ${id} and move the contents of ${dataDir} elsewhere (installing the package may have created a default cluster). Do not remove configuration files that are located outside that directory. Alternatively, remove the copy.from setting, so that rollgate copies rows into the existing cluster.`,
         });
       }
-      const target = await lookAtSite(deps, pair, primary, hostCtx);
+      const target = await inspectTargetNode(deps, pair, primary, hostCtx);
       if ('code' in target) blockers.push(target);
       else targets.push(target);
     } catch (error) {
@@ -159,7 +159,7 @@ async function inspectTargets(deps: StandbyDependencies, pair: Pair, primary: Me
         .preflight?.(deps.launch(destination, id), destination.artifacts, ctx)
         .catch(() => []);
       const permissions = preflight?.filter((o) => o.code === 'HOST_RIGHTS') ?? [];
-      blockers.push(...(permissions.length > 0 ? permissions : [obstacleOf(error, id)]));
+      blockers.push(...(permissions.length > 0 ? permissions : [errorToObstacle(error, id)]));
     }
   }
   const labels = targets.map((s) => `${s.hostCtx.id} ${s.version}`);
@@ -218,7 +218,7 @@ async function cloneSourceObstacles(
       `Use the same settings.user, settings.password and settings.database for ${destination.name} as for ${source.name}.`,
     );
   }
-  const { owner, mayLogIn } = await originOf(primary);
+  const { owner, mayLogIn } = await queryInitdbParameters(primary);
   if (!mayLogIn) {
     add(
       'PG_STANDBY_START',
@@ -241,9 +241,9 @@ async function cloneSourceObstacles(
       usesAlterSystem: true,
     });
   }
-  const hostCtx = machineOf(host(primary.spec), ctx);
+  const hostCtx = createHostContext(host(primary.spec), ctx);
   const backupBlockers = await sourceObstacles(primary, hostCtx, { begun: [] }, {}).catch(
-    (error: unknown) => [obstacleOf(error, node)],
+    (error: unknown) => [errorToObstacle(error, node)],
   );
   return [...obstacles, ...backupBlockers];
 }
@@ -252,8 +252,8 @@ async function cloneSourceObstacles(
  * Reports range partitions on text, whose misplaced rows no reindexing can fix. ICU collations are always
  * reported, because the plan cannot determine which ICU version the target loads.
  */
-const textPartitions = (source: Look, libcDiffers: boolean): Question =>
-  namesInTheWay(
+const textPartitions = (source: Inspected, libcDiffers: boolean): UpgradeCheck =>
+  nameCheck(
     source,
     'for range partitioning by text columns',
     `SELECT DISTINCT t.partrelid::regclass::text FROM pg_partitioned_table t JOIN pg_collation l ON l.oid = ANY (t.partcollation::oid[]),
@@ -264,7 +264,7 @@ const textPartitions = (source: Look, libcDiffers: boolean): Question =>
         AND (provider = 'i' OR (provider = 'c' AND $1 AND locale NOT IN ('C', 'POSIX'))) ORDER BY 1`,
     (_, names) => ({
       code: 'PG_COLLATION_VERSION',
-      message: `tables on ${placeOf(source)} are range-partitioned on text, which the target may sort differently, so queries could miss rows near a partition bound: ${listed(names)}`,
+      message: `tables on ${serverLabel(source)} are range-partitioned on text, which the target may sort differently, so queries could miss rows near a partition bound: ${listed(names)}`,
       remedy:
         'Install the same collation library version on both clusters. If the partition bounds and keys contain only plain letters or digits, you can instead acknowledge the risk with --accept collation-version.',
       acceptAs: 'collation-version',

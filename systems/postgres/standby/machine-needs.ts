@@ -1,57 +1,57 @@
 import { listed, type Obstacle, type Pair } from '../../../core/index.js';
 import { loginObstacles } from '../clone/login.js';
-import { failing, isBelow, linesOf, machineOf, outputOf, runOn, wordsOf } from '../clone/machine.js';
+import { filterFailing, isBelow, linesOf, createHostContext, runChecked, runUnchecked, summarizeStderr } from '../clone/machine.js';
 import type { Member } from '../clone/members.js';
 import {
-  obstacleOf,
-  placeObstacles,
-  requireOutlasting,
-  sizesOf,
+  errorToObstacle,
+  cloneDirectoryObstacles,
+  requireBackgroundJobs,
+  queryDirectorySizes,
   softwareObstacles,
 } from '../clone/prerequisites.js';
 import type { Settings } from '../clone/settings.js';
 import {
   configurationObstacles,
-  configurationOf,
-  hostRulesOf,
-  settingsAtRest,
+  predictConfiguration,
+  readJoinerHba,
+  readOfflineSettings,
 } from '../growth/configuration.js';
-import { lookAtDisks } from '../growth/directory.js';
+import { inspectDiskLayout } from '../growth/directory.js';
 import { hostRuleObstacles, type HostRules } from '../growth/host-rules.js';
 import { subscriptionConninfo } from '../major/stream/subscription.js';
 import { formatConninfo, parseConninfo } from '../server/conninfo.js';
-import { columnOf, finds } from '../server/query.js';
+import { queryValues, yieldsRows } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';
-import { noticedRules, noticedSettingsAtRest, probeObstacles } from './for-clients.js';
-import { hostRulesOfSource } from './new-data.js';
-import type { Site, StandbyDependencies } from './site.js';
+import { offlineHbaObstacles, offlineSettingObstacles, probeObstacles } from './for-clients.js';
+import { readSourceHba } from './new-data.js';
+import type { TargetNode, StandbyDependencies } from './site.js';
 
 /**
  * Runs the preflight checks for one target host of a major upgrade from a physical standby. A check that
  * cannot complete also blocks the plan.
  */
-export async function machineObstacles(
+export async function targetHostObstacles(
   deps: StandbyDependencies,
   pair: Pair,
   primary: Member,
-  target: Site,
+  target: TargetNode,
 ): Promise<Obstacle[]> {
   const { hostCtx, newBin, login } = target;
   const { id, host, ctx } = hostCtx;
   const { destination } = pair;
-  const source = machineOf(deps.host(primary.spec), ctx);
+  const source = createHostContext(deps.host(primary.spec), ctx);
   const checks = [
     async () => {
-      await requireOutlasting(hostCtx);
+      await requireBackgroundJobs(hostCtx);
       return (
         (await host.lifecycle.preflight?.(deps.launch(destination, id), destination.artifacts, ctx)) ?? []
       );
     },
     async () =>
-      placeObstacles(
+      cloneDirectoryObstacles(
         hostCtx,
-        (await lookAtDisks(hostCtx, primary.tablespaces)).places,
-        await sizesOf(primary),
+        (await inspectDiskLayout(hostCtx, primary.tablespaces)).directories,
+        await queryDirectorySizes(primary),
       ),
     () => softwareObstacles(hostCtx, source, primary, { bin: newBin, settings: primary.settings }),
     () => extensionObstacles(primary, target),
@@ -62,7 +62,7 @@ export async function machineObstacles(
   ];
   const obstacles: Obstacle[] = [];
   for (const check of checks)
-    obstacles.push(...(await check().catch((error: unknown) => [obstacleOf(error, id)])));
+    obstacles.push(...(await check().catch((error: unknown) => [errorToObstacle(error, id)])));
   return obstacles;
 }
 
@@ -72,10 +72,10 @@ export async function machineObstacles(
  */
 async function extensionObstacles(
   primary: Member,
-  { hostCtx, oldBin, newBin, version }: Site,
+  { hostCtx, oldBin, newBin, version }: TargetNode,
 ): Promise<Obstacle[]> {
   const names = await primary.on((client) =>
-    columnOf<string>(client, 'SELECT extname::text FROM pg_extension ORDER BY 1'),
+    queryValues<string>(client, 'SELECT extname::text FROM pg_extension ORDER BY 1'),
   );
   const script = `share=$("$1/pg_config" --sharedir) || exit; shift
     for name; do [ -e "$share/extension/$name.control" ] || echo "$name"; done`;
@@ -85,7 +85,7 @@ async function extensionObstacles(
     [newBin, version],
   ] as const) {
     const missing = linesOf(
-      await outputOf(hostCtx, 'list the installed extensions', { script, args: [bin, ...names] }),
+      await runChecked(hostCtx, 'list the installed extensions', { script, args: [bin, ...names] }),
     );
     if (missing.length === 0) continue;
     obstacles.push({
@@ -104,11 +104,11 @@ async function extensionObstacles(
  * fails on that option after the promotion. Searching the binary for the name shows whether a release
  * supports it.
  */
-async function releaseObstacles(primary: Member, { hostCtx, newBin, version }: Site): Promise<Obstacle[]> {
+async function releaseObstacles(primary: Member, { hostCtx, newBin, version }: TargetNode): Promise<Obstacle[]> {
   const usesOption =
     "SELECT FROM pg_attribute, unnest(attoptions) o WHERE starts_with(o, 'pg_attver=') LIMIT 1";
-  if (!(await primary.on((client) => finds(client, usesOption)))) return [];
-  if ((await failing(hostCtx, 'grep -q pg_attver "$item"', [`${newBin}/postgres`])).length === 0) return [];
+  if (!(await primary.on((client) => yieldsRows(client, usesOption)))) return [];
+  if ((await filterFailing(hostCtx, 'grep -q pg_attver "$item"', [`${newBin}/postgres`])).length === 0) return [];
   return [
     {
       code: 'PG_DESTINATION_OLDER',
@@ -125,19 +125,19 @@ async function releaseObstacles(primary: Member, { hostCtx, newBin, version }: S
 async function subscriberObstacles(
   { sessions }: StandbyDependencies,
   primary: Member,
-  { hostCtx, newBin }: Site,
+  { hostCtx, newBin }: TargetNode,
 ): Promise<Obstacle[]> {
   const options = new Map(parseConninfo(await subscriptionConninfo(sessions, primary.cluster, primary.node)));
   const env = { PGPASSWORD: options.get('password') ?? '' };
   options.delete('password');
   const args = [`${newBin}/psql`, '-XwAt', '-c', 'SELECT', '-d', formatConninfo(options)];
-  const { code, stderr } = await runOn(hostCtx, { script: '"$@"', args, env });
+  const { code, stderr } = await runUnchecked(hostCtx, { script: '"$@"', args, env });
   if (code === 0) return [];
   return [
     {
       code: 'REPLICATION_LOGIN',
       node: primary.node,
-      message: `${hostCtx.id} could not connect to ${primary.node} as ${options.get('user') ?? ''} for logical replication: ${wordsOf(stderr)}`,
+      message: `${hostCtx.id} could not connect to ${primary.node} as ${options.get('user') ?? ''} for logical replication: ${summarizeStderr(stderr)}`,
       remedy: `In pg_hba.conf on every node, allow ${options.get('user') ?? ''} to connect to database ${options.get('dbname') ?? ''} from every host of both clusters. If you use settings.tls, the TLS files must exist at the same paths on these hosts.`,
     },
   ];
@@ -150,7 +150,7 @@ async function subscriberObstacles(
 async function settingObstacles(
   { source, destination }: Pair,
   primary: Member,
-  target: Site,
+  target: TargetNode,
 ): Promise<Obstacle[]> {
   const { hostCtx, newBin, login, configFile, managed } = target;
   const { id, host, spec, dataDir, ctx } = hostCtx;
@@ -169,7 +169,7 @@ async function settingObstacles(
     const rules =
       managed.hostRules === undefined
         ? {
-            text: await hostRulesOfSource(primary),
+            text: await readSourceHba(primary),
             place: `pg_hba.conf on ${primary.node} (which is copied to the target)`,
           }
         : { text: managed.hostRules, place: `postgresql.pg_hba in the Patroni configuration on ${id}` };
@@ -191,25 +191,25 @@ async function settingObstacles(
     next: await host.lifecycle.nextStart?.(ctx),
     isNewerMajor: true,
   } as const;
-  const configuration = await configurationOf(hostCtx, primary, installation);
-  const rules = await hostRulesOf(hostCtx, primary, configuration, dataDir);
+  const configuration = await predictConfiguration(hostCtx, primary, installation);
+  const rules = await readJoinerHba(hostCtx, primary, configuration, dataDir);
   const settings =
-    configFile === undefined ? {} : await settingsAtRest(hostCtx, newBin, configFile, '', checkedSettings);
+    configFile === undefined ? {} : await readOfflineSettings(hostCtx, newBin, configFile, '', checkedSettings);
   return [
     ...(await configurationObstacles(destination, hostCtx, primary, configuration, installation)),
     ...(await checkHba(rules)),
-    ...noticedRules(id, rules, primary, await hostRulesOfSource(primary), settingsOf(destination).user),
+    ...offlineHbaObstacles(id, rules, primary, await readSourceHba(primary), settingsOf(destination).user),
     ...(configFile === undefined
       ? []
-      : await noticedSettingsAtRest(primary, target, configFile, configuration.autoConf)),
-    ...ownSettingObstacles(id, `${configFile ?? ''} on ${id}`, settings, primary),
+      : await offlineSettingObstacles(primary, target, configFile, configuration.autoConf)),
+    ...targetSettingObstacles(id, `${configFile ?? ''} on ${id}`, settings, primary),
   ];
 }
 
 const checkedSettings = ['synchronous_standby_names', 'archive_mode', 'archive_command'];
 
 /** Checks the replication and archive settings that an operator configured for the target in `location`. */
-export function ownSettingObstacles(
+export function targetSettingObstacles(
   node: string,
   location: string,
   settings: Settings,

@@ -1,9 +1,9 @@
 import { listed, RollgateError } from '../../../core/index.js';
 import type { Member } from '../clone/members.js';
 import { settingsText } from '../clone/settings.js';
-import { adapted, fileOn } from '../growth/configuration.js';
+import { nodeSpecificSettings, readServerFile } from '../growth/configuration.js';
 import { endpointOf } from '../server/conninfo.js';
-import type { Site } from './site.js';
+import type { TargetNode } from './site.js';
 
 /*
  * Derives the `initdb` options and the configuration of the new cluster into which `pg_upgrade` converts a
@@ -20,7 +20,7 @@ interface InitdbParameters {
   readonly ctype: string;
 }
 
-export async function originOf(primary: Member): Promise<InitdbParameters> {
+export async function queryInitdbParameters(primary: Member): Promise<InitdbParameters> {
   const { rows } = await primary.on((client) =>
     client.query<InitdbParameters>(
       `SELECT rolname AS owner, rolcanlogin AS "mayLogIn", pg_encoding_to_char(encoding) AS encoding,
@@ -55,12 +55,12 @@ const sourceOnlySettings = [
 ];
 const addressSettings = ['port', 'listen_addresses', 'cluster_name'];
 
-export const hostRulesOfSource = (primary: Member): Promise<string> =>
-  fileOn(primary, primary.settings['hba_file'] ?? '');
+export const readSourceHba = (primary: Member): Promise<string> =>
+  readServerFile(primary, primary.settings['hba_file'] ?? '');
 
 /** Returns the arguments and environment that new.sh documents. */
-export async function newDataOf(primary: Member, { hostCtx, version, configFile, managed }: Site) {
-  const { owner, encoding, collate, ctype } = await originOf(primary);
+export async function newClusterInput(primary: Member, { hostCtx, version, configFile, managed }: TargetNode) {
+  const { owner, encoding, collate, ctype } = await queryInitdbParameters(primary);
   const { settings } = primary;
   const withoutChecksums = parseInt(version, 10) >= 18 ? ['--no-data-checksums'] : [];
   const inheritsConfig = configFile === undefined && !managed;
@@ -85,14 +85,14 @@ export async function newDataOf(primary: Member, { hostCtx, version, configFile,
       FILES: inheritsConfig ? 'carried' : managed?.hasFilesElsewhere === false ? 'base' : 'elsewhere',
       LEFT_OUT: [...sourceOnlySettings, ...(inheritsConfig ? [] : addressSettings)].join('|'),
       ADDED: inheritsConfig
-        ? settingsText({ ...adapted(hostCtx, primary), port: String(endpointOf(hostCtx.spec).port) })
+        ? settingsText({ ...nodeSpecificSettings(hostCtx, primary), port: String(endpointOf(hostCtx.spec).port) })
         : '',
-      HOST_RULES: await hostRulesOfSource(primary),
+      HOST_RULES: await readSourceHba(primary),
     },
   };
 }
 
-export const unknownSettings = (node: string, version: string, names: readonly string[]): string[] =>
+export const unknownSettingNotes = (node: string, version: string, names: readonly string[]): string[] =>
   names.length === 0
     ? []
     : [`Commented out settings on ${node} that PostgreSQL ${version} does not recognize: ${listed(names)}`];

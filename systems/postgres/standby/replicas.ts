@@ -1,18 +1,18 @@
 import { type ClusterSpec, listed, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { waitUntil } from '../../../util/poll.js';
-import type { Machine } from '../clone/machine.js';
-import { acceptsConnections, askPrimary, without } from '../clone/members.js';
-import { noteBefore } from '../growth/before.js';
+import type { HostContext } from '../clone/machine.js';
+import { acceptsConnections, queryPrimary, omitNodes } from '../clone/members.js';
+import { encodeBaseline } from '../growth/before.js';
 import { ruleOf } from '../growth/rule.js';
 import { serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import { limitSlots, removeSlotLimits } from '../server/slot-limit.js';
-import { machinesOf, type StandbyDependencies } from './site.js';
-import { endStandbySlots } from './slots.js';
-import { install } from './upgrade.js';
+import { hostContextsFor, type StandbyDependencies } from './site.js';
+import { removeStandbySlots } from './slots.js';
+import { ensureTargetInstalled } from './upgrade.js';
 import { wipe } from './wipe.js';
-import { notesOf, notesOfAll, unmark } from './work.js';
+import { syncHostState, readHostStates, releaseHost } from './work.js';
 
 /*
  * The last steps of a major upgrade from a physical standby: creating the replicas of the target cluster
@@ -25,25 +25,25 @@ export const createAddReplicas =
   async (pair, { maxRate }, ctx) => {
     const { growth, sessions } = deps;
     const { destination } = pair;
-    const hosts = machinesOf(deps, destination, ctx);
-    const states = await notesOfAll(hosts);
+    const hosts = hostContextsFor(deps, destination, ctx);
+    const states = await readHostStates(hosts);
     const joining = states.filter((n) => n.promoted === undefined);
     await wipe(
       deps,
       pair,
       joining.filter((n) => n.identity === undefined).map((n) => n.hostCtx),
     );
-    await endStandbySlots(deps, pair, ctx);
+    await removeStandbySlots(deps, pair, ctx);
 
-    const primary = await askPrimary(sessions, destination);
+    const primary = await queryPrimary(sessions, destination);
     const { identity } = primary;
     if (joining.length > 0) await limitSlots(deps.host, primary, ctx);
     for (const [i, { hostCtx, identity: recorded }] of joining.entries()) {
       const { id: node } = hostCtx;
-      const cluster = without(destination, ...joining.slice(i + 1).map((n) => n.hostCtx.id));
-      const version = await install(deps, pair, hostCtx);
+      const cluster = omitNodes(destination, ...joining.slice(i + 1).map((n) => n.hostCtx.id));
+      const version = await ensureTargetInstalled(deps, pair, hostCtx);
       if (recorded === undefined) {
-        const members = without(cluster, node).nodes.map((n) => n.id);
+        const members = omitNodes(cluster, node).nodes.map((n) => n.id);
         const wanted = { members, add: [node], rebuild: [], begun: [], version, synchronous: false };
         // The plan has already reported the risks on these hosts that `--accept` can acknowledge.
         const blocker = (await growth.inspect(cluster, wanted, ctx)).obstacles.find(
@@ -51,21 +51,21 @@ export const createAddReplicas =
         );
         if (blocker)
           throw new RollgateError('SYSTEM_REFUSED', blocker.message, `${blocker.remedy} Then retry.`);
-        await notesOf(hostCtx, 'identity', identity);
+        await syncHostState(hostCtx, 'identity', identity);
       }
-      const joiner = { node, maxRate, before: noteBefore({ added: [node], becomesSynchronous: false }) };
+      const joiner = { node, maxRate, before: encodeBaseline({ added: [node], becomesSynchronous: false }) };
       await growth.fill(cluster, joiner, ctx);
       await growth.start(cluster, joiner, ctx);
       await waitForConnections(deps, destination, hostCtx);
     }
     await removeSlotLimits(sessions, destination);
-    const commitMode = ruleOf(await askPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
-    for (const hostCtx of hosts) await notesOf(hostCtx, 'whole', commitMode);
+    const commitMode = ruleOf(await queryPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
+    for (const hostCtx of hosts) await syncHostState(hostCtx, 'whole', commitMode);
     return isManaged(destination) ? bootReminders(hosts) : [];
   };
 
 /** Repeats the plan's reminder to enable Patroni at boot, because the plan may be days old. */
-async function bootReminders(hosts: readonly Machine[]): Promise<string[]> {
+async function bootReminders(hosts: readonly HostContext[]): Promise<string[]> {
   const starts = await Promise.all(hosts.map(async ({ host, ctx }) => host.lifecycle.nextStart?.(ctx)));
   const disabled = hosts.filter((_, i) => !starts[i]?.isAtBoot).map(({ id }) => id);
   return disabled.length === 0
@@ -80,7 +80,7 @@ async function bootReminders(hosts: readonly Machine[]): Promise<string[]> {
 async function waitForConnections(
   { sessions, launch }: StandbyDependencies,
   cluster: ClusterSpec,
-  { id, host, ctx }: Machine,
+  { id, host, ctx }: HostContext,
 ): Promise<void> {
   const server = serverOf(sessions, cluster, id);
   const isReadyOrStopped = async (): Promise<boolean> =>
@@ -101,11 +101,11 @@ export const createAccept =
   async (pair, options, ctx) => {
     const { destination } = pair;
     await deps.migration.accept(pair, options, ctx);
-    const hosts = machinesOf(deps, destination, ctx);
-    const states = await notesOfAll(hosts);
+    const hosts = hostContextsFor(deps, destination, ctx);
+    const states = await readHostStates(hosts);
     if (states.every((n) => n.whole === 'synchronous')) {
-      const before = noteBefore({ added: [], becomesSynchronous: true });
+      const before = encodeBaseline({ added: [], becomesSynchronous: true });
       for (const { id } of hosts) await deps.growth.admit(destination, { node: id, before }, ctx);
     }
-    for (const hostCtx of hosts) await unmark(hostCtx);
+    for (const hostCtx of hosts) await releaseHost(hostCtx);
   };

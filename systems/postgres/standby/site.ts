@@ -11,11 +11,11 @@ import {
 import { compareVersions } from '../../../core/plan/version-path.js';
 import type { GrowthFacet } from '../../../core/ports/growth.js';
 import { configuredLogin, type Login } from '../clone/login.js';
-import type { Machine } from '../clone/machine.js';
+import type { HostContext } from '../clone/machine.js';
 import type { Member } from '../clone/members.js';
-import { programsIn, usualPlaces } from '../clone/prerequisites.js';
+import { findBinDir, packageBinDirs } from '../clone/prerequisites.js';
 import { externalConfigFile } from '../growth/configuration.js';
-import { joinerOf } from '../growth/growth.js';
+import { hostContextFor } from '../growth/growth.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import type { Conninfo } from '../server/conninfo.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
@@ -31,7 +31,7 @@ import { isManaged, settingsOf } from '../server/sessions.js';
  */
 interface ManagedConfig {
   /** The directories in which Patroni searches for the PostgreSQL binaries. */
-  readonly places: readonly string[];
+  readonly directories: readonly string[];
   /** The replication credentials. */
   readonly conninfo: Conninfo;
   /** The pg_hba.conf that Patroni writes, or `undefined` if it leaves the file unchanged. */
@@ -46,13 +46,13 @@ export interface Manager {
    * Reads a node's Patroni configuration.
    * @throws SYSTEM_REFUSED if the service definition does not lead to it.
    */
-  given(hostCtx: Machine): Promise<ManagedConfig>;
+  readConfig(hostCtx: HostContext): Promise<ManagedConfig>;
   /** Checks that Patroni would form a cluster from these nodes, using the existing data on one of them. */
-  obstacles(pair: Pair, primary: Member, hosts: readonly Machine[]): Promise<Obstacle[]>;
+  obstacles(pair: Pair, primary: Member, hosts: readonly HostContext[]): Promise<Obstacle[]>;
   /** Rewrites a blocker's remedy for a cluster that Patroni manages. */
-  inItsWords(pair: Pair, obstacle: Obstacle): Obstacle;
+  adaptRemedy(pair: Pair, obstacle: Obstacle): Obstacle;
   /** Adds slots to Patroni's `ignore_slots`, or removes them. */
-  spare(
+  ignoreSlots(
     cluster: ClusterSpec,
     type: 'logical' | 'physical',
     names: readonly string[],
@@ -62,7 +62,7 @@ export interface Manager {
    * Removes the cluster with this system identifier from the DCS. All members must be stopped. This is
    * idempotent.
    */
-  forget(hostCtx: Machine, identity: string): Promise<void>;
+  forget(hostCtx: HostContext, identity: string): Promise<void>;
 }
 
 export interface StandbyDependencies extends GrowthDependencies {
@@ -71,15 +71,15 @@ export interface StandbyDependencies extends GrowthDependencies {
   readonly manager: Manager;
 }
 
-export const machinesOf = (deps: StandbyDependencies, cluster: ClusterSpec, ctx: EffectContext): Machine[] =>
-  cluster.nodes.map(({ id }) => joinerOf(deps, cluster, id, ctx));
+export const hostContextsFor = (deps: StandbyDependencies, cluster: ClusterSpec, ctx: EffectContext): HostContext[] =>
+  cluster.nodes.map(({ id }) => hostContextFor(deps, cluster, id, ctx));
 
 /**
  * A node of the target cluster. Preflight checks and activities share this description, so the plan tests
  * what the run uses.
  */
-export interface Site {
-  readonly hostCtx: Machine;
+export interface TargetNode {
+  readonly hostCtx: HostContext;
   /** The PostgreSQL version that the node's service runs. */
   readonly version: string;
   /** The binary directories of the source's version and the target's version. */
@@ -96,19 +96,19 @@ export interface Site {
  * Returns the installed version, or `undefined` if there is none. A local host defaults to its newest
  * declared artifact.
  */
-export async function versionOf(cluster: ClusterSpec, { host, ctx }: Machine): Promise<string | undefined> {
+export async function findTargetVersion(cluster: ClusterSpec, { host, ctx }: HostContext): Promise<string | undefined> {
   const declared = host.lifecycle.usesServiceConfig
     ? []
     : Object.keys(cluster.artifacts).sort(compareVersions);
   return (await host.software.installedVersion(ctx)) ?? declared.at(-1);
 }
 
-export async function lookAtSite(
+export async function inspectTargetNode(
   { secrets, manager }: StandbyDependencies,
   { source, destination }: Pair,
   primary: Member,
-  hostCtx: Machine,
-): Promise<Site | Obstacle> {
+  hostCtx: HostContext,
+): Promise<TargetNode | Obstacle> {
   const { id, host, ctx } = hostCtx;
   const notFound = (subject: string, remedy: string): Obstacle => ({
     code: 'PG_JOINER_SOFTWARE',
@@ -116,14 +116,14 @@ export async function lookAtSite(
     remedy,
     message: `could not find ${subject} on ${id}`,
   });
-  const version = await versionOf(destination, hostCtx);
+  const version = await findTargetVersion(destination, hostCtx);
   if (version === undefined)
     return notFound(
       'the PostgreSQL installation specified in the cluster file',
       `Install the new PostgreSQL version on the host. For a local host, declare the version under artifacts in the cluster file of ${destination.name}.`,
     );
   const next = await host.lifecycle.nextStart?.(ctx);
-  const managed = isManaged(destination) ? await manager.given(hostCtx) : undefined;
+  const managed = isManaged(destination) ? await manager.readConfig(hostCtx) : undefined;
   const declared = (major: number): string[] =>
     [destination, source].flatMap(({ artifacts }) =>
       Object.entries(artifacts).flatMap(([release, { path }]) =>
@@ -132,15 +132,15 @@ export async function lookAtSite(
     );
   const [from, to] = [parseInt(primary.settings['server_version'] ?? '', 10), parseInt(version, 10)];
   const candidates = {
-    oldBin: [...declared(from), primary.bin, ...usualPlaces(from)],
-    newBin: managed?.places ?? [
+    oldBin: [...declared(from), primary.bin, ...packageBinDirs(from)],
+    newBin: managed?.directories ?? [
       ...declared(to),
       ...(next?.command.slice(0, 1).map((path) => dirname(path)) ?? []),
-      ...usualPlaces(to),
+      ...packageBinDirs(to),
     ],
   };
-  const oldBin = await programsIn(hostCtx, from, candidates.oldBin, ['pg_controldata', 'pg_ctl']);
-  const newBin = await programsIn(hostCtx, to, candidates.newBin, ['initdb', 'pg_upgrade']);
+  const oldBin = await findBinDir(hostCtx, from, candidates.oldBin, ['pg_controldata', 'pg_ctl']);
+  const newBin = await findBinDir(hostCtx, to, candidates.newBin, ['initdb', 'pg_upgrade']);
   if (oldBin === undefined || newBin === undefined) {
     const [major, searched] = oldBin === undefined ? [from, candidates.oldBin] : [to, candidates.newBin];
     return notFound(
@@ -162,8 +162,8 @@ export async function lookAtSite(
 }
 
 /** Like {@link inspectTargetNode}, but throws SYSTEM_REFUSED instead of returning a blocker. */
-export async function siteOf(...input: Parameters<typeof lookAtSite>): Promise<Site> {
-  const target = await lookAtSite(...input);
+export async function requireTargetNode(...input: Parameters<typeof inspectTargetNode>): Promise<TargetNode> {
+  const target = await inspectTargetNode(...input);
   if ('code' in target) throw new RollgateError('SYSTEM_REFUSED', target.message, target.remedy);
   return target;
 }

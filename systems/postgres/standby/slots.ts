@@ -1,8 +1,8 @@
 import type { ClusterSpec, EffectContext, NodeId, Pair } from '../../../core/index.js';
-import type { Machine } from '../clone/machine.js';
+import type { HostContext } from '../clone/machine.js';
 import { reserveSlot } from '../clone/slot.js';
-import { roomForWal } from '../major/obstacles/server.js';
-import { boundKeptWal } from '../major/stream/kept-wal.js';
+import { createWalLimit } from '../major/obstacles/server.js';
+import { limitRetainedWal } from '../major/stream/kept-wal.js';
 import { dropSlot } from '../major/stream/publication.js';
 import { type Server, serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
@@ -22,16 +22,16 @@ const standbyName = ({ nodes }: ClusterSpec, node: NodeId) =>
   `standby_${nodes.findIndex((n) => n.id === node) + 1}` as const;
 
 /** Ensures that the slot exists, with a watchdog on the source that drops it before the disk fills up. */
-export async function keepLog(
+export async function reserveStandbySlot(
   deps: StandbyDependencies,
   { destination }: Pair,
   primary: Server,
-  { id, ctx }: Machine,
+  { id, ctx }: HostContext,
 ): Promise<void> {
   const slot = slotFor(destination, id);
   await reserveSlot(primary, slot, () => dropSlots(deps, primary.cluster, [slot], ctx));
-  const limit = await roomForWal(deps.host)(primary, ctx);
-  await boundKeptWal(primary, standbyName(destination, id), limit);
+  const limit = await createWalLimit(deps.host)(primary, ctx);
+  await limitRetainedWal(primary, standbyName(destination, id), limit);
 }
 
 export const slotsFor = (destination: ClusterSpec): string[] =>
@@ -57,11 +57,11 @@ export async function dropSlots(
 }
 
 /** Drops the slots of all standbys, and removes them from Patroni's `ignore_slots`. This is idempotent. */
-export async function endStandbySlots(
+export async function removeStandbySlots(
   deps: StandbyDependencies,
   { source, destination }: Pair,
   ctx: EffectContext,
 ): Promise<void> {
   await dropSlots(deps, source, slotsFor(destination), ctx);
-  if (isManaged(source)) await deps.manager.spare(source, 'physical', slotsFor(destination), false);
+  if (isManaged(source)) await deps.manager.ignoreSlots(source, 'physical', slotsFor(destination), false);
 }

@@ -2,8 +2,8 @@ import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { backupName } from '../clone/slot.js';
 import { setDdlGuard } from '../major/ddl-guard.js';
 import { longSession } from '../major/long-session.js';
-import { ourSlots } from '../server/objects.js';
-import { primaryIfThere, primaryOf } from '../server/primary.js';
+import { rollgateSlots } from '../server/objects.js';
+import { primaryOrError, locatePrimary } from '../server/primary.js';
 import { createProbeRole } from '../server/scratch.js';
 import { isManaged } from '../server/sessions.js';
 import { createFollow } from './follow.js';
@@ -37,8 +37,8 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
       (await migration.obstacles(...input)).filter(({ code }) => code !== 'PG_COLLATION_VERSION'),
     async prepare({ source, destination }, ctx) {
       if (isManaged(source)) {
-        await manager.spare(source, 'logical', ourSlots, true);
-        await manager.spare(source, 'physical', slotsFor(destination), true);
+        await manager.ignoreSlots(source, 'logical', rollgateSlots, true);
+        await manager.ignoreSlots(source, 'physical', slotsFor(destination), true);
       }
       // Create the role first, because the DDL guard also covers roles and grants.
       await createProbeRole(sessions, source);
@@ -51,13 +51,13 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
     checkIndexes: createCheckIndexes(sessions),
     // pg_upgrade preserves no statistics before version 18, and never extended statistics.
     async gatherStatistics({ destination }, ctx) {
-      const primary = await primaryOf(sessions, destination);
+      const primary = await locatePrimary(sessions, destination);
       await longSession(primary, ctx, { name: 'statistics' }, (client) => client.query('ANALYZE'));
     },
     addReplicas: createAddReplicas(deps),
     async copied({ source, destination }) {
       for (const cluster of [source, destination]) {
-        const primary = await primaryIfThere(sessions, cluster);
+        const primary = await primaryOrError(sessions, cluster);
         if (primary instanceof Error) continue;
         // On the target, count every backup, because Patroni uses the node name as its `application_name`.
         const { rows } = await primary.on((client) =>

@@ -3,34 +3,34 @@ import { z } from 'zod';
 import type { EffectContext, Pair, Position } from '../../../core/index.js';
 import { messageOf, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { waitUntil } from '../../../util/poll.js';
-import { joinerOf } from '../growth/growth.js';
-import { linesOf, type Machine } from '../clone/machine.js';
-import { askPrimary, type Member } from '../clone/members.js';
-import { dropFacts, makeBookkeeping, readFact, writeFact } from '../major/bookkeeping.js';
+import { hostContextFor } from '../growth/growth.js';
+import { linesOf, type HostContext } from '../clone/machine.js';
+import { queryPrimary, type Member } from '../clone/members.js';
+import { dropFacts, createBookkeeping, readFact, writeFact } from '../major/bookkeeping.js';
 import { standbyRoles } from '../major/cutover/clients.js';
 import { chooseFenceMethod, fenceIdleDatabase, fenceStatement } from '../major/cutover/database-fence.js';
 import { createTriggersStatement } from '../major/cutover/fence-triggers.js';
 import { loginsFact } from '../major/cutover/side-state.js';
 import { setDdlGuard } from '../major/ddl-guard.js';
-import { restart, withSlotSnapshot } from '../major/export.js';
+import { exportLostError, withSlotSnapshot } from '../major/export.js';
 import { usedDatabases } from '../major/obstacles/databases.js';
-import { withLook } from '../major/obstacles/look.js';
-import { roomForWal } from '../major/obstacles/server.js';
-import { unforce } from '../major/row-security.js';
-import { boundKeptWal } from '../major/stream/kept-wal.js';
-import { dropSlot, makePublication, readSlot } from '../major/stream/publication.js';
-import { rememberSuperusers } from '../major/superusers.js';
-import { bookkeeping, guardPass, ourPublications, ourSlots, streamName } from '../server/objects.js';
-import { isUnreachable, primaryIfThere, primaryOf } from '../server/primary.js';
+import { inspectPrimary } from '../major/obstacles/look.js';
+import { createWalLimit } from '../major/obstacles/server.js';
+import { suspendForcedRls } from '../major/row-security.js';
+import { limitRetainedWal } from '../major/stream/kept-wal.js';
+import { dropSlot, ensurePublications, readSlot } from '../major/stream/publication.js';
+import { recordSuperusers } from '../major/superusers.js';
+import { bookkeeping, guardBypassSetting, rollgatePublications, rollgateSlots, streamName } from '../server/objects.js';
+import { isUnreachable, primaryOrError, locatePrimary } from '../server/primary.js';
 import { transaction } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 import { catchUp } from './follow.js';
-import { newDataOf, unknownSettings } from './new-data.js';
-import { siteOf, type StandbyDependencies, versionOf } from './site.js';
+import { newClusterInput, unknownSettingNotes } from './new-data.js';
+import { requireTargetNode, type StandbyDependencies, findTargetVersion } from './site.js';
 import { dropSlots, slotFor } from './slots.js';
-import { notesOf, onCopy } from './work.js';
+import { syncHostState, runStandbyJob } from './work.js';
 
 /*
  * Turns a physical standby into the target primary of a major upgrade (see standby-start.ts). The standby is
@@ -38,8 +38,8 @@ import { notesOf, onCopy } from './work.js';
  * twice. It is then upgraded with `pg_upgrade` and started, fenced against clients.
  */
 
-const promoteScript = program(import.meta.url, './promote.sh');
-const upgradeScript = program(import.meta.url, './upgrade.sh');
+const promoteScript = loadScript(import.meta.url, './promote.sh');
+const upgradeScript = loadScript(import.meta.url, './upgrade.sh');
 
 /** The bookkeeping key under which the source stores the logical slot's start LSN. */
 const promotionLsnKey = 'standby-leaves-at';
@@ -51,20 +51,20 @@ export const createPromote =
   (deps: StandbyDependencies): StandbyStart['promote'] =>
   async (pair, node, ctx) => {
     const { source, destination } = pair;
-    const hostCtx = joinerOf(deps, destination, node, ctx);
-    const primary = await askPrimary(deps.sessions, source);
-    const { position: recordedLsn } = await notesOf(hostCtx, 'attempted', 'yes');
+    const hostCtx = hostContextFor(deps, destination, node, ctx);
+    const primary = await queryPrimary(deps.sessions, source);
+    const { position: recordedLsn } = await syncHostState(hostCtx, 'attempted', 'yes');
     if (recordedLsn === undefined) {
       // Stop the standby before creating the slot, so that it cannot replay past the slot's LSN.
-      await catchUp(deps, pair, await siteOf(deps, pair, primary, hostCtx), 'stop');
+      await catchUp(deps, pair, await requireTargetNode(deps, pair, primary, hostCtx), 'stop');
       await createLogicalSlot(deps, pair, ctx);
     }
     const position = await readPromotionLsn(deps, pair);
-    if (recordedLsn !== undefined && recordedLsn !== position.text) throw restart(primary.node);
-    const unmigrated = await withLook(deps.sessions, 'source', source, (inspection) =>
+    if (recordedLsn !== undefined && recordedLsn !== position.text) throw exportLostError(primary.node);
+    const unmigrated = await inspectPrimary(deps.sessions, 'source', source, (inspection) =>
       usedDatabases(deps.sessions, inspection),
     );
-    await onCopy(hostCtx, `promote the standby at LSN ${position.text}`, {
+    await runStandbyJob(hostCtx, `promote the standby at LSN ${position.text}`, {
       script: promoteScript,
       args: [position.text],
       env: { CLEANUP_SQL: cleanupSql(settingsOf(source).database, unmigrated) },
@@ -81,9 +81,9 @@ async function createLogicalSlot(
   { source }: Pair,
   ctx: EffectContext,
 ): Promise<void> {
-  const primary = await primaryOf(sessions, source);
+  const primary = await locatePrimary(sessions, source);
   const slot = streamName('forward');
-  await makePublication(sessions, source, 'forward', ctx);
+  await ensurePublications(sessions, source, 'forward', ctx);
   await primary.on(async (client) => {
     await dropFacts(client, [promotionLsnKey]);
     await dropSlot(client, slot, ctx);
@@ -93,18 +93,18 @@ async function createLogicalSlot(
   await withSlotSnapshot(primary, slot, slotTimeoutMs, ctx, ({ position }) =>
     primary.on((client) => writeFact(client, promotionLsnKey, position)),
   );
-  const limit = await roomForWal(host)(primary, ctx);
-  await boundKeptWal(primary, 'forward', limit);
+  const limit = await createWalLimit(host)(primary, ctx);
+  await limitRetainedWal(primary, 'forward', limit);
 }
 
 /** @throws MIGRATION_RESTART if the source no longer retains the changes since that LSN. */
 async function readPromotionLsn({ sessions }: StandbyDependencies, { source }: Pair): Promise<Position> {
-  const { node, on } = await primaryOf(sessions, source);
+  const { node, on } = await locatePrimary(sessions, source);
   return on(async (client) => {
     const position = await readFact<Position>(client, promotionLsnKey);
     const slot = await readSlot(client, streamName('forward'));
     if (position && slot && !slot.lost) return position;
-    throw restart(node);
+    throw exportLostError(node);
   });
 }
 
@@ -123,23 +123,23 @@ const cleanupSql = (database: string, unmigrated: readonly string[]): string =>
       ...(name === 'postgres' ? ['CREATE DATABASE postgres TEMPLATE template0;'] : []),
     ]),
     connectTo(database),
-    `SET ${guardPass} = on;`,
+    `SET ${guardBypassSetting} = on;`,
     // The copy runs without the source's preloaded libraries, which event triggers such as pgaudit's need.
     'SET session_replication_role = replica;',
-    `DROP PUBLICATION IF EXISTS ${ourPublications.join(', ')};`,
+    `DROP PUBLICATION IF EXISTS ${rollgatePublications.join(', ')};`,
     `DROP SCHEMA IF EXISTS ${bookkeeping} CASCADE;`,
   ].join('\n');
 
 export const createUpgrade =
   (deps: StandbyDependencies): StandbyStart['upgrade'] =>
   async (pair, node, { jobs }, ctx) => {
-    const primary = await askPrimary(deps.sessions, pair.source);
-    const target = await siteOf(deps, pair, primary, joinerOf(deps, pair.destination, node, ctx));
-    const { args, env } = await newDataOf(primary, target);
+    const primary = await queryPrimary(deps.sessions, pair.source);
+    const target = await requireTargetNode(deps, pair, primary, hostContextFor(deps, pair.destination, node, ctx));
+    const { args, env } = await newClusterInput(primary, target);
     const exempt = await exemptRoles(primary, pair, target.login.conninfo.get('user'));
     const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;
     const method = await primary.on((client) => chooseFenceMethod(client, pair.destination));
-    const output = await onCopy(target.hostCtx, `upgrade the standby to ${target.version}`, {
+    const output = await runStandbyJob(target.hostCtx, `upgrade the standby to ${target.version}`, {
       script: upgradeScript,
       args,
       env: {
@@ -155,7 +155,7 @@ export const createUpgrade =
         ].join('\n'),
       },
     });
-    return unknownSettings(node, target.version, linesOf(output));
+    return unknownSettingNotes(node, target.version, linesOf(output));
   };
 
 /** Returns the roles that may log in to the fenced target: rollgate's role and those that replicas need. */
@@ -169,13 +169,13 @@ async function exemptRoles(
 }
 
 /** Installs the target version if the host has none, as on a new local host, and returns the version. */
-export async function install(
+export async function ensureTargetInstalled(
   deps: StandbyDependencies,
   { destination }: Pair,
-  hostCtx: Machine,
+  hostCtx: HostContext,
 ): Promise<string> {
   const { id, host, ctx } = hostCtx;
-  const version = (await versionOf(destination, hostCtx)) ?? '';
+  const version = (await findTargetVersion(destination, hostCtx)) ?? '';
   if ((await host.software.installedVersion(ctx)) === undefined)
     await host.software.install(version, destination.artifacts[version], deps.launch(destination, id), ctx);
   return version;
@@ -189,21 +189,21 @@ export const createStart =
   async (pair, node, ctx) => {
     const { sessions, manager } = deps;
     const { destination } = pair;
-    const hostCtx = joinerOf(deps, destination, node, ctx);
+    const hostCtx = hostContextFor(deps, destination, node, ctx);
     const { host } = hostCtx;
-    const { data, logins = '' } = await notesOf(hostCtx);
+    const { data, logins = '' } = await syncHostState(hostCtx);
     if (data !== 'ours')
       throw new RollgateError(
         'MIGRATION_RESTART',
         `the upgraded data directory on ${node} was removed or replaced`,
         'Retry the run to start over with a new copy.',
       );
-    await install(deps, pair, hostCtx);
+    await ensureTargetInstalled(deps, pair, hostCtx);
     const launch = deps.launch(destination, node);
     let reason = '';
     // Patroni writes its configuration to the DCS one cycle after the server starts to accept writes.
     const tryIgnoreSlots = (): Promise<boolean> =>
-      manager.spare(destination, 'logical', ourSlots, true).then(
+      manager.ignoreSlots(destination, 'logical', rollgateSlots, true).then(
         () => true,
         (error: unknown) => {
           if (!isUnreachable(error)) throw error;
@@ -212,7 +212,7 @@ export const createStart =
         },
       );
     const ensureReady = async (): Promise<boolean> => {
-      const primary = await primaryIfThere(sessions, destination);
+      const primary = await primaryOrError(sessions, destination);
       if (!(primary instanceof RollgateError)) return !isManaged(destination) || tryIgnoreSlots();
       await host.lifecycle.start(launch, ctx);
       reason = await sessions
@@ -227,17 +227,17 @@ export const createStart =
         `Check the server log on ${node}, fix the cause and retry. Alternatively, roll back.`,
       );
     }
-    await makeBookkeeping(sessions, destination);
+    await createBookkeeping(sessions, destination);
     await (
-      await primaryOf(sessions, destination)
+      await locatePrimary(sessions, destination)
     ).on((client) =>
       transaction(client, async () => {
         if ((await readFact(client, loginsFact)) !== undefined) return;
         await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));
-        await unforce(client);
+        await suspendForcedRls(client);
         await fenceIdleDatabase(client, destination);
       }),
     );
-    await rememberSuperusers(sessions, destination);
+    await recordSuperusers(sessions, destination);
     await setDdlGuard(sessions, destination, ctx);
   };

@@ -1,25 +1,25 @@
 import { type EffectContext, listed, type Pair, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { program } from '../../../shell/load-script.js';
-import type { Machine } from '../clone/machine.js';
-import { discardCopy, endBackups, endWork } from '../growth/directory.js';
+import { loadScript } from '../../../shell/load-script.js';
+import type { HostContext } from '../clone/machine.js';
+import { discardCopy, killBaseBackups, removeWorkDir } from '../growth/directory.js';
 import { hasBookkeeping } from '../major/bookkeeping.js';
 import { readResidue } from '../major/closing-down.js';
 import { requireDiscardable } from '../major/cutover/fence-audit.js';
 import { readSideState } from '../major/cutover/side-state.js';
 import { otherDatabasesWithRows } from '../major/obstacles/databases.js';
-import { isUnreachable, primaryIfThere, primaryOf } from '../server/primary.js';
+import { isUnreachable, primaryOrError, locatePrimary } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
-import { machinesOf, type StandbyDependencies } from './site.js';
-import { endStandbySlots } from './slots.js';
-import { markOf, notesOf, notesOfAll, onCopy, unmark } from './work.js';
+import { hostContextsFor, type StandbyDependencies } from './site.js';
+import { removeStandbySlots } from './slots.js';
+import { upgradeMark, syncHostState, readHostStates, runStandbyJob, releaseHost } from './work.js';
 
 /*
  * Removes the target's data when a major upgrade from a physical standby starts over or is rolled back.
  * `HostState` in work.ts describes the progress that each host records.
  */
 
-const script = program(import.meta.url, './wipe.sh');
+const script = loadScript(import.meta.url, './wipe.sh');
 
 const stopTimeoutMs = 120_000;
 
@@ -27,11 +27,11 @@ const stopTimeoutMs = 120_000;
  * Stops the nodes and removes their clones and data. The hosts stay reserved. This is idempotent.
  * @throws SYSTEM_REFUSED before anything is stopped, if a host has data that this upgrade did not create.
  */
-export async function wipe(deps: StandbyDependencies, pair: Pair, hosts: readonly Machine[]): Promise<void> {
+export async function wipe(deps: StandbyDependencies, pair: Pair, hosts: readonly HostContext[]): Promise<void> {
   const { destination } = pair;
-  const states = await notesOfAll(hosts);
+  const states = await readHostStates(hosts);
   for (const { hostCtx, data, mark } of states) {
-    if (data !== 'others' && mark === markOf(pair)) continue;
+    if (data !== 'others' && mark === upgradeMark(pair)) continue;
     throw new RollgateError(
       'SYSTEM_REFUSED',
       `data directory ${hostCtx.dataDir} on ${hostCtx.id} contains data that this upgrade did not create`,
@@ -49,20 +49,20 @@ export async function wipe(deps: StandbyDependencies, pair: Pair, hosts: readonl
       { timeoutMs: stopTimeoutMs, pollMs: 100, wholly: true },
       ctx,
     );
-    await (isManaged(destination) ? endBackups(hostCtx) : discardCopy(hostCtx).then(() => endWork(hostCtx)));
+    await (isManaged(destination) ? killBaseBackups(hostCtx) : discardCopy(hostCtx).then(() => removeWorkDir(hostCtx)));
   }
   const last = withData.at(-1);
   if (last?.identity !== undefined && isManaged(destination))
     await deps.manager.forget(last.hostCtx, last.identity);
   for (const { hostCtx } of states)
-    await onCopy(hostCtx, 'remove the copied data', { script, args: [markOf(pair)] });
+    await runStandbyJob(hostCtx, 'remove the copied data', { script, args: [upgradeMark(pair)] });
 }
 
 /** Returns the states of the hosts that this upgrade has reserved, and the first failure to query a host. */
-async function findReservedHosts(pair: Pair, hosts: readonly Machine[]) {
-  const results = await Promise.allSettled(hosts.map((hostCtx) => notesOf(hostCtx)));
+async function findReservedHosts(pair: Pair, hosts: readonly HostContext[]) {
+  const results = await Promise.allSettled(hosts.map((hostCtx) => syncHostState(hostCtx)));
   const states = results.flatMap((result) =>
-    result.status === 'fulfilled' && result.value.mark === markOf(pair) ? [result.value] : [],
+    result.status === 'fulfilled' && result.value.mark === upgradeMark(pair) ? [result.value] : [],
   );
   return { states, failure: results.find((result) => result.status === 'rejected') };
 }
@@ -76,17 +76,17 @@ export const createDiscard =
   (deps: StandbyDependencies): StandbyStart['discard'] =>
   async (pair, ctx) => {
     const { sessions, migration } = deps;
-    const { states, failure } = await findReservedHosts(pair, machinesOf(deps, pair.destination, ctx));
+    const { states, failure } = await findReservedHosts(pair, hostContextsFor(deps, pair.destination, ctx));
     let mayDelete =
       states.every((n) => n.whole === undefined) || states.some((n) => n.condemned !== undefined);
     if (!mayDelete && (await isTargetFenced(deps, pair))) {
       await migration.unfence(pair, 'forward', ctx);
       await requireNoOnlyCopy(deps, pair, ctx);
-      for (const { hostCtx } of states) await notesOf(hostCtx, 'condemned', 'yes');
+      for (const { hostCtx } of states) await syncHostState(hostCtx, 'condemned', 'yes');
       mayDelete = true;
     }
-    if (!((await primaryIfThere(sessions, pair.source)) instanceof RollgateError))
-      await endStandbySlots(deps, pair, ctx);
+    if (!((await primaryOrError(sessions, pair.source)) instanceof RollgateError))
+      await removeStandbySlots(deps, pair, ctx);
     await migration.discard(pair, ctx).catch(async (error: unknown) => {
       // An unreachable target does not matter if it is about to be deleted and the source is clean.
       if (!mayDelete || !isUnreachable(error) || (await readResidue(sessions, pair.source)).length > 0)
@@ -95,7 +95,7 @@ export const createDiscard =
     const hosts = states.map((n) => n.hostCtx);
     // If deletion is not allowed at this point, the target is reachable and has been finalized.
     if (mayDelete) await wipe(deps, pair, hosts);
-    for (const hostCtx of hosts) await unmark(hostCtx);
+    for (const hostCtx of hosts) await releaseHost(hostCtx);
     if (failure) throw failure.reason;
   };
 
@@ -105,7 +105,7 @@ async function requireNoOnlyCopy(
   pair: Pair,
   ctx: EffectContext,
 ): Promise<void> {
-  const primary = await primaryOf(sessions, pair.destination);
+  const primary = await locatePrimary(sessions, pair.destination);
   await requireDiscardable(primary, pair, ctx);
   const databases = await otherDatabasesWithRows(sessions, primary);
   if (databases.length === 0) return;
@@ -117,7 +117,7 @@ async function requireNoOnlyCopy(
 }
 
 async function isTargetFenced({ sessions }: StandbyDependencies, { destination }: Pair): Promise<boolean> {
-  const primary = await primaryIfThere(sessions, destination);
+  const primary = await primaryOrError(sessions, destination);
   if (primary instanceof RollgateError) return false;
   return primary.on(
     async (client) => (await hasBookkeeping(client)) && !(await readSideState(client, 'destination')).open,

@@ -1,15 +1,15 @@
 import { type Pair, RollgateError } from '../../../core/index.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import {
   changeHost,
   type CloneJob,
-  failedOn,
+  hostScriptError,
   linesOf,
-  type Machine,
-  outputOf,
+  type HostContext,
+  runChecked,
   realPath,
   runCloneJob,
-  wordsOf,
+  summarizeStderr,
 } from '../clone/machine.js';
 
 /*
@@ -17,13 +17,13 @@ import {
  * physical standby. Its state files let any worker resume or roll back the upgrade.
  */
 
-const workScript = program(import.meta.url, './work.sh');
-const statusScript = program(import.meta.url, './status.sh');
-const claimScript = program(import.meta.url, './claim.sh');
+const workScript = loadScript(import.meta.url, './work.sh');
+const statusScript = loadScript(import.meta.url, './status.sh');
+const claimScript = loadScript(import.meta.url, './claim.sh');
 
 /** The progress on a target host. The optional properties are named after their state files. */
 interface HostState {
-  readonly hostCtx: Machine;
+  readonly hostCtx: HostContext;
   /** Whether the data directory is empty, was filled by this upgrade (`ours`), or contains other data. */
   readonly data: 'none' | 'ours' | 'others';
   /** The name of the upgrade that reserved the host while it had no data. */
@@ -51,18 +51,18 @@ interface HostState {
   readonly condemned?: string;
 }
 
-export const markOf = ({ source, destination }: Pair): string => `${source.name} to ${destination.name}`;
+export const upgradeMark = ({ source, destination }: Pair): string => `${source.name} to ${destination.name}`;
 
 /**
  * Returns the host's state.
  * @param update A state file to write first, if the host is reserved.
  */
-export async function notesOf(
-  hostCtx: Machine,
+export async function syncHostState(
+  hostCtx: HostContext,
   ...update: [] | [name: 'attempted' | 'identity' | 'whole' | 'condemned', value: string]
 ): Promise<HostState> {
   if (update.length > 0) await hostCtx.host.lock.claim(hostCtx.ctx);
-  const output = await outputOf(hostCtx, 'read the upgrade state files', {
+  const output = await runChecked(hostCtx, 'read the upgrade state files', {
     script: statusScript,
     args: [hostCtx.dataDir, ...update],
   });
@@ -70,26 +70,26 @@ export async function notesOf(
   return { ...Object.fromEntries(entries), hostCtx } as HostState;
 }
 
-export const notesOfAll = (hosts: readonly Machine[]): Promise<HostState[]> =>
-  Promise.all(hosts.map((hostCtx) => notesOf(hostCtx)));
+export const readHostStates = (hosts: readonly HostContext[]): Promise<HostState[]> =>
+  Promise.all(hosts.map((hostCtx) => syncHostState(hostCtx)));
 
 interface Claim {
   readonly oldBin: string;
   readonly newBin: string;
   readonly user: string;
   /** The tablespace directories. */
-  readonly places: readonly string[];
+  readonly directories: readonly string[];
 }
 
 /** @throws SYSTEM_REFUSED if the host has data or is reserved by another upgrade. */
-export async function markMachine(hostCtx: Machine, pair: Pair, claim: Claim): Promise<void> {
-  const { oldBin, newBin, user, places: directories } = claim;
-  const args = [hostCtx.dataDir, markOf(pair), oldBin, newBin, user, ...directories];
+export async function reserveHost(hostCtx: HostContext, pair: Pair, claim: Claim): Promise<void> {
+  const { oldBin, newBin, user, directories } = claim;
+  const args = [hostCtx.dataDir, upgradeMark(pair), oldBin, newBin, user, ...directories];
   await changeHost(hostCtx, 'reserve the data directory for the upgrade', { script: claimScript, args });
 }
 
 /** Removes the working directory. Afterward, rollgate no longer deletes data on this host. */
-export async function unmark(hostCtx: Machine): Promise<void> {
+export async function releaseHost(hostCtx: HostContext): Promise<void> {
   // Remove the mark last, so that a retry still finds an interrupted removal.
   const script = `${workScript}\n[ ! -d "$work" ] || { find "$work" -mindepth 1 -maxdepth 1 ! -name mark -exec rm -rf {} + && rm -rf "$work"; }`;
   await changeHost(hostCtx, "remove the upgrade's working directory", { script, args: [hostCtx.dataDir] });
@@ -105,15 +105,15 @@ const [exitRetryable, exitUnusable] = [75, 76];
  * @throws SYSTEM_UNREACHABLE if a retry may succeed.
  * @throws SYSTEM_REFUSED for any other failure.
  */
-export async function onCopy(hostCtx: Machine, purpose: string, job: CloneJob): Promise<string> {
+export async function runStandbyJob(hostCtx: HostContext, purpose: string, job: CloneJob): Promise<string> {
   const { id, dataDir } = hostCtx;
   const result = await runCloneJob(hostCtx, `${await realPath(hostCtx, dataDir)}.rollgate-major/job`, job);
   if (result.code === 0) return result.stdout;
-  const message = `could not ${purpose} on ${id}: ${wordsOf(result.stderr)}`;
+  const message = `could not ${purpose} on ${id}: ${summarizeStderr(result.stderr)}`;
   if (result.code === exitUnusable)
     throw new RollgateError('MIGRATION_RESTART', message, 'Retry the run to start over with a new copy.');
   // Exit codes from 128 mean that a signal terminated the script, which is also retried.
-  if (result.code !== exitRetryable && result.code < 128) throw failedOn(id, purpose, result);
+  if (result.code !== exitRetryable && result.code < 128) throw hostScriptError(id, purpose, result);
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
     message,

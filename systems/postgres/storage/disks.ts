@@ -8,8 +8,8 @@ import {
 } from '../../../core/index.js';
 import type { StorageView } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
-import { program } from '../../../shell/load-script.js';
-import { machineOf, runCloneJob, runOn } from '../clone/machine.js';
+import { loadScript } from '../../../shell/load-script.js';
+import { createHostContext, runCloneJob, runUnchecked } from '../clone/machine.js';
 import type { ShortScript } from '../server/job.js';
 import { serverOf } from '../server/primary.js';
 import { settingsOf } from '../server/sessions.js';
@@ -23,19 +23,19 @@ import type { ReplicaDependencies } from '../upgrade/replica.js';
 export type StorageDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 
 const scripts = {
-  look: program(import.meta.url, './look.sh'),
-  inspect: program(import.meta.url, './inspect.sh'),
-  'log-in': program(import.meta.url, './log-in.sh'),
-  begin: program(import.meta.url, './begin.sh'),
-  copy: program(import.meta.url, './copy.sh'),
-  rest: program(import.meta.url, './rest.sh'),
-  'keep-sums': program(import.meta.url, './keep-sums.sh'),
-  make: program(import.meta.url, './make.sh'),
-  compare: program(import.meta.url, './compare.sh'),
-  feed: program(import.meta.url, './feed.sh'),
-  'cut-over': program(import.meta.url, './cut-over.sh'),
-  drop: program(import.meta.url, './drop.sh'),
-  forget: program(import.meta.url, './forget.sh'),
+  look: loadScript(import.meta.url, './look.sh'),
+  inspect: loadScript(import.meta.url, './inspect.sh'),
+  'log-in': loadScript(import.meta.url, './log-in.sh'),
+  begin: loadScript(import.meta.url, './begin.sh'),
+  copy: loadScript(import.meta.url, './copy.sh'),
+  rest: loadScript(import.meta.url, './rest.sh'),
+  'keep-sums': loadScript(import.meta.url, './keep-sums.sh'),
+  make: loadScript(import.meta.url, './make.sh'),
+  compare: loadScript(import.meta.url, './compare.sh'),
+  feed: loadScript(import.meta.url, './feed.sh'),
+  'cut-over': loadScript(import.meta.url, './cut-over.sh'),
+  drop: loadScript(import.meta.url, './drop.sh'),
+  forget: loadScript(import.meta.url, './forget.sh'),
 };
 type ScriptName = keyof typeof scripts;
 type ScriptOptions = Omit<ShortScript, 'script' | 'args'>;
@@ -45,16 +45,16 @@ type ScriptOptions = Omit<ShortScript, 'script' | 'args'>;
  * first argument. `attempt` returns the raw result, `read` returns the output lines or throws, and `change`
  * also checks the fencing token.
  */
-export type Site = ReturnType<typeof siteOf>;
+export type StorageServer = ReturnType<typeof storageServerFor>;
 
-export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: string, ctx: EffectContext) {
+export function storageServerFor(deps: StorageDependencies, cluster: ClusterSpec, node: string, ctx: EffectContext) {
   const spec = nodeSpec(cluster, node);
   const host = deps.host(spec);
-  const hostCtx = machineOf(host, ctx);
+  const hostCtx = createHostContext(host, ctx);
   const data = resolve(hostCtx.dataDir);
   const { user, database } = settingsOf(cluster);
   const attempt = (name: ScriptName, args: readonly string[], options: ScriptOptions = {}) =>
-    runOn(hostCtx, { script: scripts[name], args: [data, ...args], ...options });
+    runUnchecked(hostCtx, { script: scripts[name], args: [data, ...args], ...options });
   const requireOutput = (name: ScriptName, { code, stdout, stderr }: ToolResult): string[] => {
     if (code === 0) return stdout.split('\n').slice(0, -1);
     throw new RollgateError(
@@ -90,16 +90,16 @@ export function siteOf(deps: StorageDependencies, cluster: ClusterSpec, node: st
   };
 }
 
-export const directoryOf = ({ directory }: WantedStorage): string =>
+export const requestedDirectory = ({ directory }: WantedStorage): string =>
   directory === undefined ? '' : resolve(directory);
 
 /** Returns the requested checksum version as `pg_controldata` prints it, or an empty string for no change. */
-export const checksumsOf = ({ checksums }: WantedStorage): string =>
+export const requestedChecksums = ({ checksums }: WantedStorage): string =>
   checksums === undefined ? '' : String(Number(checksums));
 
 /** Returns the stored identifier of a storage change. */
-export const wantedOf = (to: WantedStorage): string =>
-  JSON.stringify({ directory: directoryOf(to) || undefined, checksums: to.checksums });
+export const storageChangeId = (to: WantedStorage): string =>
+  JSON.stringify({ directory: requestedDirectory(to) || undefined, checksums: to.checksums });
 
 interface DiskState {
   readonly view: StorageView;
@@ -114,8 +114,8 @@ interface DiskState {
   readonly position: string;
 }
 
-export async function readDisks(server: Site, to: WantedStorage): Promise<DiskState> {
-  const lines = await server.read('look', [directoryOf(to)]);
+export async function readDisks(server: StorageServer, to: WantedStorage): Promise<DiskState> {
+  const lines = await server.read('look', [requestedDirectory(to)]);
   const [path = '', checksums = '', location, stage, wanted = '', run = '', position = '', made = ''] = lines;
   const isCutOver = stage === 'cut-over';
   if (checksums === '' && !isCutOver) {
@@ -125,9 +125,9 @@ export async function readDisks(server: Site, to: WantedStorage): Promise<DiskSt
       'Install pg_controldata in the same directory as the postgres binary, and check the data directory in the cluster file.',
     );
   }
-  const isWanted = location === 'there' && ['', checksums].includes(checksumsOf(to));
+  const isWanted = location === 'there' && ['', checksums].includes(requestedChecksums(to));
   const pages = { '': 'not readable', '0': 'without checksums' }[checksums] ?? 'with checksums';
-  const serves = isWanted || (isCutOver && wanted === wantedOf(to)) ? 'new' : 'old';
+  const serves = isWanted || (isCutOver && wanted === storageChangeId(to)) ? 'new' : 'old';
   const hasOther = stage !== 'none';
   // drop.sh first removes the state file `made`, which records that both storages are complete.
   const isOldPartial = serves === 'new' && hasOther && made === '';

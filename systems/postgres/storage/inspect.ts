@@ -1,7 +1,7 @@
 import { isAbsolute } from 'node:path';
 import { asObstacle } from '../../../core/as-obstacle.js';
 import type { ClusterSpec, EffectContext, Obstacle } from '../../../core/index.js';
-import type { ChangingNode, StorageProspect } from '../../../core/ports/storage.js';
+import type { ChangingNode, StoragePreflight } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { acceptsAnyStandby, unmetMinimums } from '../clone/settings.js';
 import { endpointOf } from '../server/conninfo.js';
@@ -9,9 +9,9 @@ import { shadowName } from '../server/objects.js';
 import { invalidAuthorization, scalar, sqlState } from '../server/query.js';
 import { causeMessageOf, isManaged } from '../server/sessions.js';
 import { slotLimitNote } from '../server/slot-limit.js';
-import { directoryOf, readDisks, type Site, siteOf, type StorageDependencies, wantedOf } from './disks.js';
-import { groupsOf, withReaders } from './read-node.js';
-import { factsOf, logIn, type ServerFacts } from './shadow.js';
+import { requestedDirectory, readDisks, type StorageServer, storageServerFor, type StorageDependencies, storageChangeId } from './disks.js';
+import { listDatabaseBatches, withReaders } from './read-node.js';
+import { queryServerFacts, findLocalConnection, type ServerFacts } from './shadow.js';
 
 /*
  * The preflight checks for a storage change, which moves a node to another directory or changes its data
@@ -34,13 +34,13 @@ export async function inspect(
   cluster: ClusterSpec,
   { nodes, isStrict }: { readonly nodes: readonly ChangingNode[]; readonly isStrict: boolean },
   ctx: EffectContext,
-): Promise<StorageProspect> {
-  const serverFor = (node: string): Site => siteOf(deps, cluster, node, ctx);
+): Promise<StoragePreflight> {
+  const serverFor = (node: string): StorageServer => storageServerFor(deps, cluster, node, ctx);
   const cures = new Set<string>();
   const checkNode = async ({ node, to }: ChangingNode): Promise<Obstacle[]> => {
     const server = serverFor(node);
     const locationKey = (n: ChangingNode): string =>
-      `${endpointOf(serverFor(n.node).spec).host} ${directoryOf(n.to)}`;
+      `${endpointOf(serverFor(n.node).spec).host} ${requestedDirectory(n.to)}`;
     const invalid = validateRequest(
       to,
       nodes.filter((n) => locationKey(n) === locationKey({ node, to })).length > 1,
@@ -48,10 +48,10 @@ export async function inspect(
     if (invalid) return [{ code: 'PG_STORAGE_WANTED', ...invalid }];
     const { view, isCutOver, wanted } = await readDisks(server, to);
     if (view.hasOther && !isCutOver) cures.add('PG_REPLAY_PAUSED').add('PG_BACKUP_IN_PROGRESS');
-    if (view.hasOther && wanted !== '' && wanted !== wantedOf(to) && (isCutOver || view.serves === 'new'))
+    if (view.hasOther && wanted !== '' && wanted !== storageChangeId(to) && (isCutOver || view.serves === 'new'))
       return [unfinished(node, wanted)];
     if (view.serves === 'new') return [];
-    const facts = await factsOf(server);
+    const facts = await queryServerFacts(server);
     return [
       ...(await checkDatabases(server)),
       ...(await checkDisks(server, to, facts)),
@@ -168,9 +168,9 @@ const findings: Readonly<Record<string, (node: string, detail: string) => Obstac
  * Checks that the worker can connect to every database. Other runs need only one, so pg_hba.conf often allows
  * no others.
  */
-async function checkDatabases(server: Site): Promise<Obstacle[]> {
+async function checkDatabases(server: StorageServer): Promise<Obstacle[]> {
   try {
-    for (const group of await server.on((client) => groupsOf(server, client)))
+    for (const group of await server.on((client) => listDatabaseBatches(server, client)))
       await withReaders(server, group, () => Promise.resolve());
     return [];
   } catch (error) {
@@ -183,8 +183,8 @@ async function checkDatabases(server: Site): Promise<Obstacle[]> {
   }
 }
 
-async function checkDisks(server: Site, to: WantedStorage, { settings }: ServerFacts): Promise<Obstacle[]> {
-  const lines = await server.read('inspect', [directoryOf(to)], { timeoutMs: 600_000 });
+async function checkDisks(server: StorageServer, to: WantedStorage, { settings }: ServerFacts): Promise<Obstacle[]> {
+  const lines = await server.read('inspect', [requestedDirectory(to)], { timeoutMs: 600_000 });
   return [...new Set(lines)].flatMap((line) => {
     const [, keyword = '', detail = ''] = /^(\w+) (.*)$/.exec(line) ?? [];
     if (keyword === 'left' && !Object.values(settings).some((v) => `${v}/`.includes(`${detail}/`))) return [];
@@ -194,7 +194,7 @@ async function checkDisks(server: Site, to: WantedStorage, { settings }: ServerF
   });
 }
 
-async function checkSettings({ node, on }: Site, { settings }: ServerFacts): Promise<Obstacle[]> {
+async function checkSettings({ node, on }: StorageServer, { settings }: ServerFacts): Promise<Obstacle[]> {
   const countUsed = async (source: string): Promise<number> =>
     Number(await on((client) => scalar(client, `SELECT count(*) FROM ${source} <> '${shadowName}'`)));
   const needed = {
@@ -229,15 +229,15 @@ async function checkSettings({ node, on }: Site, { settings }: ServerFacts): Pro
 }
 
 async function checkLogin(
-  server: Site,
+  server: StorageServer,
   facts: ServerFacts,
-  serverFor: (node: string) => Site,
+  serverFor: (node: string) => StorageServer,
 ): Promise<Obstacle[]> {
   // A primary that has never been a replica will inherit another node's connection options.
   let upstream = facts.settings['primary_conninfo'];
   for (const { id } of server.cluster.nodes)
-    upstream ||= (await factsOf(serverFor(id))).settings['primary_conninfo'];
-  const result = await logIn(server, facts, 'try', upstream);
+    upstream ||= (await queryServerFacts(serverFor(id))).settings['primary_conninfo'];
+  const result = await findLocalConnection(server, facts, 'try', upstream);
   if (typeof result === 'string') return [];
   // pg_hba.conf allows the connection, and Patroni writes the password file when the node becomes a replica.
   if (

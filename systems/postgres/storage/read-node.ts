@@ -2,11 +2,11 @@ import type { ClientBase } from 'pg';
 import type { Position } from '../../../core/index.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import { parseLsn } from '../server/primary.js';
-import { columnOf, finds, majorVersion, scalar, sqlState } from '../server/query.js';
-import { applicationName, isManaged, keepalives, ofEffect, type OwnSession } from '../server/sessions.js';
-import { writeSettings, writtenSetting } from '../server/system-setting.js';
-import type { Site } from './disks.js';
-import { isRead, ofDatabases, readerSettings, sumStatements } from './sums.js';
+import { queryValues, yieldsRows, majorVersion, scalar, sqlState } from '../server/query.js';
+import { applicationName, isManaged, keepalives, nameWithToken, type DedicatedSession } from '../server/sessions.js';
+import { writeSettings, queryAutoSetting } from '../server/system-setting.js';
+import type { StorageServer } from './disks.js';
+import { isChecksummed, fromDatabases, readerSettings, sumStatements } from './sums.js';
 
 /*
  * Computes the table checksums of a live replica at one exact LSN. A storage change validates the node's
@@ -28,18 +28,18 @@ const retryLimits = { tries: 3, ms: 30_000 };
  * while the replica still receives and acknowledges WAL. If replay cannot stay paused, it resumes as soon as
  * every database has a snapshot, and `hot_standby_feedback` protects the rows.
  */
-export async function readNode(server: Site, minLsn: Position): Promise<Reading> {
+export async function readTableChecksums(server: StorageServer, minLsn: Position): Promise<Reading> {
   const { ctx } = server;
   // A newer activity terminates this session by its name. Cancellation leaves it open, so that it can restore
   // the node.
-  const control = await server.open({ name: ofEffect(applicationName, ctx), settings: readerSettings });
+  const control = await server.open({ name: nameWithToken(applicationName, ctx), settings: readerSettings });
   const heartbeat = setInterval(() => ctx.heartbeat({ node: server.node, reading: true }), 500);
   try {
-    await server.on((client) => letGo(server, client));
+    await server.on((client) => restoreReplay(server, client));
     try {
       return await readWithRetries(server, control.client, minLsn);
     } finally {
-      if (!control.lost()) await letGo(server, control.client);
+      if (!control.lost()) await restoreReplay(server, control.client);
     }
   } finally {
     clearInterval(heartbeat);
@@ -51,28 +51,28 @@ export async function readNode(server: Site, minLsn: Position): Promise<Reading>
  * Patroni resumes replay in every cycle (handle_parameter_change in patroni/postgresql/__init__.py), and with
  * `remote_apply`, a pause would block commits.
  */
-const canStayPaused = async ({ cluster }: Site, client: ClientBase): Promise<boolean> =>
+const canStayPaused = async ({ cluster }: StorageServer, client: ClientBase): Promise<boolean> =>
   !isManaged(cluster) &&
-  !(await finds(
+  !(await yieldsRows(
     client,
     `SELECT WHERE current_setting('synchronous_commit') = 'remote_apply'
          OR EXISTS (SELECT FROM pg_db_role_setting WHERE 'synchronous_commit=remote_apply' ILIKE ANY (setconfig))`,
   ));
 
 /** Returns the databases in batches whose sessions must be open concurrently. */
-export async function groupsOf(server: Site, client: ClientBase): Promise<string[][]> {
-  const names = await columnOf<string>(client, `SELECT datname ${ofDatabases}`);
+export async function listDatabaseBatches(server: StorageServer, client: ClientBase): Promise<string[][]> {
+  const names = await queryValues<string>(client, `SELECT datname ${fromDatabases}`);
   return (await canStayPaused(server, client)) ? names.map((name) => [name]) : [names];
 }
 
 export async function withReaders<T>(
-  { open, ctx }: Site,
+  { open, ctx }: StorageServer,
   databases: readonly string[],
   body: (clients: readonly ClientBase[]) => Promise<T>,
 ): Promise<T> {
   const settings = { ...readerSettings, ...keepalives, client_connection_check_interval: '1s' };
-  const options = { name: ofEffect(applicationName, ctx), settings, signal: ctx.signal };
-  const readers: OwnSession[] = [];
+  const options = { name: nameWithToken(applicationName, ctx), settings, signal: ctx.signal };
+  const readers: DedicatedSession[] = [];
   try {
     for (const database of databases) readers.push(await open({ ...options, config: { database } }));
     return await body(readers.map((r) => r.client));
@@ -87,7 +87,7 @@ export async function withReaders<T>(
 const queryReplayLsn = async (client: ClientBase): Promise<Position> =>
   parseLsn((await scalar<string>(client, 'SELECT pg_last_wal_replay_lsn()::text')) ?? '');
 
-async function readWithRetries(server: Site, control: ClientBase, minLsn: Position): Promise<Reading> {
+async function readWithRetries(server: StorageServer, control: ClientBase, minLsn: Position): Promise<Reading> {
   const { ctx } = server;
   const staysPaused = await canStayPaused(server, control);
   if (!staysPaused) await enableFeedback(server, control);
@@ -120,11 +120,11 @@ async function readWithRetries(server: Site, control: ClientBase, minLsn: Positi
   }
 }
 
-async function pause({ ctx }: Site, client: ClientBase): Promise<Position> {
+async function pause({ ctx }: StorageServer, client: ClientBase): Promise<Position> {
   const hasPauseState = (await majorVersion(client)) >= 14;
   const isPaused = async (): Promise<boolean> => {
     await client.query('SELECT pg_wal_replay_pause()');
-    if (hasPauseState) return finds(client, "SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'");
+    if (hasPauseState) return yieldsRows(client, "SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'");
     const before = await queryReplayLsn(client);
     await sleep(200);
     return (await queryReplayLsn(client)).text === before.text;
@@ -137,16 +137,16 @@ const resume = (client: ClientBase): Promise<unknown> =>
   client.query('SELECT pg_wal_replay_resume() WHERE pg_is_in_recovery()');
 
 const lockedRelationsSql = `SELECT format('%I.%s', current_database(), c.oid::regclass) FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
-  WHERE l.mode = 'AccessExclusiveLock' AND ${isRead} AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`;
+  WHERE l.mode = 'AccessExclusiveLock' AND ${isChecksummed} AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`;
 
 async function checksumDatabases(
-  server: Site,
+  server: StorageServer,
   control: ClientBase,
   lsn: Position,
   staysPaused: boolean,
 ): Promise<string[]> {
   const sums: string[][] = [];
-  for (const group of await groupsOf(server, control)) {
+  for (const group of await listDatabaseBatches(server, control)) {
     await withReaders(server, group, async (clients) => {
       for (const client of clients) {
         await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ');
@@ -168,7 +168,7 @@ async function checksumDatabases(
 
 async function checksumRelations(client: ClientBase, filter: string): Promise<string[]> {
   const sums: string[] = [];
-  const statements = await columnOf<string>(client, sumStatements(filter));
+  const statements = await queryValues<string>(client, sumStatements(filter));
   await client.query('SAVEPOINT unlocked');
   for (const statement of statements) {
     const name = / FROM ONLY (.*) t$/s.exec(statement)?.[1] ?? '';
@@ -200,9 +200,9 @@ const feedback = 'hot_standby_feedback';
  */
 const markers = { wasUnset: 'yES', wasOff: 'tRUE' };
 
-async function enableFeedback({ ctx }: Site, client: ClientBase): Promise<void> {
+async function enableFeedback({ ctx }: StorageServer, client: ClientBase): Promise<void> {
   if ((await scalar<string>(client, `SHOW ${feedback}`)) === 'on') return;
-  const value = (await writtenSetting(client, feedback)) === undefined ? markers.wasUnset : markers.wasOff;
+  const value = (await queryAutoSetting(client, feedback)) === undefined ? markers.wasUnset : markers.wasOff;
   await client.query(`ALTER SYSTEM SET ${feedback} = '${value}'`);
   await client.query('SELECT pg_reload_conf()');
   // Allow time for cleanup records that the upstream wrote before it received the feedback.
@@ -210,9 +210,9 @@ async function enableFeedback({ ctx }: Site, client: ClientBase): Promise<void> 
 }
 
 /** Resumes replay and restores `hot_standby_feedback`, also after an interrupted read. */
-export async function letGo({ node, ctx }: Site, client: ClientBase): Promise<void> {
+export async function restoreReplay({ node, ctx }: StorageServer, client: ClientBase): Promise<void> {
   await resume(client);
-  const value = await writtenSetting(client, feedback);
+  const value = await queryAutoSetting(client, feedback);
   if (value !== markers.wasUnset && value !== markers.wasOff) return;
   await writeSettings(client, node, { [feedback]: value === markers.wasOff ? 'off' : undefined }, ctx);
 }

@@ -2,7 +2,7 @@ import { type Position, RollgateError } from '../../../core/index.js';
 import { inheritedSettings, type Settings } from '../clone/settings.js';
 import { endpointOf, formatConninfo, parseConninfo, targetsOf } from '../server/conninfo.js';
 import { shadowName } from '../server/objects.js';
-import type { Site } from './disks.js';
+import type { StorageServer } from './disks.js';
 
 /*
  * During a storage change, the shadow keeps a node's inactive storage current. It is a standby of that node
@@ -17,7 +17,7 @@ export interface ServerFacts {
   readonly replayed: string | null;
 }
 
-export const factsOf = (server: Site): Promise<ServerFacts> =>
+export const queryServerFacts = (server: StorageServer): Promise<ServerFacts> =>
   server.on(async (client) => {
     const { rows } = await client.query<ServerFacts>(
       `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings, system_identifier::text AS identity,
@@ -34,8 +34,8 @@ export const factsOf = (server: Site): Promise<ServerFacts> =>
  * working directory.
  * @returns A connection string without a password, or an error if no connection works.
  */
-export async function logIn(
-  server: Site,
+export async function findLocalConnection(
+  server: StorageServer,
   { settings, identity }: ServerFacts,
   mode: 'keep' | 'try',
   upstream = settings['primary_conninfo'] ?? '',

@@ -7,23 +7,23 @@ import { acceptsAnyStandby } from '../clone/settings.js';
 import { dropSlot, retainsWal } from '../clone/slot.js';
 import { shadowName } from '../server/objects.js';
 import { parseLsn } from '../server/primary.js';
-import { finds, scalar } from '../server/query.js';
+import { yieldsRows, scalar } from '../server/query.js';
 import { limitSlots, removeSlotLimit } from '../server/slot-limit.js';
 import { ensureSlot } from '../upgrade/carry-slots.js';
 import {
-  checksumsOf,
-  directoryOf,
+  requestedChecksums,
+  requestedDirectory,
   readDisks,
-  type Site,
-  siteOf,
+  type StorageServer,
+  storageServerFor,
   type StorageDependencies,
-  wantedOf,
+  storageChangeId,
 } from './disks.js';
 import { inspect } from './inspect.js';
-import { letGo, readNode } from './read-node.js';
-import { factsOf, logIn, type ServerFacts, shadowSettings } from './shadow.js';
-import { compareSums, keepSums } from './sums.js';
-import { wire } from './wire.js';
+import { restoreReplay, readTableChecksums } from './read-node.js';
+import { queryServerFacts, findLocalConnection, type ServerFacts, shadowSettings } from './shadow.js';
+import { compareChecksums, saveChecksums } from './sums.js';
+import { readWireFingerprint } from './wire.js';
 
 /**
  * Moves a replica to another directory, changes its data checksums, or both.
@@ -42,20 +42,20 @@ export function createStorage(
   deps: StorageDependencies,
   isStrict: (cluster: ClusterSpec) => Promise<boolean>,
 ): StorageFacet {
-  const mayBeSynchronous = async ({ cluster }: Site, facts: ServerFacts): Promise<boolean> =>
+  const mayBeSynchronous = async ({ cluster }: StorageServer, facts: ServerFacts): Promise<boolean> =>
     acceptsAnyStandby(facts.settings) || isStrict(cluster);
-  const shadowOptions = async (server: Site, until?: Position): Promise<string[]> => {
+  const shadowOptions = async (server: StorageServer, until?: Position): Promise<string[]> => {
     const facts = await requireReplica(server);
     // A promotion starts a new timeline, so a shadow that is pinned to this one can never acknowledge the
     // node's commits.
     const timeline = (await mayBeSynchronous(server, facts)) ? await receivedTimeline(server) : 'latest';
     return shadowSettings(facts, { connection: await requireConnection(server, facts), timeline, until });
   };
-  const feed = async (server: Site): Promise<void> => {
+  const feed = async (server: StorageServer): Promise<void> => {
     const shadow = await shadowOptions(server);
     await retainWal(deps, server);
-    await server.job('feed', [(await factsOf(server)).replayed ?? '', ...shadow]);
-    if (await waitUntil(() => server.on((client) => finds(client, activeSlot)), pollOptions, server.ctx))
+    await server.job('feed', [(await queryServerFacts(server)).replayed ?? '', ...shadow]);
+    if (await waitUntil(() => server.on((client) => yieldsRows(client, activeSlot)), pollOptions, server.ctx))
       return;
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -66,31 +66,31 @@ export function createStorage(
   return {
     inspect: async (cluster, nodes, ctx) =>
       inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
-    look: async (cluster, { node, to }, ctx) => (await readDisks(siteOf(deps, cluster, node, ctx), to)).view,
-    wire: async (cluster, node, ctx) => wire(await whenReady(siteOf(deps, cluster, node, ctx))),
-    export: (cluster, { node, to }, ctx) => exportNode(deps, siteOf(deps, cluster, node, ctx), to),
+    look: async (cluster, { node, to }, ctx) => (await readDisks(storageServerFor(deps, cluster, node, ctx), to)).view,
+    wire: async (cluster, node, ctx) => readWireFingerprint(await whenReady(storageServerFor(deps, cluster, node, ctx))),
+    export: (cluster, { node, to }, ctx) => exportNode(deps, storageServerFor(deps, cluster, node, ctx), to),
     async make(cluster, { node, to }, lsn, ctx) {
-      const server = siteOf(deps, cluster, node, ctx);
-      await server.job('make', [lsn.text, checksumsOf(to), ...(await shadowOptions(server, lsn))]);
+      const server = storageServerFor(deps, cluster, node, ctx);
+      await server.job('make', [lsn.text, requestedChecksums(to), ...(await shadowOptions(server, lsn))]);
     },
     async compare(cluster, { node }, lsn, ctx) {
-      const server = siteOf(deps, cluster, node, ctx);
-      if (lsn) return compareSums(server, lsn, await shadowOptions(server, lsn));
+      const server = storageServerFor(deps, cluster, node, ctx);
+      if (lsn) return compareChecksums(server, lsn, await shadowOptions(server, lsn));
       await requireReplica(server);
       const { position, reason } = await recordChecksums(server);
       const comparison =
         reason === undefined
-          ? await compareSums(server, position, await shadowOptions(server, position))
+          ? await compareChecksums(server, position, await shadowOptions(server, position))
           : ({ verdict: 'unknown', position, observed: reason } as const);
       await feed(server);
       return comparison;
     },
     async feed(cluster, { node, to }, ctx) {
-      const server = siteOf(deps, cluster, node, ctx);
+      const server = storageServerFor(deps, cluster, node, ctx);
       // A later run may find that a node has become the primary since its cutover. The slot retains the WAL,
       // and a rollback switches over first.
       const { isCutOver } = await readDisks(server, to);
-      if (isCutOver && !(await factsOf(await whenReady(server))).isReplica) {
+      if (isCutOver && !(await queryServerFacts(await whenReady(server))).isReplica) {
         if (await retainsWal(server, shadowName)) return;
         throw new RollgateError(
           'SYSTEM_REFUSED',
@@ -101,10 +101,10 @@ export function createStorage(
       await feed(server);
       // After the coming switchovers, a pinned shadow would reconnect endlessly at the end of its timeline.
       // Stop it, and let the slot retain its WAL.
-      if ((await mayBeSynchronous(server, await factsOf(server))) && isCutOver) await server.job('rest', []);
+      if ((await mayBeSynchronous(server, await queryServerFacts(server))) && isCutOver) await server.job('rest', []);
     },
     async cutOver(cluster, { node, to }, use, ctx) {
-      const server = siteOf(deps, cluster, node, ctx);
+      const server = storageServerFor(deps, cluster, node, ctx);
       if ((await readDisks(server, to)).view.hasOther) await server.job('cut-over', [use]);
       const { serves, name } = (await readDisks(server, to)).view;
       if (serves === use) return;
@@ -115,7 +115,7 @@ export function createStorage(
       );
     },
     async drop(cluster, { node, to }, which, ctx) {
-      const server = siteOf(deps, cluster, node, ctx);
+      const server = storageServerFor(deps, cluster, node, ctx);
       const { serves, hasOther } = (await readDisks(server, to)).view;
       if (serves === which) throw inUseError(node, which);
       if (hasOther) await drop(server, which);
@@ -136,13 +136,13 @@ const inUseError = (node: string, which: WhichStorage): RollgateError =>
 /**
  * Waits while a freshly started node replays WAL. After a timeout, the caller's next query reports the error.
  */
-async function whenReady(server: Site): Promise<Site> {
+async function whenReady(server: StorageServer): Promise<StorageServer> {
   await waitUntil(() => acceptsConnections(server), pollOptions, server.ctx);
   return server;
 }
 
-async function requireReplica(server: Site): Promise<ServerFacts> {
-  const facts = await factsOf(await whenReady(server));
+async function requireReplica(server: StorageServer): Promise<ServerFacts> {
+  const facts = await queryServerFacts(await whenReady(server));
   if (facts.isReplica) return facts;
   throw new RollgateError(
     'PRIMARY_MOVED',
@@ -151,20 +151,20 @@ async function requireReplica(server: Site): Promise<ServerFacts> {
   );
 }
 
-async function receivedTimeline(server: Site): Promise<string> {
+async function receivedTimeline(server: StorageServer): Promise<string> {
   const statement = "SELECT received_tli::text FROM pg_stat_wal_receiver WHERE status = 'streaming'";
   const received = () => server.on((client) => scalar<string>(client, statement));
   return (await poll(received, (timeline) => timeline !== undefined, pollOptions, server.ctx)) ?? 'current';
 }
 
-async function requireConnection(server: Site, facts: ServerFacts): Promise<string> {
-  const connection = await logIn(server, facts, 'keep');
+async function requireConnection(server: StorageServer, facts: ServerFacts): Promise<string> {
+  const connection = await findLocalConnection(server, facts, 'keep');
   if (typeof connection === 'string') return connection;
   throw connection;
 }
 
 /** Unlike `reserveSlot`, this keeps an invalidated slot, which shows that the inactive storage cannot catch up. */
-async function retainWal({ host }: StorageDependencies, server: Site): Promise<void> {
+async function retainWal({ host }: StorageDependencies, server: StorageServer): Promise<void> {
   await server.on((client) => ensureSlot(client, shadowName));
   await limitSlots(host, server, server.ctx);
 }
@@ -173,17 +173,17 @@ async function retainWal({ host }: StorageDependencies, server: Site): Promise<v
  * Takes the base backup, retains the subsequent WAL in a slot, and records the table checksums. Returns their
  * LSN.
  */
-async function exportNode(deps: StorageDependencies, server: Site, to: WantedStorage): Promise<Position> {
+async function exportNode(deps: StorageDependencies, server: StorageServer, to: WantedStorage): Promise<Position> {
   const { view, run, wanted, position } = await readDisks(server, to);
   if (view.serves === 'new') throw inUseError(server.node, 'new');
-  const isResumed = run === server.ctx.runId && wanted === wantedOf(to);
+  const isResumed = run === server.ctx.runId && wanted === storageChangeId(to);
   if (isResumed && position !== '') return parseLsn(position);
   const facts = await requireReplica(server);
   if (!isResumed) {
     if (view.hasOther) await drop(server, 'new');
     await server.change('begin', [
-      directoryOf(to),
-      wantedOf(to),
+      requestedDirectory(to),
+      storageChangeId(to),
       server.ctx.runId,
       facts.settings['config_file'] ?? '',
     ]);
@@ -204,21 +204,21 @@ async function exportNode(deps: StorageDependencies, server: Site, to: WantedSto
  * that it cannot replay past their LSN.
  */
 async function recordChecksums(
-  server: Site,
+  server: StorageServer,
 ): Promise<{ readonly position: Position; readonly reason?: string }> {
   const [minLsn = ''] = await server.job('rest', []);
-  const reading = await readNode(server, parseLsn(minLsn));
+  const reading = await readTableChecksums(server, parseLsn(minLsn));
   const { position } = reading;
   if (reading.kind === 'unread')
     return { position, reason: `could not read a consistent snapshot of ${server.node}: ${reading.reason}` };
-  await keepSums(server, position, reading.sums);
+  await saveChecksums(server, position, reading.sums);
   return { position };
 }
 
-async function drop(server: Site, which: WhichStorage): Promise<void> {
+async function drop(server: StorageServer, which: WhichStorage): Promise<void> {
   await server.job('drop', [which]);
   await whenReady(server);
-  if (which === 'new') await server.on((client) => letGo(server, client));
+  if (which === 'new') await server.on((client) => restoreReplay(server, client));
   await dropSlot(server, shadowName, shadowName, server.ctx);
   await server.on(removeSlotLimit);
   await server.change('forget', []);

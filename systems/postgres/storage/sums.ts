@@ -1,7 +1,7 @@
 import type { Position } from '../../../core/index.js';
 import type { StorageComparison } from '../../../core/ports/storage.js';
 import { withoutTimeouts } from '../server/sessions.js';
-import type { Site } from './disks.js';
+import type { StorageServer } from './disks.js';
 
 /*
  * Validates a storage change with a checksum of each table. The same statements run at the same LSN on the
@@ -9,7 +9,7 @@ import type { Site } from './disks.js';
  */
 
 /** A connection limit of -2 marks a database that is invalid after an interrupted `DROP DATABASE`. */
-export const ofDatabases = 'FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY oid';
+export const fromDatabases = 'FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY oid';
 
 /** Rows are hashed as text, so both servers must format values identically. */
 export const readerSettings: Readonly<Record<string, string>> = {
@@ -30,7 +30,7 @@ export const readerSettings: Readonly<Record<string, string>> = {
  * Selects tables, materialized views, sequences and catalogs, which include large objects. Unlogged relations
  * are unreadable on a replica, and the two excluded catalogs are updated in place, regardless of snapshots.
  */
-export const isRead = `c.relkind IN ('r', 'm', 'S') AND c.relpersistence = 'p' AND c.relispopulated
+export const isChecksummed = `c.relkind IN ('r', 'm', 'S') AND c.relpersistence = 'p' AND c.relispopulated
   AND c.oid NOT IN ('pg_class'::regclass, 'pg_database'::regclass)`;
 
 /**
@@ -46,7 +46,7 @@ export const sumStatements = (filter: string): string => `
                 (SELECT string_agg(format('t.%I', attname), ', ' ORDER BY attnum) FROM pg_attribute
                   WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated <> 'v'), r.name)
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, format('%I.%I', n.nspname, c.relname) r (name)
-   WHERE ${isRead} AND ${filter} ORDER BY c.relpages, c.oid`;
+   WHERE ${isChecksummed} AND ${filter} ORDER BY c.relpages, c.oid`;
 
 /** Some hosts pass a script's input as an argument, which is limited to 128 KiB. */
 const batchSize = 200;
@@ -54,7 +54,7 @@ const batchSize = 200;
 /**
  * Saves the checksums on the node's host, so that no snapshot or worker state is needed until the comparison.
  */
-export async function keepSums(server: Site, position: Position, sums: readonly string[]): Promise<void> {
+export async function saveChecksums(server: StorageServer, position: Position, sums: readonly string[]): Promise<void> {
   for (let from = 0; from < sums.length; from += batchSize) {
     const input = `${sums.slice(from, from + batchSize).join('\n')}\n`;
     const isLast = from + batchSize >= sums.length;
@@ -63,7 +63,7 @@ export async function keepSums(server: Site, position: Position, sums: readonly 
 }
 
 /** Lists the databases as percent-encoded URIs, so that any name fits on one line. */
-const databaseUrisSql = `SELECT 'postgresql:///' || regexp_replace(encode(convert_to(datname, 'SQL_ASCII'), 'hex'), '(?=(..)+$)', '%', 'g') ${ofDatabases}`;
+const databaseUrisSql = `SELECT 'postgresql:///' || regexp_replace(encode(convert_to(datname, 'SQL_ASCII'), 'hex'), '(?=(..)+$)', '%', 'g') ${fromDatabases}`;
 
 const checksumScript = `SET default_transaction_isolation = 'read committed';
   SELECT count(set_config(s.name, v.value, false)) FROM json_each_text('${JSON.stringify(readerSettings)}') v
@@ -77,8 +77,8 @@ const checksumScript = `SET default_transaction_isolation = 'read committed';
 const corruptionStates = ['XX001', 'XX002', '58P01'];
 
 /** Compares the inactive storage with the saved checksums. The verdict `hold` blocks the run. */
-export async function compareSums(
-  server: Site,
+export async function compareChecksums(
+  server: StorageServer,
   position: Position,
   shadow: readonly string[],
 ): Promise<StorageComparison> {

@@ -1,6 +1,6 @@
 import { parseConninfo } from '../server/conninfo.js';
-import type { Site } from './disks.js';
-import { factsOf } from './shadow.js';
+import type { StorageServer } from './disks.js';
+import { queryServerFacts } from './shadow.js';
 
 const peerVisibleSettings = [
   'server_version_num',
@@ -19,8 +19,8 @@ const peerVisibleSettings = [
  * Describes how a node appears to its peers: its identity, address and WAL format. A storage change must
  * leave this fingerprint unchanged. Data checksums do not affect replication, and are not included.
  */
-export async function wire(server: Site): Promise<string> {
-  const { identity, settings, isReplica } = await factsOf(server);
+export async function readWireFingerprint(server: StorageServer): Promise<string> {
+  const { identity, settings, isReplica } = await queryServerFacts(server);
   // A primary gets its node ID as `application_name` when it becomes a replica.
   const name = isReplica
     ? (parseConninfo(settings['primary_conninfo'] ?? '').get('application_name') ?? settings['cluster_name'])

@@ -1,7 +1,7 @@
 import type { ClusterSpec, Dependents } from '../../../core/index.js';
-import { finds } from '../server/query.js';
+import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { toldBy } from './preflight/told.js';
+import { queryNodes } from './preflight/told.js';
 
 /** https://www.postgresql.org/docs/17/monitoring-stats.html#MONITORING-PG-STAT-ARCHIVER-VIEW */
 const neverArchived = `
@@ -12,10 +12,10 @@ const neverArchived = `
  * Returns a plan note about promotion candidates on which `archive_command` has never run. A replica does not
  * archive, and a preflight check cannot test the command without writing to the archive.
  */
-export async function archivesOf(sessions: Sessions, cluster: ClusterSpec): Promise<Dependents> {
+export async function checkArchiving(sessions: Sessions, cluster: ClusterSpec): Promise<Dependents> {
   const candidates = cluster.nodes.filter((n) => n.promote !== 'never').map((n) => n.id);
-  const { results, unreachable } = await toldBy(sessions, cluster, candidates, (client) =>
-    finds(client, neverArchived),
+  const { results, unreachable } = await queryNodes(sessions, cluster, candidates, (client) =>
+    yieldsRows(client, neverArchived),
   );
   const untested = results.flatMap(([id, never]) => (never ? [id] : []));
   if (untested.length === 0) return { obstacles: unreachable, notes: [] };

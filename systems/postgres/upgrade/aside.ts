@@ -1,19 +1,19 @@
-import { type Aside, type ClusterSpec, declaredAside, valueOf } from '../../../core/index.js';
+import { type SpecialReplica, type ClusterSpec, declaredSpecialReplicas, valueOf } from '../../../core/index.js';
 import { duration } from '../../../core/format.js';
-import type { Answer } from './facts.js';
+import type { NodeReport } from './facts.js';
 import { firstUpstream, upstreamOf } from './upstream.js';
 
 /**
  * Sets `aside` on the replicas that must not be promoted: delayed, cascading and read-only replicas, and
  * those that the cluster file excludes. Nothing is marked unless there is exactly one primary.
  */
-export function markAsides(cluster: ClusterSpec, reports: readonly Answer[]): Answer[] {
+export function markNonPromotable(cluster: ClusterSpec, reports: readonly NodeReport[]): NodeReport[] {
   const primaries = reports.filter((r) => r.facts?.inRecovery === false);
   const [primary] = primaries;
   if (!primary || primaries.length > 1) return [...reports];
   return reports.map((report) => {
     const aside =
-      whyNotPromotable(cluster, report, reports, primary) ?? declaredAside(cluster)[report.spec.id];
+      whyNotPromotable(cluster, report, reports, primary) ?? declaredSpecialReplicas(cluster)[report.spec.id];
     return aside && report !== primary ? { ...report, aside } : report;
   });
 }
@@ -29,10 +29,10 @@ export function markAsides(cluster: ClusterSpec, reports: readonly Answer[]): An
  */
 function whyNotPromotable(
   cluster: ClusterSpec,
-  { spec, facts }: Answer,
-  reports: readonly Answer[],
-  primary: Answer,
-): Aside | undefined {
+  { spec, facts }: NodeReport,
+  reports: readonly NodeReport[],
+  primary: NodeReport,
+): SpecialReplica | undefined {
   if (!facts) return undefined;
   const upstreamId =
     valueOf(upstreamOf(cluster, spec, facts, reports)) ??

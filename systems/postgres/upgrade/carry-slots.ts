@@ -2,11 +2,11 @@ import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import { shadowName } from '../server/objects.js';
-import { isUnreachable, primaryIfThere } from '../server/primary.js';
-import { columnOf, finds, scalar } from '../server/query.js';
+import { isUnreachable, primaryOrError } from '../server/primary.js';
+import { queryValues, yieldsRows, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { hasRemovableSlotLimit, removeSlotLimit } from '../server/slot-limit.js';
-import { settingBelow, writtenSetting } from '../server/system-setting.js';
+import { queryBaseSetting, queryAutoSetting } from '../server/system-setting.js';
 
 /*
  * Prepares replication slots on promotion candidates before a switchover, and removes obsolete slots
@@ -24,7 +24,7 @@ export const slotOf = (node: string): string => node.toLowerCase().replaceAll(/[
  * @param reserveWal Whether the slot retains WAL immediately instead of from its first use.
  */
 export async function ensureSlot(client: ClientBase, name: string, reserveWal = true): Promise<void> {
-  if (await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [name])) return;
+  if (await yieldsRows(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [name])) return;
   await client.query('SELECT pg_create_physical_replication_slot($1, $2)', [name, reserveWal]);
 }
 
@@ -37,7 +37,7 @@ export const primarySlotName = async (client: ClientBase): Promise<string | unde
  * slot is missing. On a candidate these slots must not reserve WAL, because a consumer that never reconnects
  * would fill the disk. https://www.postgresql.org/docs/17/app-pgreceivewal.html
  */
-export async function slotsOfOthers(
+export async function listExternalSlots(
   sessions: Sessions,
   cluster: ClusterSpec,
   primary: string,
@@ -45,7 +45,7 @@ export async function slotsOfOthers(
   const memberSlots = await listMemberSlots(sessions, cluster);
   const physical =
     "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary";
-  const all = await sessions.on(cluster, primary, (client) => columnOf<string>(client, physical));
+  const all = await sessions.on(cluster, primary, (client) => queryValues<string>(client, physical));
   return all.filter((name) => !memberSlots.includes(name) && name !== shadowName);
 }
 
@@ -68,14 +68,14 @@ export const failoverSlots = (condition = 'true'): string =>
  * from scratch, and promoting it too early would lose them.
  * @throws `CANDIDATE_BEHIND`.
  */
-export async function awaitCopies(
+export async function awaitSlotSync(
   sessions: Sessions,
   cluster: ClusterSpec,
   { from, candidate }: { readonly from: string; readonly candidate: string },
   ctx: EffectContext,
 ): Promise<void> {
   const required = await sessions.on(cluster, from, (c) =>
-    columnOf<string>(c, failoverSlots("(j->>'synced')::bool")),
+    queryValues<string>(c, failoverSlots("(j->>'synced')::bool")),
   );
   if (required.length === 0) return;
   let missing = required;
@@ -84,7 +84,7 @@ export async function awaitCopies(
     const isOn = "SELECT current_setting('sync_replication_slots', true) = 'on'";
     missing = await sessions.on(cluster, candidate, async (client) => {
       if ((await scalar<boolean>(client, isOn)) !== true) return [];
-      const synced = await columnOf<string>(client, copied);
+      const synced = await queryValues<string>(client, copied);
       return required.filter((name) => !synced.includes(name));
     });
     return missing.length === 0;
@@ -102,7 +102,7 @@ export async function awaitCopies(
  * settings. Such slots would retain WAL indefinitely and prevent slot synchronization from the new primary.
  * @param staying Replicas that keep their upstream. Their slots are preserved even while they are down.
  */
-export async function tidy(
+export async function cleanUpSlots(
   sessions: Sessions,
   cluster: ClusterSpec,
   node: string,
@@ -110,20 +110,20 @@ export async function tidy(
 ): Promise<void> {
   // There is usually nothing to clean up, so check that before querying every other node.
   const hasLeftovers = async (client: ClientBase): Promise<boolean> =>
-    (await finds(client, 'SELECT FROM pg_replication_slots WHERE NOT active')) ||
+    (await yieldsRows(client, 'SELECT FROM pg_replication_slots WHERE NOT active')) ||
     (await hasRemovableSlotLimit(client)) ||
-    (await writtenSetting(client, slotSync)) === pausedSync;
+    (await queryAutoSetting(client, slotSync)) === pausedSync;
   if (!(await sessions.on(cluster, node, hasLeftovers))) return;
   const moving = cluster.nodes.filter((n) => !staying.includes(n.id));
   const memberSlots = await listMemberSlots(sessions, { ...cluster, nodes: moving });
-  const primary = await primaryIfThere(sessions, cluster);
+  const primary = await primaryOrError(sessions, cluster);
   // This comes before the slots are dropped, so that a repeated call still gets here.
   if (!(primary instanceof RollgateError)) await primary.on(removeSlotLimit);
   const used =
     primary instanceof RollgateError
       ? []
       : await primary.on((client) =>
-          columnOf<string>(
+          queryValues<string>(
             client,
             "SELECT slot_name::text FROM pg_replication_slots WHERE slot_type = 'logical' OR active",
           ),
@@ -139,8 +139,8 @@ export async function tidy(
     const external = used.filter((name) => !memberSlots.includes(name) && name !== shadowName);
     const dropped = await dropIdle(client, "slot_type = 'physical' AND restart_lsn IS NOT NULL", external);
     for (const name of dropped) await ensureSlot(client, name, false);
-    if ((await writtenSetting(client, slotSync)) !== pausedSync) return;
-    const isOnInConfig = /^(on|t|y|1)/i.test((await settingBelow(client, slotSync)) ?? '');
+    if ((await queryAutoSetting(client, slotSync)) !== pausedSync) return;
+    const isOnInConfig = /^(on|t|y|1)/i.test((await queryBaseSetting(client, slotSync)) ?? '');
     await client.query(`ALTER SYSTEM ${isOnInConfig ? `RESET ${slotSync}` : `SET ${slotSync} = on`}`);
     await client.query('SELECT pg_reload_conf()');
   });
@@ -151,7 +151,7 @@ export async function tidy(
  * on a primary.
  */
 const dropIdle = (client: ClientBase, condition: string, names: readonly string[]): Promise<string[]> =>
-  columnOf(
+  queryValues(
     client,
     `SELECT slot_name::text, pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
       WHERE ${condition} AND NOT active AND slot_name = ANY($1) AND pg_is_in_recovery()`,

@@ -1,7 +1,7 @@
 import type { ClusterSpec, Obstacle } from '../../../core/index.js';
 import { scalar } from '../server/query.js';
 import { inDatabase, type Sessions } from '../server/sessions.js';
-import type { Answer } from './facts.js';
+import type { NodeReport } from './facts.js';
 
 /** Returns whether any database, column or partition key in a cluster uses an ICU collation. */
 export type IcuUse = (cluster: ClusterSpec, node: string) => Promise<boolean>;
@@ -11,10 +11,10 @@ export type IcuUse = (cluster: ClusterSpec, node: string) => Promise<boolean>;
  * that built it, so a switchover could change query results. See the notes in
  * https://www.postgresql.org/docs/17/sql-altercollation.html
  */
-export async function unlikeCollations(
+export async function collationObstacles(
   usesIcu: IcuUse,
   cluster: ClusterSpec,
-  reports: readonly Answer[],
+  reports: readonly NodeReport[],
 ): Promise<Obstacle[]> {
   const nodes = reports.flatMap(({ spec, facts }) =>
     facts?.start ? [{ node: spec.id, primary: !facts.inRecovery, versions: facts.start.collations }] : [],

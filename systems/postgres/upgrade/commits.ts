@@ -2,10 +2,10 @@ import type { ClientBase } from 'pg';
 import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { poll } from '../../../util/poll.js';
 import { senders, streamName } from '../server/objects.js';
-import { takesWrites } from '../server/primary.js';
-import { columnOf, scalar } from '../server/query.js';
-import { counted, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';
-import { settingBelow } from '../server/system-setting.js';
+import { isPrimaryServer } from '../server/primary.js';
+import { queryValues, scalar } from '../server/query.js';
+import { matchingStandbys, parseStandbyNames, type StandbyRule } from '../server/standby-names.js';
+import { queryBaseSetting } from '../server/system-setting.js';
 
 /* Checks whether enough standbys are streaming to satisfy a primary's `synchronous_standby_names`. */
 
@@ -13,7 +13,7 @@ import { settingBelow } from '../server/system-setting.js';
 const reconnectMs = 10_000;
 
 /** Returns whether enough synchronous standbys are streaming for commits to complete. */
-export async function commitsPass(client: ClientBase): Promise<boolean> {
+export async function canCommit(client: ClientBase): Promise<boolean> {
   const rule = parseStandbyNames(
     (await scalar<string>(client, "SELECT current_setting('synchronous_standby_names')")) ?? '',
   );
@@ -21,21 +21,21 @@ export async function commitsPass(client: ClientBase): Promise<boolean> {
 }
 
 const streamingStandbys = async (client: ClientBase, rule: StandbyRule): Promise<string[]> =>
-  counted(rule, await columnOf(client, `SELECT application_name FROM ${senders} WHERE state = 'streaming'`));
+  matchingStandbys(rule, await queryValues(client, `SELECT application_name FROM ${senders} WHERE state = 'streaming'`));
 
 /**
  * Verifies that a new `synchronous_standby_names` would not block every commit.
  * @param value The new value, or `undefined` for the value that applies without rollgate's override.
  * @throws `SYSTEM_REFUSED`.
  */
-export async function requireCommits(
+export async function requireSyncStandbys(
   client: ClientBase,
   node: string,
   value: string | undefined,
   ctx: EffectContext,
 ): Promise<void> {
-  if (!(await takesWrites(client))) return;
-  const rule = parseStandbyNames(value ?? (await settingBelow(client, 'synchronous_standby_names')) ?? '');
+  if (!(await isPrimaryServer(client))) return;
+  const rule = parseStandbyNames(value ?? (await queryBaseSetting(client, 'synchronous_standby_names')) ?? '');
   // A major upgrade monitors its reverse replication stream itself.
   if (!rule || rule.names.includes(streamName('back'))) return;
   const isEnough = (standbys: string[]): boolean => standbys.length >= rule.count;

@@ -1,9 +1,9 @@
 import type { ClientBase } from 'pg';
-import type { Aside, NodeSpec, Observed, Position } from '../../../core/index.js';
+import type { SpecialReplica, NodeSpec, Observed, Position } from '../../../core/index.js';
 import { known, messageOf, unknown } from '../../../core/index.js';
 import { bookkeeping, senders } from '../server/objects.js';
-import { readTimeline } from '../server/primary.js';
-import { readPidFile } from '../server/same-server.js';
+import { timelineSql } from '../server/primary.js';
+import { pidFileSql } from '../server/same-server.js';
 import { parseStandbyNames } from '../server/standby-names.js';
 
 /*
@@ -131,7 +131,7 @@ const statement = `
          pg_last_wal_receive_lsn()::text AS received,
          CASE WHEN r.in_recovery
               THEN coalesce(w.received_tli, (SELECT timeline_id FROM pg_control_checkpoint()))
-              ELSE ${readTimeline}
+              ELSE ${timelineSql}
          END AS timeline,
          w.sender_host AS "senderHost", w.sender_port AS "senderPort", w.status AS "receiverStatus",
          a.count::int AS "inFlight", a.oldest::float8 AS "oldestMs",
@@ -175,7 +175,7 @@ const statement = `
  * https://www.postgresql.org/docs/17/view-pg-file-settings.html
  */
 const startStatement = `
-  SELECT ${readPidFile} AS "pidFile",
+  SELECT ${pidFileSql} AS "pidFile",
          coalesce((SELECT split_part(c, '=', 2)::bool FROM pg_db_role_setting s, unnest(s.setconfig) c
                     WHERE s.setrole = 0 AND c LIKE 'default\\_transaction\\_read\\_only=%'
                       AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
@@ -214,12 +214,12 @@ export async function readFacts(client: ClientBase): Promise<NodeFacts> {
  * A node's facts, or the reason why its query failed. `replayed` is read after every primary's LSN, and
  * `aside` is set on replicas that must not be promoted.
  */
-export interface Answer {
+export interface NodeReport {
   readonly spec: NodeSpec;
   readonly facts?: NodeFacts;
   readonly replayed?: Position;
   readonly failure?: string;
-  readonly aside?: Aside;
+  readonly aside?: SpecialReplica;
 }
 
 /**
@@ -229,7 +229,7 @@ export interface Answer {
 export const replicationOf = (facts: NodeFacts, id: string): NodeFacts['replication'][number] | undefined =>
   facts.replication.find((r) => r.name.toLowerCase() === id.toLowerCase());
 
-export function ruleOf(facts: NodeFacts): Observed<ReturnType<typeof parseStandbyNames>> {
+export function standbyRuleOf(facts: NodeFacts): Observed<ReturnType<typeof parseStandbyNames>> {
   try {
     return known(parseStandbyNames(facts.standbyNames));
   } catch (error) {

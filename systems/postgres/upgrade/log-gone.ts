@@ -2,7 +2,7 @@ import type { ClusterSpec, Obstacle } from '../../../core/index.js';
 import { formatLsn, isUnreachable, parseLsn } from '../server/primary.js';
 import { scalar, sqlState } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import type { Answer } from './facts.js';
+import type { NodeReport } from './facts.js';
 import { firstUpstream } from './upstream.js';
 import { usesVirtualIp } from './virtual-ip.js';
 
@@ -17,10 +17,10 @@ const isRemoved = `
  * Reports replicas that need WAL which the primary has removed, and that have no `restore_command` to fetch
  * it.
  */
-export async function logsGone(
+export async function missingWalObstacles(
   sessions: Sessions,
   cluster: ClusterSpec,
-  reports: readonly Answer[],
+  reports: readonly NodeReport[],
 ): Promise<Obstacle[]> {
   const primary = reports.find((r) => r.facts?.inRecovery === false && r.facts.superuser)?.spec.id;
   if (primary === undefined) return [];

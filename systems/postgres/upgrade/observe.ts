@@ -18,11 +18,11 @@ import { parseLsn } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { findHostMismatch } from '../server/same-server.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
-import { markAsides } from './aside.js';
-import { type IcuUse, unlikeCollations } from './collations.js';
-import { type Answer, type NodeFacts, readFacts, replicationOf, ruleOf } from './facts.js';
-import { logsGone } from './log-gone.js';
-import { obstaclesOf } from './obstacles.js';
+import { markNonPromotable } from './aside.js';
+import { type IcuUse, collationObstacles } from './collations.js';
+import { type NodeReport, type NodeFacts, readFacts, replicationOf, standbyRuleOf } from './facts.js';
+import { missingWalObstacles } from './log-gone.js';
+import { clusterObstacles } from './obstacles.js';
 import { slotObstacles } from './slots.js';
 import { stopSafety } from './stop-safety.js';
 import { upstreamOf } from './upstream.js';
@@ -41,9 +41,9 @@ export async function observe(
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<ClusterView> {
-  const reports = markAsides(cluster, await queryNodes(sessions, secrets, cluster));
+  const reports = markNonPromotable(cluster, await queryNodes(sessions, secrets, cluster));
   const mismatches = await Promise.all(reports.map((r) => checkHostMatch(host, r, ctx)));
-  const missingWal = await logsGone(sessions, cluster, reports);
+  const missingWal = await missingWalObstacles(sessions, cluster, reports);
   const groups = [...new Set(cluster.nodes.map((n) => n.group))];
   const usesServiceConfig = (id: string | undefined): boolean =>
     cluster.nodes.some((n) => n.id === id && host(n).lifecycle.usesServiceConfig === true);
@@ -62,11 +62,11 @@ export async function observe(
     obstacles: [
       ...mismatches.flat(),
       ...missingWal,
-      ...obstaclesOf(reports)
+      ...clusterObstacles(reports)
         .filter((o) => !(o.code === 'PG_APPLICATION_NAME' && missingWal.some((g) => g.node === o.node)))
         .filter((o) => !(o.code === 'PG_COMMAND_LINE' && usesServiceConfig(o.node))),
       ...slotObstacles(reports, isManaged(cluster)),
-      ...(await unlikeCollations(usesIcu, cluster, reports)),
+      ...(await collationObstacles(usesIcu, cluster, reports)),
     ],
   };
 }
@@ -74,7 +74,7 @@ export async function observe(
 /** Reports a node whose address leads to a different server than the one in its data directory. */
 async function checkHostMatch(
   host: SystemDependencies['host'],
-  { spec, facts }: Answer,
+  { spec, facts }: NodeReport,
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
   const mismatch = facts?.start && (await findHostMismatch(host(spec), facts.start.pidFile, ctx));
@@ -89,10 +89,10 @@ async function queryNodes(
   sessions: Sessions,
   secrets: SecretResolver,
   cluster: ClusterSpec,
-): Promise<Answer[]> {
+): Promise<NodeReport[]> {
   const firstRound: Promise<unknown>[] = [];
   return Promise.all(
-    cluster.nodes.map(async (spec): Promise<Answer> => {
+    cluster.nodes.map(async (spec): Promise<NodeReport> => {
       let markRead: () => void = () => undefined;
       firstRound.push(
         new Promise<void>((resolve) => {
@@ -122,7 +122,7 @@ async function queryNodes(
   );
 }
 
-function groupView(cluster: ClusterSpec, id: string, reports: readonly Answer[]): GroupView {
+function groupView(cluster: ClusterSpec, id: string, reports: readonly NodeReport[]): GroupView {
   const primaries = reports.filter((r) => r.facts?.inRecovery === false);
   const [primary] = primaries.length === 1 ? primaries : [];
   return {
@@ -134,16 +134,16 @@ function groupView(cluster: ClusterSpec, id: string, reports: readonly Answer[])
   };
 }
 
-const primaryProblem = (primaries: readonly Answer[]): string =>
+const primaryProblem = (primaries: readonly NodeReport[]): string =>
   primaries.length === 0
     ? 'no primary is reachable'
     : `more than one node is a primary: ${primaries.map((p) => p.spec.id).join(' and ')}`;
 
 function nodeView(
   cluster: ClusterSpec,
-  report: Answer,
-  reports: readonly Answer[],
-  primary: Answer | undefined,
+  report: NodeReport,
+  reports: readonly NodeReport[],
+  primary: NodeReport | undefined,
 ): NodeView {
   const { spec, facts } = report;
   const unavailable = unknown(report.failure ?? 'no response');
@@ -171,12 +171,12 @@ function nodeView(
   };
 }
 
-function positionOf(report: Answer, facts: NodeFacts): Observed<Position> {
+function positionOf(report: NodeReport, facts: NodeFacts): Observed<Position> {
   if (report.replayed) return known(report.replayed);
   return facts.position === null ? unknown('no WAL has been replayed yet') : known(parseLsn(facts.position));
 }
 
-function lagOf(report: Answer, facts: NodeFacts, primary: Answer | undefined): Observed<number> {
+function lagOf(report: NodeReport, facts: NodeFacts, primary: NodeReport | undefined): Observed<number> {
   if (!facts.inRecovery) return known(0);
   const primaryLsn = primary?.facts?.position;
   if (primaryLsn === undefined || primaryLsn === null)
@@ -185,14 +185,14 @@ function lagOf(report: Answer, facts: NodeFacts, primary: Answer | undefined): O
   return known(Math.max(0, parseLsn(primaryLsn).offset - report.replayed.offset));
 }
 
-function inSync(report: Answer, facts: NodeFacts, primary: Answer | undefined): Observed<boolean> {
+function inSync(report: NodeReport, facts: NodeFacts, primary: NodeReport | undefined): Observed<boolean> {
   if (!facts.inRecovery) return known(true);
   if (!primary?.facts) return unknown('the cluster does not have exactly one reachable primary');
   const row = replicationOf(primary.facts, report.spec.id);
   if (!row) return known(false);
   if (row.state === 'hidden')
     return unknown("rollgate's role lacks the privileges to read pg_stat_replication");
-  const rule = ruleOf(primary.facts);
+  const rule = standbyRuleOf(primary.facts);
   if (rule.kind === 'unknown') return rule;
   const isListed = rule.value?.names.some(
     (n) => n === '*' || n.toLowerCase() === report.spec.id.toLowerCase(),
@@ -200,14 +200,14 @@ function inSync(report: Answer, facts: NodeFacts, primary: Answer | undefined): 
   return known(row.state === 'streaming' && (isListed !== true || row.syncState !== 'async'));
 }
 
-const timelineOf = (report: Answer): Observed<number> => {
+const timelineOf = (report: NodeReport): Observed<number> => {
   const timeline = report.facts?.timeline;
   return timeline === undefined || timeline === null ? unknown('the timeline is unknown') : known(timeline);
 };
 
-function durabilityOf(primary: Answer): Observed<'quorum' | 'asynchronous'> {
+function durabilityOf(primary: NodeReport): Observed<'quorum' | 'asynchronous'> {
   if (!primary.facts) return unknown('no response');
-  const rule = ruleOf(primary.facts);
+  const rule = standbyRuleOf(primary.facts);
   if (rule.kind === 'unknown') return rule;
   const waits = !['off', 'local'].includes(primary.facts.synchronousCommit);
   return known(rule.value && rule.value.count > 0 && waits ? 'quorum' : 'asynchronous');

@@ -2,13 +2,13 @@ import type { Obstacle } from '../../../core/index.js';
 import { duration, plural } from '../../../core/format.js';
 import { bookkeeping } from '../server/objects.js';
 import { slotOf } from './carry-slots.js';
-import { type Answer, type NodeFacts, replicationOf, ruleOf } from './facts.js';
+import { type NodeReport, type NodeFacts, replicationOf, standbyRuleOf } from './facts.js';
 
 /**
  * Returns the blockers in the status of a PostgreSQL cluster's nodes. Each code is documented in
  * `client/codes`.
  */
-export function obstaclesOf(reports: readonly Answer[]): Obstacle[] {
+export function clusterObstacles(reports: readonly NodeReport[]): Obstacle[] {
   const primary = reports.find((r) => r.facts?.inRecovery === false);
   const primaryBlockers = primary?.facts ? primaryObstacles(primary.spec.id, primary.facts, reports) : [];
   return [
@@ -28,7 +28,7 @@ export function obstaclesOf(reports: readonly Answer[]): Obstacle[] {
  * Rejects multiple replication groups, because the handling of slots, standby names and canary tables assumes
  * one.
  */
-function severalGroups(reports: readonly Answer[]): Obstacle[] {
+function severalGroups(reports: readonly NodeReport[]): Obstacle[] {
   const groups = new Set(reports.map((r) => r.spec.group));
   if (groups.size < 2) return [];
   return [
@@ -41,7 +41,7 @@ function severalGroups(reports: readonly Answer[]): Obstacle[] {
 }
 
 /** Reports replicas that are missing from the cluster file, which a switchover would not reconfigure. */
-function unlistedReplicas(node: string, { replication }: NodeFacts, reports: readonly Answer[]): Obstacle[] {
+function unlistedReplicas(node: string, { replication }: NodeFacts, reports: readonly NodeReport[]): Obstacle[] {
   const isNode = (name: string): boolean =>
     reports.some(({ spec }) => spec.id.toLowerCase() === name.toLowerCase());
   return replication
@@ -143,7 +143,7 @@ function nodeObstacles(node: string, facts: NodeFacts, isNonPromotable: boolean)
  * Checks that limits such as `max_connections` let every node replicate from any possible primary, now and
  * after a restart. A non-promotable replica (`aside`) may have higher values.
  */
-function mismatchedLimits(reports: readonly Answer[]): Obstacle[] {
+function mismatchedLimits(reports: readonly NodeReport[]): Obstacle[] {
   const settings = reports.flatMap(({ spec, facts, aside }) =>
     (facts?.start?.shared ?? []).map((s) => ({ ...s, node: spec.id, aside })),
   );
@@ -167,12 +167,12 @@ function mismatchedLimits(reports: readonly Answer[]): Obstacle[] {
 
 /** Returns whether commits would wait for no standby if this node were the primary. */
 function isAsynchronous(facts: NodeFacts): boolean {
-  const rule = ruleOf(facts);
+  const rule = standbyRuleOf(facts);
   const waits = !['off', 'local'].includes(facts.synchronousCommit);
   return rule.kind === 'known' && (!rule.value || rule.value.count === 0 || !waits);
 }
 
-function primaryObstacles(node: string, facts: NodeFacts, reports: readonly Answer[]): Obstacle[] {
+function primaryObstacles(node: string, facts: NodeFacts, reports: readonly NodeReport[]): Obstacle[] {
   const obstacles: Obstacle[] = [];
   if (isAsynchronous(facts)) {
     obstacles.push({
@@ -211,13 +211,13 @@ function primaryObstacles(node: string, facts: NodeFacts, reports: readonly Answ
       code: 'PG_APPLICATION_NAME',
       node: id,
       message: `${node} has no replication connection with application_name ${id} (found: ${facts.replication.map((r) => r.name).join(', ') || 'none'})`,
-      remedy: `Make sure that ${id} streams from ${node} with application_name=${id} in its primary_conninfo. ${toName(id)}`,
+      remedy: `Make sure that ${id} streams from ${node} with application_name=${id} in its primary_conninfo. ${applicationNameHint(id)}`,
     });
   }
   return obstacles;
 }
 
-function mixedMajors(reports: readonly Answer[]): Obstacle[] {
+function mixedMajors(reports: readonly NodeReport[]): Obstacle[] {
   const majors = new Set(reports.flatMap((r) => (r.facts ? [r.facts.version.split('.')[0]] : [])));
   if (majors.size < 2) return [];
   return [
@@ -231,5 +231,5 @@ function mixedMajors(reports: readonly Answer[]): Obstacle[] {
 }
 
 /** Returns instructions for setting a replica's `application_name` to its node ID. */
-export const toName = (id: string): string =>
+export const applicationNameHint = (id: string): string =>
   `To set the name, run as a superuser on the replica: echo "SELECT format('ALTER SYSTEM SET primary_conninfo = %L', current_setting('primary_conninfo') || ' application_name=${id}') \\gexec" | psql && psql -c 'SELECT pg_reload_conf()'`;

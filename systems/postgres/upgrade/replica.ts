@@ -2,8 +2,8 @@ import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, HostLookup, LaunchSpec, ToolRun } from '../../../core/index.js';
 import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { formatConninfo, parseConninfo, redirect, targetsOf } from '../server/conninfo.js';
-import { takesWrites } from '../server/primary.js';
-import { finds, scalar } from '../server/query.js';
+import { isPrimaryServer } from '../server/primary.js';
+import { yieldsRows, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { autoConf, readSetting, writeSetting } from './auto-conf.js';
 import { ensureSlot, failoverSlots, pausedSync, primarySlotName, slotOf, slotSync } from './carry-slots.js';
@@ -28,7 +28,7 @@ export async function repoint(
   ready?: Promise<unknown>,
 ): Promise<void> {
   await sessions.on(cluster, node, async (client) => {
-    if (await takesWrites(client)) {
+    if (await isPrimaryServer(client)) {
       throw new RollgateError(
         'PRIMARY_MOVED',
         `${node} is not a replica`,
@@ -78,7 +78,7 @@ const isSameConnection = (a: string, b: string): boolean =>
  * loop can appear to stream.
  */
 export const streamsFrom = (upstream: ClientBase, node: string): Promise<boolean> =>
-  finds(
+  yieldsRows(
     upstream,
     "SELECT FROM pg_stat_replication WHERE state = 'streaming' AND lower(application_name) = lower($1)",
     [node],
@@ -120,7 +120,7 @@ export async function pauseSlotSync(
   { node, upstream }: { readonly node: string; readonly upstream: string },
   ctx: EffectContext,
 ): Promise<void> {
-  if (!(await deps.sessions.on(cluster, upstream, (client) => finds(client, failoverSlots())))) return;
+  if (!(await deps.sessions.on(cluster, upstream, (client) => yieldsRows(client, failoverSlots())))) return;
   const spec = nodeSpec(cluster, node);
   const text = (await deps.host(spec).files.read(autoConf, ctx))?.toString('utf8') ?? '';
   const settings = await readOfflineSettings(deps, cluster, node, { names: [slotSync], text }, ctx);
@@ -232,7 +232,7 @@ async function readOfflineSettings(
   // Each lookup starts a process, so skip them if possible. On Debian, `postgresql.conf` is outside the data
   // directory and cannot be checked here.
   if (main && ![text, main.toString('utf8')].some((file) => maySet.test(file))) return settings;
-  const { args, ...binary } = await serverProgram({ host: hostOf, launch }, cluster, node, ctx);
+  const { args, ...binary } = await findServerBinary({ host: hostOf, launch }, cluster, node, ctx);
   for (const name of names) {
     const tool = { ...binary, args: [...args, '-C', name], timeoutMs: 10_000 };
     const { code, stdout, stderr } = await host.exec.run(tool, ctx);
@@ -249,7 +249,7 @@ async function readOfflineSettings(
 }
 
 /** Returns the server's binary and arguments in the form that `host.exec.run` takes. */
-export async function serverProgram(
+export async function findServerBinary(
   { host: hostOf, launch }: Pick<ReplicaDependencies, 'host' | 'launch'>,
   cluster: ClusterSpec,
   node: string,

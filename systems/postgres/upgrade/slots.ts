@@ -1,13 +1,13 @@
 import { plural } from '../../../core/format.js';
 import type { Obstacle } from '../../../core/index.js';
 import { slotOf } from './carry-slots.js';
-import type { Answer, NodeFacts } from './facts.js';
+import type { NodeReport, NodeFacts } from './facts.js';
 
 /**
  * Reports replication slots that a switchover would lose, or that would block their consumers afterward.
  * @param managed Whether Patroni manages the cluster.
  */
-export function slotObstacles(reports: readonly Answer[], managed: boolean): Obstacle[] {
+export function slotObstacles(reports: readonly NodeReport[], managed: boolean): Obstacle[] {
   const nodes = reports.flatMap(({ spec, facts }) => (facts ? [{ id: spec.id, ...facts }] : []));
   const primary = nodes.find((n) => !n.inRecovery);
   if (!primary) return [];

@@ -1,6 +1,6 @@
 import { type StopSafety, valueOf } from '../../../core/index.js';
-import { counted, type StandbyRule } from '../server/standby-names.js';
-import { type Answer, replicationOf, ruleOf } from './facts.js';
+import { matchingStandbys, type StandbyRule } from '../server/standby-names.js';
+import { type NodeReport, replicationOf, standbyRuleOf } from './facts.js';
 
 const riskName = 'sole-synchronous-replica-down';
 const risk =
@@ -13,9 +13,9 @@ const setting = 'synchronous_standby_names';
  * overrides (`borrow`) that keep commits flowing.
  */
 export function stopSafety(
-  node: Answer,
-  reports: readonly Answer[],
-  primary: Answer | undefined,
+  node: NodeReport,
+  reports: readonly NodeReport[],
+  primary: NodeReport | undefined,
 ): StopSafety {
   if (!primary?.facts)
     return { verdict: 'unknown', evidence: 'the cluster does not have exactly one reachable primary' };
@@ -35,12 +35,12 @@ export function stopSafety(
     : checkReplicaStop(node, primary, streaming);
 }
 
-function checkReplicaStop(node: Answer, primary: Answer, streaming: readonly string[]): StopSafety {
-  const rule = primary.facts && ruleOf(primary.facts);
+function checkReplicaStop(node: NodeReport, primary: NodeReport, streaming: readonly string[]): StopSafety {
+  const rule = primary.facts && standbyRuleOf(primary.facts);
   if (!rule || rule.kind === 'unknown')
     return { verdict: 'unknown', evidence: rule?.reason ?? `could not read ${setting}` };
   if (!rule.value) return { verdict: 'pass', evidence: 'replication is asynchronous' };
-  const remaining = counted(
+  const remaining = matchingStandbys(
     rule.value,
     streaming.filter((id) => id !== node.spec.id),
   );
@@ -56,8 +56,8 @@ function checkReplicaStop(node: Answer, primary: Answer, streaming: readonly str
 
 /** Checks that every promotion candidate would reach its quorum among the remaining nodes. */
 function checkPrimaryStop(
-  primary: Answer,
-  reports: readonly Answer[],
+  primary: NodeReport,
+  reports: readonly NodeReport[],
   streaming: readonly string[],
 ): StopSafety {
   const candidates = reports.filter((r) => streaming.includes(r.spec.id) && !r.aside);
@@ -68,13 +68,13 @@ function checkPrimaryStop(
     return { verdict: 'hold', evidence: `no promotion candidate is streaming from ${primary.spec.id}` };
   const shortfalls: { node: string; evidence: string }[] = [];
   for (const candidate of candidates) {
-    const rule = candidate.facts && ruleOf(candidate.facts);
+    const rule = candidate.facts && standbyRuleOf(candidate.facts);
     if (!rule || rule.kind === 'unknown') {
       return { verdict: 'unknown', evidence: `could not read ${setting} on ${candidate.spec.id}` };
     }
     if (!rule.value) continue;
     const followers = reports.filter((r) => r.aside?.follows === candidate.spec.id && !r.aside.late);
-    const remaining = counted(rule.value, [
+    const remaining = matchingStandbys(rule.value, [
       ...repointed.filter((id) => id !== candidate.spec.id),
       ...followers.map((r) => r.spec.id),
     ]);
@@ -92,9 +92,9 @@ function checkPrimaryStop(
       evidence: `every promotion candidate (${candidates.map((c) => c.spec.id).join(', ')}) would have the synchronous standbys that it requires`,
     };
   // If the candidate fails, the old primary resumes and may then lack synchronous standbys too.
-  const primaryRule = primary.facts && valueOf(ruleOf(primary.facts));
+  const primaryRule = primary.facts && valueOf(standbyRuleOf(primary.facts));
   const atRisk =
-    primaryRule && counted(primaryRule, streaming).length <= primaryRule.count ? [primary.spec.id] : [];
+    primaryRule && matchingStandbys(primaryRule, streaming).length <= primaryRule.count ? [primary.spec.id] : [];
   return {
     verdict: 'hold',
     evidence: `with ${first.node} as primary, ${first.evidence}`,

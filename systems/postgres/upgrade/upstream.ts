@@ -1,6 +1,6 @@
 import { type ClusterSpec, known, type NodeSpec, type Observed, unknown } from '../../../core/index.js';
 import { connectedTo, leadsTo, parseConninfo, targetsOf } from '../server/conninfo.js';
-import { type Answer, type NodeFacts, replicationOf } from './facts.js';
+import { type NodeReport, type NodeFacts, replicationOf } from './facts.js';
 import { isVirtualIp } from './virtual-ip.js';
 
 /* Maps a replica's replication connection to a node of the cluster file. */
@@ -13,7 +13,7 @@ export function upstreamOf(
   cluster: ClusterSpec,
   replica: NodeSpec,
   facts: NodeFacts,
-  reports: readonly Answer[],
+  reports: readonly NodeReport[],
 ): Observed<string | undefined> {
   if (!facts.inRecovery) return known(undefined);
   if (facts.receiverStatus === null) return known(undefined);

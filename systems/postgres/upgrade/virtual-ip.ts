@@ -1,6 +1,6 @@
 import {
   type ClusterSpec,
-  type Done,
+  type NodeChange,
   type EffectContext,
   messageOf,
   type NodeId,
@@ -17,9 +17,9 @@ import {
   targetsOf,
 } from '../server/conninfo.js';
 import { isUnreachable } from '../server/primary.js';
-import { finds, scalar } from '../server/query.js';
+import { yieldsRows, scalar } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
-import { toldBy } from './preflight/told.js';
+import { queryNodes } from './preflight/told.js';
 import { streamsFrom } from './replica.js';
 
 /*
@@ -54,7 +54,7 @@ interface Replica {
 
 async function reachableReplicas(sessions: Sessions, cluster: ClusterSpec): Promise<Replica[]> {
   const ids = cluster.nodes.map((n) => n.id);
-  const { results } = await toldBy(sessions, cluster, ids, (client) =>
+  const { results } = await queryNodes(sessions, cluster, ids, (client) =>
     client.query<Omit<Replica, 'id'>>(
       `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('recovery_min_apply_delay') <> '0' AS "isDelayed"
         WHERE pg_is_in_recovery()`,
@@ -87,7 +87,7 @@ async function reconnect(
     "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_host = $1 AND sender_port = $2";
   const sender = [target?.host || target?.hostaddr, endpointOf(upstream).port];
   const streams = async (): Promise<boolean> =>
-    (await sessions.on(cluster, id, (client) => finds(client, receiver, sender))) &&
+    (await sessions.on(cluster, id, (client) => yieldsRows(client, receiver, sender))) &&
     sessions.on(cluster, primary, (client) => streamsFrom(client, id));
   if (isDelayed || (await waitUntil(streams, limits, ctx))) return undefined;
   await write(conninfo);
@@ -155,9 +155,9 @@ export async function restoreVirtualIp(
   cluster: ClusterSpec,
   primary: NodeId,
   ctx: EffectContext,
-): Promise<{ readonly done: readonly Done[]; readonly failure?: string | undefined }> {
+): Promise<{ readonly done: readonly NodeChange[]; readonly failure?: string | undefined }> {
   const address = settingsOf(cluster).primaryAddress;
-  const done: Done[] = [];
+  const done: NodeChange[] = [];
   if (address === undefined) return { done };
   const check = (): Promise<string | undefined> => whyNotAtPrimary(sessions, cluster, primary, address);
   let failure = await poll(check, (reason) => reason === undefined, limits, ctx);

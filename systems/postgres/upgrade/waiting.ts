@@ -3,7 +3,7 @@ import type { ClusterSpec, WaitingWriter } from '../../../core/index.js';
 import { senders } from '../server/objects.js';
 import { queryInTime } from '../server/response-times.js';
 import { isManaged, type Sessions } from '../server/sessions.js';
-import { counted, parseStandbyNames } from '../server/standby-names.js';
+import { matchingStandbys, parseStandbyNames } from '../server/standby-names.js';
 
 /** The minimum timeout of the status query. */
 const minTimeoutMs = 500;
@@ -21,7 +21,7 @@ interface CommitStatus {
  * writes. The `watchWriters` activity polls this and times each entry by its `key`. See `SyncRep` in
  * https://www.postgresql.org/docs/17/monitoring-stats.html#WAIT-EVENT-IPC-TABLE
  */
-export async function waiting(sessions: Sessions, cluster: ClusterSpec): Promise<WaitingWriter[]> {
+export async function findBlockedWriters(sessions: Sessions, cluster: ClusterSpec): Promise<WaitingWriter[]> {
   const statuses = await Promise.all(
     cluster.nodes.map(async ({ id }) => {
       const status = await queryInTime(cluster, id, minTimeoutMs, () => queryStatus(sessions, cluster, id));
@@ -55,7 +55,7 @@ function blockedCommits(
 ): WaitingWriter[] {
   const rule = parseStandbyNames(text);
   if (!rule) return [];
-  const standbys = counted(rule, streaming);
+  const standbys = matchingStandbys(rule, streaming);
   const risk = `new commits may exist only on ${node} until synchronous_standby_names is restored`;
   const overrides = [
     { node, setting: 'synchronous_standby_names', value: '', opens: 'asynchronous-replication' },

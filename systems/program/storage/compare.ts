@@ -2,12 +2,12 @@ import { type NodeId, type Position, RollgateError } from '../../../core/index.j
 import type { StorageComparison } from '../../../core/ports/storage.js';
 import { waitUntil } from '../../../util/poll.js';
 import { type AdapterContext, callAdapter, settingsOf } from '../adapter.js';
-import { inWords, serves, storagesOf } from './storages.js';
+import { formatStorages, isServing, readStorages } from './storages.js';
 
 /** How long failed digest requests are retried. */
 const retryForMs = 3000;
 
-export const entry = (offset: number): Position => ({ offset, text: `entry ${offset}` });
+export const entryPosition = (offset: number): Position => ({ offset, text: `entry ${offset}` });
 
 /**
  * Compares a node's active storage engine with its second one during a storage change. The adapter returns a
@@ -33,14 +33,14 @@ export async function compareStorages(
   const inconclusive = (reason: string): StorageComparison => ({
     verdict: 'unknown',
     observed: `inconclusive: ${reason}`,
-    position: entry(minIndex),
+    position: entryPosition(minIndex),
   });
-  const storages = await storagesOf(adapter, node);
-  const serving = storages.find(serves)?.engine;
+  const storages = await readStorages(adapter, node);
+  const serving = storages.find(isServing)?.engine;
   const other = storages.find((s) => s.state === 'fed' || (s.state === 'made' && at !== undefined))?.engine;
   if (serving === undefined || other === undefined)
     return inconclusive(
-      `the comparison requires an active storage engine (state "serving") and a second engine that ${at === undefined ? 'receives every write (state "fed")' : 'has finished its import (state "made")'}, but ${node} has ${inWords(storages)}`,
+      `the comparison requires an active storage engine (state "serving") and a second engine that ${at === undefined ? 'receives every write (state "fed")' : 'has finished its import (state "made")'}, but ${node} has ${formatStorages(storages)}`,
     );
 
   const limits = { timeoutMs: settingsOf(cluster).storageWithin };
@@ -57,7 +57,7 @@ export async function compareStorages(
       return inconclusive(
         `the digest of ${other} is for entry ${second.at}, but the digest of ${serving} is for entry ${first.at}`,
       );
-    const position = entry(first.at);
+    const position = entryPosition(first.at);
     return first.digest === second.digest
       ? {
           verdict: 'pass',

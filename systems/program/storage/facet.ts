@@ -3,10 +3,10 @@ import type { ChangingNode, StorageFacet, WhichStorage } from '../../../core/por
 import { type AdapterContext, type AdapterDependencies, callAdapter, settingsOf } from '../adapter.js';
 import type { Describe } from '../describe.js';
 import { launch, serviceUnknown } from '../launch.js';
-import type { Answer, Arguments } from '../protocol.js';
-import { compareStorages, entry } from './compare.js';
-import { inspect } from './inspect.js';
-import { inWords, serves, type Storage, storagesOf } from './storages.js';
+import type { AdapterResponse, Arguments } from '../protocol.js';
+import { compareStorages, entryPosition } from './compare.js';
+import { inspectStorage } from './inspect.js';
+import { formatStorages, isServing, type Storage, readStorages } from './storages.js';
 
 /**
  * Moves a node of a custom service to another storage engine. The adapter performs each step, and rollgate
@@ -22,20 +22,20 @@ import { inWords, serves, type Storage, storagesOf } from './storages.js';
 export function createStorage(deps: AdapterDependencies, describe: Describe): StorageFacet {
   return {
     inspect: async (cluster, nodes, ctx) =>
-      inspect({ ...deps, cluster, ctx }, await describe(cluster, ctx), nodes),
+      inspectStorage({ ...deps, cluster, ctx }, await describe(cluster, ctx), nodes),
     wire: async (cluster, node, ctx) => (await callAdapter({ ...deps, cluster, ctx }, node, 'wire', {})).wire,
     compare: (cluster, { node }, at, ctx) => compareStorages({ ...deps, cluster, ctx }, node, at?.offset),
 
     async another(cluster, node, ctx) {
       const { storage } = await describe(cluster, ctx);
-      const serving = storage && (await storagesOf({ ...deps, cluster, ctx }, node)).find(serves);
+      const serving = storage && (await readStorages({ ...deps, cluster, ctx }, node)).find(isServing);
       const engine = storage?.engines.find((name) => name !== serving?.engine);
       return engine === undefined ? undefined : { engine };
     },
 
     async look(cluster, target, ctx) {
-      const all = await storagesOf({ ...deps, cluster, ctx }, target.node);
-      const serving = all.find(serves);
+      const all = await readStorages({ ...deps, cluster, ctx }, target.node);
+      const serving = all.find(isServing);
       return {
         serves: serving ? oldOrNew(serving, target) : 'neither',
         name: serving?.engine ?? 'none',
@@ -55,7 +55,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
           'data can be exported only for a target storage engine that the node does not have yet',
         );
       // The export must be listed as `partial`, or `drop` would never delete it.
-      return entry((await change('export', { engine }, 'partial')).at);
+      return entryPosition((await change('export', { engine }, 'partial')).at);
     },
 
     async make(cluster, target, at, ctx) {
@@ -68,7 +68,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
 
     async feed(cluster, target, ctx) {
       const { all, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
-      const other = all.find((s) => !serves(s));
+      const other = all.find((s) => !isServing(s));
       if (!other || other.state === 'partial')
         throw refusal('dual writes require a second storage engine with a complete copy of the data');
       if (other.state !== 'fed') await change('feed', { engine: other.engine }, 'fed');
@@ -97,7 +97,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
       const { all, find, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
       const storage = find(which);
       if (!storage) return;
-      if (serves(storage) || !all.some(serves))
+      if (isServing(storage) || !all.some(isServing))
         throw refusal(`${storage.engine} can be deleted only while another engine is active`);
       await change('drop', { engine: storage.engine }, 'gone');
     },
@@ -115,11 +115,11 @@ const oldOrNew = ({ engine }: Storage, { to }: ChangingNode): WhichStorage =>
 async function openNode(adapter: AdapterContext, target: ChangingNode) {
   const { cluster, ctx } = adapter;
   const { node } = target;
-  const all = await storagesOf(adapter, node);
+  const all = await readStorages(adapter, node);
   const refusal = (reason: string, storages = all): RollgateError =>
     new RollgateError(
       'SYSTEM_REFUSED',
-      `cannot continue the storage change on ${node}: ${reason}; current engines: ${inWords(storages)}`,
+      `cannot continue the storage change on ${node}: ${reason}; current engines: ${formatStorages(storages)}`,
       "Check the node's server log for the cause, then retry or roll back.",
     );
   if (all.filter((s) => oldOrNew(s, target) === 'old').length > 1)
@@ -129,12 +129,12 @@ async function openNode(adapter: AdapterContext, target: ChangingNode) {
     verb: V,
     args: Arguments[V],
     expected: Storage['state'] | 'gone',
-  ): Promise<Answer<V>> {
+  ): Promise<AdapterResponse<V>> {
     const spec = nodeSpec(cluster, node);
     await adapter.host(spec).lock.claim(ctx);
     const limits = { timeoutMs: settingsOf(cluster).storageWithin, killOnDeadline: true };
     const response = await callAdapter(adapter, node, verb, args, limits);
-    const after = await storagesOf(adapter, node);
+    const after = await readStorages(adapter, node);
     if ((after.find((s) => s.engine === args.engine)?.state ?? 'gone') === expected) return response;
     throw refusal(
       `expected ${args.engine} to be ${expected === 'gone' ? 'deleted' : `in state "${expected}"`} after "${verb}"`,

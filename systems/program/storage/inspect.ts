@@ -1,9 +1,9 @@
 import { type Obstacle, RollgateError } from '../../../core/index.js';
-import type { ChangingNode, StorageProspect } from '../../../core/ports/storage.js';
+import type { ChangingNode, StoragePreflight } from '../../../core/ports/storage.js';
 import { type AdapterContext, callAdapter } from '../adapter.js';
 import type { Description } from '../describe.js';
 import type { Verb } from '../protocol.js';
-import { inWords, storagesOf } from './storages.js';
+import { formatStorages, readStorages } from './storages.js';
 
 /**
  * The adapter operations that a storage change requires, with descriptions for messages. See R-MIG 6 in
@@ -21,11 +21,11 @@ const storageVerbs = {
 } as const satisfies Partial<Record<Verb, string>>;
 
 /** Runs the preflight checks for changing the storage engine of a custom service. Read-only. */
-export async function inspect(
+export async function inspectStorage(
   adapter: AdapterContext,
   description: Description,
   nodes: readonly ChangingNode[],
-): Promise<StorageProspect> {
+): Promise<StoragePreflight> {
   const obstacles = [...missingOperations(description), ...unsupportedTargets(description, nodes)];
   if (obstacles.length === 0)
     obstacles.push(...(await Promise.all(nodes.map((target) => checkNode(adapter, target)))).flat());
@@ -82,10 +82,10 @@ function unsupportedTargets({ system, storage }: Description, nodes: readonly Ch
  */
 async function checkNode(adapter: AdapterContext, { node, to }: ChangingNode): Promise<Obstacle[]> {
   try {
-    const storages = await storagesOf(adapter, node);
+    const storages = await readStorages(adapter, node);
     await callAdapter(adapter, node, 'wire', {});
     if (storages.filter((s) => s.engine !== to.engine).length < 2) return [];
-    const message = `an earlier storage change on ${node} is unfinished; current engines: ${inWords(storages)}`;
+    const message = `an earlier storage change on ${node} is unfinished; current engines: ${formatStorages(storages)}`;
     return [
       {
         ...unsupported(message, 'Start the earlier storage change again, then finalize it or roll it back.'),

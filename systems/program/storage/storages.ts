@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../core/index.js';
 import { type AdapterContext, callAdapter } from '../adapter.js';
-import type { Answer } from '../protocol.js';
+import type { AdapterResponse } from '../protocol.js';
 
 /**
  * One storage engine on a node of a custom service. Its state is `serving` (active), `fed` (receiving every
@@ -8,20 +8,20 @@ import type { Answer } from '../protocol.js';
  */
 export interface Storage {
   readonly engine: string;
-  readonly state: Answer<'storages'>['storages'][string];
+  readonly state: AdapterResponse<'storages'>['storages'][string];
 }
 
 /**
  * Lists a node's storage engines.
  * @throws Any error from {@link callAdapter}.
  */
-export async function storagesOf(adapter: AdapterContext, node: NodeId): Promise<Storage[]> {
+export async function readStorages(adapter: AdapterContext, node: NodeId): Promise<Storage[]> {
   const { storages } = await callAdapter(adapter, node, 'storages', {});
   return Object.entries(storages).map(([engine, state]) => ({ engine, state }));
 }
 
-export const serves = ({ state }: Storage): boolean => state === 'serving';
+export const isServing = ({ state }: Storage): boolean => state === 'serving';
 
 /** Formats the engines for a message, for example `bolt (serving), journal (fed)`. */
-export const inWords = (storages: readonly Storage[]): string =>
+export const formatStorages = (storages: readonly Storage[]): string =>
   storages.map(({ engine, state }) => `${engine} (${state})`).join(', ');

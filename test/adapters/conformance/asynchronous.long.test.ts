@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../core/index.js';
 import type { ValkeyCluster } from '../../../lab/valkey/cluster.js';
-import { testAdapter, type Tried } from '../../../conformance/index.js';
+import { testAdapter, type CheckResult } from '../../../conformance/index.js';
 import { createValkeyReplication, replicationWith } from '../../support/valkey-replication.js';
 
 let valkey: ValkeyCluster;
@@ -10,7 +10,7 @@ beforeEach(async () => {
 });
 afterEach(() => valkey.destroy());
 
-const tryOn = (cluster: ClusterSpec, breakNodes = true): Promise<readonly Tried[]> =>
+const tryOn = (cluster: ClusterSpec, breakNodes = true): Promise<readonly CheckResult[]> =>
   testAdapter({
     cluster,
     breakNodes,
@@ -19,7 +19,7 @@ const tryOn = (cluster: ClusterSpec, breakNodes = true): Promise<readonly Tried[
     announce: () => undefined,
   });
 
-const named = (tried: readonly Tried[], ...kinds: Tried['kind'][]): string[] =>
+const named = (tried: readonly CheckResult[], ...kinds: CheckResult['kind'][]): string[] =>
   tried.filter((t) => kinds.includes(t.kind)).map((t) => t.name);
 
 test('R-OWN-2: passes a Valkey adapter that pauses writes during a switchover', async () => {

@@ -3,7 +3,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { createEtcdSampleCluster } from '../../../lab/etcd/cluster.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { createShelfCluster } from '../../../lab/shelf/cluster.js';
-import { testAdapter, type Tried } from '../../../conformance/index.js';
+import { testAdapter, type CheckResult } from '../../../conformance/index.js';
 
 interface Sample {
   readonly cluster: ClusterSpec;
@@ -16,7 +16,7 @@ async function runChecks(
 ): Promise<{ kinds: Record<string, string>; told: string }> {
   const sample = await make();
   const told: string[] = [];
-  const onTried = ({ name, ...found }: Tried): void => void told.push(`${name}: ${JSON.stringify(found)}`);
+  const onTried = ({ name, ...found }: CheckResult): void => void told.push(`${name}: ${JSON.stringify(found)}`);
   const announce = (line: string): void => void told.push(line);
   const { signal } = new AbortController();
   try {

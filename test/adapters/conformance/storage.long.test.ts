@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
 import type { Finding } from '../../../conformance/check.js';
 import { storage } from '../../../conformance/storage.js';
-import { createTrial } from '../../../conformance/trial.js';
+import { createHarness } from '../../../conformance/trial.js';
 import { createAdapters } from '../../../registry/adapters.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { adapterWith } from '../../support/adapter-with.js';
@@ -18,7 +18,7 @@ async function check(cases: string): Promise<Finding> {
   const cluster = await adapterWith(sample, `set -o pipefail\ncase $verb in\n${cases}\nesac`);
   const { host, system } = createAdapters({ secrets: createSecretResolver() });
   const timeouts = { requestMs: 10_000, recoveryMs: 60_000, pollMs: 100 };
-  const trial = createTrial(
+  const trial = createHarness(
     { cluster, host, system: system('program'), timeouts, announce: () => undefined },
     { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' },
   );

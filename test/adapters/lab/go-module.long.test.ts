@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { pathWithout } from '../../support/machines/desk.js';
-import type { KeptArtifact } from '../../../lab/kept-artifact.js';
+import type { CachedArtifact } from '../../../lab/kept-artifact.js';
 import { digestDirectory } from '../../../hosts/artifact-digest.js';
 
 let directory: string;
@@ -27,7 +27,7 @@ const writeMain = (statement: string) =>
   writeFile(join(directory, 'sources', 'main.go'), `package main\n\nfunc main() { ${statement} }\n`);
 
 /** Prepares the module as a new process would, with only the on-disk cache. */
-async function prepare(said: string[] = []): Promise<KeptArtifact> {
+async function prepare(said: string[] = []): Promise<CachedArtifact> {
   vi.resetModules();
   const { prepareGoModule } = await import('../../../lab/go-module.js');
   const sources = join(directory, 'sources');
@@ -40,7 +40,7 @@ async function kept(): Promise<string[]> {
   return own === undefined ? [] : readdir(join(directory, own));
 }
 
-const output = async ({ directory: artifact }: KeptArtifact) =>
+const output = async ({ directory: artifact }: CachedArtifact) =>
   (await promisify(execFile)(join(artifact, 'says'))).stderr;
 
 test('builds a module once, logs the build, and rebuilds when the sources change', async () => {

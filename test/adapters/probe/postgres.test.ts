@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type EffectContext, nodeSpec } from '../../../core/index.js';
-import { processFacts } from '../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../hosts/local/process-facts.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleLaunch } from '../../../lab/postgres/sample-cluster.js';
@@ -64,7 +64,7 @@ test('R-PROOF-2: eight writers lose and duplicate no keys when the probe is kill
   await sleep(1500);
   const first = await pid();
   process.kill(first, 'SIGKILL');
-  while (await processFacts(first)) await sleep(10);
+  while (await inspectProcess(first)) await sleep(10);
   await sleep(500);
   await start();
   expect(await pid()).not.toBe(first);

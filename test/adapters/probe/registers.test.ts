@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, ProbeFacet } from '../../../core/index.js';
-import { processFacts } from '../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../hosts/local/process-facts.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { probeLayout, type ProbeLayout } from '../../../probe/files.js';
 import { createHistoryChecker } from '../../../probe/history-checker.js';
@@ -66,7 +66,7 @@ async function kill(): Promise<void> {
   const session = await latestSession(layout);
   if (session?.state !== 'alive') throw new Error('no probe lives');
   process.kill(session.pid, 'SIGKILL');
-  while (await processFacts(session.pid)) await sleep(10);
+  while (await inspectProcess(session.pid)) await sleep(10);
 }
 
 test('R-PROOF-2: the reader journals each register in turn, and the history is linearizable', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { waitsFor, failedWith, type NodeId, type RunState } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, type NodeId, type RunState } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
@@ -41,7 +41,7 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
       },
       before: withData,
       during: async ({ sample, until, handle }) => {
-        const waits = await until('the switch waits', (s) => waitsFor(s)?.step === 'switch/default');
+        const waits = await until('the switch waits', (s) => awaitedApproval(s)?.step === 'switch/default');
         const [left = '', ...others] = await membersOf(sample, 'etcd-4');
         expect(others).toEqual(fresh);
         // The last old one is the one that led; a leader that moves by itself meanwhile is no fault.
@@ -53,10 +53,10 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
         );
         await handle.approve({ by: 'ann', planHash: waits.plan?.hash });
 
-        await until('it is done', (s) => waitsFor(s)?.step === 'finish');
+        await until('it is done', (s) => awaitedApproval(s)?.step === 'finish');
         await handle.rollback({ by: 'ann', reason: 'to see that it is refused' });
         const blocked = await until('it is refused', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)).toMatchObject({
+        expect(currentFailure(blocked)).toMatchObject({
           code: 'STUCK',
           remedy: expect.stringContaining('strategy in-place') as string,
         });
@@ -98,7 +98,7 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
       upgrade: { ...strategy, switch: { approval: true } },
       before: withData,
       during: async ({ until, handle }) => {
-        await until('the switch waits', (s) => waitsFor(s)?.step === 'switch/default');
+        await until('the switch waits', (s) => awaitedApproval(s)?.step === 'switch/default');
         await handle.rollback({ by: 'ann', reason: 'not today' });
       },
       after: async ({ sample }) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { waitsFor, failedWith, type NodeId, type RunState } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, type NodeId, type RunState } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
@@ -32,7 +32,7 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
     const result = await runEtcdScenario({
       upgrade: { approvals: { before: ['finish'] } },
       during: async ({ sample, until, handle }) => {
-        await until('the switch is done', (s) => waitsFor(s)?.step === 'finish');
+        await until('the switch is done', (s) => awaitedApproval(s)?.step === 'finish');
         await expectMembersOf(sample, '3.6.16 on 3.6.0');
         await handle.rollback({ by: 'ann', reason: 'the new version is not wanted' });
       },
@@ -107,13 +107,13 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
       upgrade: { switch: { approval: true }, approvals: { expireAfter: '4s' }, onFailure: 'wait' },
       during: async ({ sample, until, handle }) => {
         const blocked = (code: string) =>
-          until(`blocked by ${code}`, (s) => s.status.kind === 'blocked' && failedWith(s)?.code === code);
-        const waiting = await until('the switch waits', (s) => waitsFor(s)?.step === 'switch/default');
+          until(`blocked by ${code}`, (s) => s.status.kind === 'blocked' && currentFailure(s)?.code === code);
+        const waiting = await until('the switch waits', (s) => awaitedApproval(s)?.step === 'switch/default');
         last = waiting.nodes.find((n) => n.status === 'pending')?.id ?? '';
         const before = await stand(sample);
         await blocked('APPROVAL_EXPIRED');
         await handle.retry({ by: 'ann', reason: 'to be asked again' });
-        await until('the switch waits again', (s) => waitsFor(s)?.step === 'switch/default');
+        await until('the switch waits again', (s) => awaitedApproval(s)?.step === 'switch/default');
         await handle.reject({ by: 'ann', reason: 'not today' });
         await blocked('APPROVAL_REJECTED');
         expect(await stand(sample)).toEqual(before);

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { failedWith, messageOf, outcomeOf, type NodeId, type RunState } from '../../../core/index.js';
+import { currentFailure, messageOf, outcomeOf, type NodeId, type RunState } from '../../../core/index.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { until as eventually } from '../../../lab/postgres/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
@@ -73,7 +73,7 @@ describe.concurrent('R-FORM-4: members come and go under load, whatever happens 
               'etcd-2 is a member',
               (s) => statusOf(s, 'etcd-2') === 'complete' || s.status.kind === 'blocked',
             );
-            expect(failedWith(seen)).toBeUndefined();
+            expect(currentFailure(seen)).toBeUndefined();
           } finally {
             stop.abort();
             cuts = await flapping;

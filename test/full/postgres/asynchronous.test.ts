@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { createBench, type Bench } from '../../support/postgres/bench.js';
-import { outcomeOf, failedWith } from '../../../core/index.js';
+import { outcomeOf, currentFailure } from '../../../core/index.js';
 
 const window = 'asynchronous-replication';
 
@@ -18,7 +18,7 @@ describe('R-PLAN-2: a cluster whose commits wait for no replica', () => {
     const state = await bench.run({ accept: [window] });
 
     expect(outcomeOf(state)).toBe('completed');
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(state.plan?.windows.map((w) => w.name)).toEqual([window]);
     expect(state.writes?.acknowledged).toBeGreaterThan(0);
     expect(state.writes).toMatchObject({ lost: 0, lostKeys: [] });

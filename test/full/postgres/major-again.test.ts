@@ -1,8 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import { failedWith, migrationIn, nodeSpec, outcomeOf, waitsFor } from '../../../core/index.js';
-import { workOf } from '../../../lab/postgres/empty-destination.js';
+import { currentFailure, migrationIn, nodeSpec, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { upgradeWorkDir } from '../../../lab/postgres/empty-destination.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
@@ -26,12 +26,12 @@ describe('R-MIG-8: an attempt that fails', () => {
         const { handle } = context;
         const { source, destination } = context.sample.pair;
         const approve = async (step: string, before: () => Promise<unknown>): Promise<void> => {
-          const { plan } = await context.until(`${step} waits`, (s) => waitsFor(s)?.step === step);
+          const { plan } = await context.until(`${step} waits`, (s) => awaitedApproval(s)?.step === step);
           await before();
           await handle.approve({ by, step, planHash: plan?.hash });
         };
         const blocked = async () =>
-          failedWith(await context.until('it is blocked', (s) => s.status.kind === 'blocked'));
+          currentFailure(await context.until('it is blocked', (s) => s.status.kind === 'blocked'));
         // No check of pg_upgrade looks at that, and the new server refuses it.
         const option = (value: string) => () =>
           ask(
@@ -53,7 +53,7 @@ describe('R-MIG-8: an attempt that fails', () => {
         expect(await blocked()).toMatchObject({ code: 'FENCE_BYPASSED' });
         await ask(destination, 'new-2', resolveForeignWrites);
         await handle.retry({ by });
-        await context.until('it compares again', (s) => failedWith(s)?.code === 'COPIES_DIFFER');
+        await context.until('it compares again', (s) => currentFailure(s)?.code === 'COPIES_DIFFER');
         expect(await blocked()).toMatchObject({
           remedy: expect.stringContaining('new base backup') as string,
         });
@@ -79,7 +79,7 @@ describe('R-MIG-8: an attempt that fails', () => {
       after: async ({ sample: { pair, destination } }) => {
         for (const node of destination.nodes) {
           const { dataDir } = layoutOf(nodeSpec(destination, node.id));
-          expect([existsSync(workOf(node)), existsSync(dataDir) ? readdirSync(dataDir) : []]).toEqual([
+          expect([existsSync(upgradeWorkDir(node)), existsSync(dataDir) ? readdirSync(dataDir) : []]).toEqual([
             false,
             [],
           ]);

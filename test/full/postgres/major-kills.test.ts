@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import { failedWith, messageOf, migrationIn, nodeSpec, outcomeOf, waitsFor } from '../../../core/index.js';
-import { killCopy, workOf } from '../../../lab/postgres/empty-destination.js';
+import { currentFailure, messageOf, migrationIn, nodeSpec, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { killCopy, upgradeWorkDir } from '../../../lab/postgres/empty-destination.js';
 import { loseNode, type SampleCluster, startAgain, until } from '../../../lab/postgres/sample-cluster.js';
-import { sendShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';
+import { startShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
 
@@ -40,7 +40,7 @@ async function killInEachStep(context: Context, kill: () => Promise<void> | void
     const hasBegun = (): boolean =>
       context.calls().some((call) => call.activity === activity) &&
       (node === undefined ||
-        existsSync(`${workOf(nodeSpec(destination, node))}/${path ?? ''}`) ||
+        existsSync(`${upgradeWorkDir(nodeSpec(destination, node))}/${path ?? ''}`) ||
         context.calls().some((call) => activities.indexOf(call.activity) > activities.indexOf(activity)));
     await until(`${activity} has begun`, () => Promise.resolve(hasBegun()), 600_000);
     await kill();
@@ -82,22 +82,22 @@ async function disturbed(
       const nodes = [source, destination].flatMap((side) =>
         side.cluster.nodes.map(({ id }) => side.connection(id)),
       );
-      shoppers = sendShoppers(nodes, { count: 2, pauseMs: 50 });
+      shoppers = startShoppers(nodes, { count: 2, pauseMs: 50 });
       const endSteady = await steadyClient(source);
       const person = async (): Promise<string | undefined> => {
         for (;;) {
           const now = await context.until(
             'it waits for a person',
-            (s) => !!waitsFor(s) || s.status.kind === 'blocked',
+            (s) => !!awaitedApproval(s) || s.status.kind === 'blocked',
           );
-          if (waitsFor(now)) return now.plan?.hash;
-          const { step, code, remedy } = failedWith(now) ?? {};
+          if (awaitedApproval(now)) return now.plan?.hash;
+          const { step, code, remedy } = currentFailure(now) ?? {};
           asked.push(`${step ?? ''} ${code ?? ''}: ${remedy ?? ''}`);
           expect(asked.length, asked.join('\n')).toBeLessThan(10);
           await handle.retry({ by: 'the test' });
           await context.until(
             'it goes on',
-            (s) => s.status.kind !== 'blocked' || failedWith(s)?.at !== failedWith(now)?.at,
+            (s) => s.status.kind !== 'blocked' || currentFailure(s)?.at !== currentFailure(now)?.at,
           );
         }
       };

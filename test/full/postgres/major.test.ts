@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { failedWith, migrationIn, outcomeOf, type RunState, waitsFor } from '../../../core/index.js';
-import { sendShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';
+import { currentFailure, migrationIn, outcomeOf, type RunState, awaitedApproval } from '../../../core/index.js';
+import { startShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 
 const versions = ['13.23', '14.23', '15.18', '16.14', '17.10'] as const;
@@ -21,13 +21,13 @@ describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: to 18, beginnin
           const nodes = [source, destination].flatMap((side) =>
             side.cluster.nodes.map((node) => side.connection(node.id)),
           );
-          shoppers = sendShoppers(nodes, { count: 4, pauseMs: 20 });
+          shoppers = startShoppers(nodes, { count: 4, pauseMs: 20 });
           return cluster;
         },
         during: async ({ until, handle }) => {
           const waits = async (step: string): Promise<RunState> => {
-            const now = await until(`${step} waits`, (s) => waitsFor(s)?.step === step || !!failedWith(s));
-            expect(failedWith(now)).toBeUndefined();
+            const now = await until(`${step} waits`, (s) => awaitedApproval(s)?.step === step || !!currentFailure(s));
+            expect(currentFailure(now)).toBeUndefined();
             return now;
           };
           const approve = async (step: string): Promise<void> => {

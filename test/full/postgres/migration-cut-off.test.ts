@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, type Pair, type RunState, type Side } from '../../../core/index.js';
-import { waitsFor } from '../../../core/run/status.js';
+import { awaitedApproval } from '../../../core/run/status.js';
 import type { Link } from '../../../lab/network-cut.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
 import { judgedMigration, type MigrationEnd } from '../../../lab/scenario/crash/migration.js';
@@ -52,7 +52,7 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
         await cutOffAt({ through: source, texts: ['IN SHARE MODE'] }, { links: [destination] }, () =>
           writer.writesOn('A takes writes while B is away and a cut is being made'),
         );
-        const { plan } = await until('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
+        const { plan } = await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
         await cutOff({ links: [source, destination] });
         await handle.approve({ by: 'the test', planHash: plan?.hash });
       },
@@ -84,7 +84,7 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
         await handle.rollback({ by: 'the test' });
         await cutOffAt({ through: destination, texts: ['NOLOGIN'] }, { links: [source], forgotten: true });
         await retryRevertedFence();
-        await until('the writes are back', (s) => waitsFor(s)?.step === 'cutover/2');
+        await until('the writes are back', (s) => awaitedApproval(s)?.step === 'cutover/2');
         await writer.writesOn('A takes writes');
         await handle.rollback({ by: 'the test' });
       },
@@ -260,7 +260,7 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
       // The network is as it was cut: whoever waits for it waits for ever.
       await writer.writesOn('writers go on while the network is cut');
       if (side === 'destination') await failed;
-      links[side].mend({ reset: true });
+      links[side].heal({ reset: true });
       await failed;
       await two.change.unfence(pair, 'forward', two.ctx);
       await writer.writesOn('it writes afterwards');
@@ -315,7 +315,7 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
       const failed = expect(cut(pair, options, two.ctx)).rejects.toThrow();
       await until('it is cut', () => Promise.resolve(isCut));
       await writer.writesOn('writers go on while the network is cut');
-      links[side].mend({ reset: true });
+      links[side].heal({ reset: true });
       await failed;
       await writer.stop();
       const made = await cut(pair, { ...options, name: 'again', timeoutMs: 20_000 }, two.ctx);

@@ -2,7 +2,7 @@ import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import { waitsFor, migrationIn, failedWith, type Obstacle } from '../../../core/index.js';
+import { awaitedApproval, migrationIn, currentFailure, type Obstacle } from '../../../core/index.js';
 import {
   type SampleCluster,
   sampleContext,
@@ -38,11 +38,11 @@ describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on r
       },
       during: async ({ until, handle, sample }, disk) => {
         const { source, destination } = sample.pair;
-        const { plan } = await until('the copy waits', (s) => waitsFor(s)?.step === 'bootstrap');
+        const { plan } = await until('the copy waits', (s) => awaitedApproval(s)?.step === 'bootstrap');
         await fill(disk, 64 * MiB);
         await handle.approve({ by: 'the test', planHash: plan?.hash });
         const blocked = await until('the copy has no space', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)).toMatchObject({
+        expect(currentFailure(blocked)).toMatchObject({
           code: 'SYSTEM_REFUSED',
           step: 'bootstrap',
           message: expect.stringMatching(
@@ -57,7 +57,7 @@ describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on r
 
         await disk.resize(1000 * MiB);
         await handle.retry({ by: 'the test' });
-        await until('it is copied', (s) => waitsFor(s)?.step === 'validate/export');
+        await until('it is copied', (s) => awaitedApproval(s)?.step === 'validate/export');
         const after = await copied(destination);
         expect(after.length).toBeGreaterThan(before.length);
         // By the transaction that has written each: what was copied was not copied again.
@@ -66,7 +66,7 @@ describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on r
       },
       end: { outcome: 'completed', switches: 1, open: 'destination' },
     });
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
   });
 
   it('the log has no space and the server of B ends by it: given up, A is free of it all', async () => {
@@ -74,7 +74,7 @@ describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on r
       migration: { approvals: { before: ['bootstrap'] } },
       during: async ({ until: seen, handle, sample }, disk) => {
         const { source, destination } = sample.pair;
-        const { plan } = await seen('the copy waits', (s) => waitsFor(s)?.step === 'bootstrap');
+        const { plan } = await seen('the copy waits', (s) => awaitedApproval(s)?.step === 'bootstrap');
         // Room for rows, but not for another file of the log once those that are there are full.
         await fill(disk, (await logLeft(destination)) + 8 * MiB);
         await handle.approve({ by: 'the test', planHash: plan?.hash });

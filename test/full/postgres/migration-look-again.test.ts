@@ -2,7 +2,7 @@ import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { waitsFor, failedWith, migrationIn, outcomeOf } from '../../../core/index.js';
+import { awaitedApproval, currentFailure, migrationIn, outcomeOf } from '../../../core/index.js';
 import { blockedBy } from '../../support/status.js';
 
 /** As a superuser of whom the guard knows nothing. */
@@ -27,22 +27,22 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again, on r
       during: async ({ until, handle, sample }) => {
         const { source, destination } = sample.pair;
         const by = { by: 'the test' };
-        const { plan } = await until('the comparison waits', (s) => waitsFor(s)?.step === 'validate/cutover');
+        const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
         await on(source, 'SELECT lo_create(4711)');
         await handle.approve({ ...by, planHash: plan?.hash });
         const first = await until('it is blocked', (s) => s.status.kind === 'blocked');
-        expect(failedWith(first)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cutover' });
-        expect(failedWith(first)?.message).toMatch(/PG_LARGE_OBJECTS: the source \(pg-1\) has 1 /);
-        expect(failedWith(first)?.remedy).toContain('lo_unlink');
+        expect(currentFailure(first)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cutover' });
+        expect(currentFailure(first)?.message).toMatch(/PG_LARGE_OBJECTS: the source \(pg-1\) has 1 /);
+        expect(currentFailure(first)?.remedy).toContain('lo_unlink');
         await on(source, 'SELECT lo_unlink(4711)');
         await handle.retry(by);
 
-        await until('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
+        await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
         await on(source, 'SET event_triggers = off', 'CREATE UNLOGGED TABLE shop.cache (id int PRIMARY KEY)');
         await handle.approve({ ...by, planHash: plan?.hash });
         const second = await until('it is blocked again', (s) => s.status.kind === 'blocked');
-        expect(failedWith(second)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
-        expect(failedWith(second)?.message).toContain('PG_UNLOGGED_TABLES');
+        expect(currentFailure(second)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
+        expect(currentFailure(second)?.message).toContain('PG_UNLOGGED_TABLES');
         expect(migrationIn(second)).toMatchObject({ phase: 'validating-cutover', authority: 'source' });
         await on(source, 'SET event_triggers = off', 'DROP TABLE shop.cache');
         await handle.retry(by);
@@ -52,16 +52,16 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again, on r
         // The next look is minutes away.
         await handle.rollback(by);
         const back = await until('A takes the writes', (s) => s.status.kind === 'blocked');
-        expect(failedWith(back)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
-        expect(failedWith(back)?.message).toMatch(/: PG_LARGE_OBJECTS: the target \(new-1\) has 1 [^;]*$/);
+        expect(currentFailure(back)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
+        expect(currentFailure(back)?.message).toMatch(/: PG_LARGE_OBJECTS: the target \(new-1\) has 1 [^;]*$/);
         expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
         await on(destination, 'SELECT lo_unlink(815)');
         await handle.retry(by);
         const differs = await until('the role is told', (s) => blockedBy(s)?.code === 'COPIES_DIFFER');
-        expect(failedWith(differs)?.message).toContain('role late: only on target');
+        expect(currentFailure(differs)?.message).toContain('role late: only on target');
         await on(source, 'CREATE ROLE late');
         await handle.retry(by);
-        const asked = await until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+        const asked = await until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
         expect(migrationIn(asked)?.validations.map((v) => [v.cut, v.mismatches])).toEqual([
           ['at-export', 0],
           ['before-cutover-1', 0],
@@ -89,7 +89,7 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared, on rea
         await on(source, "UPDATE shop.customer SET name = 'another' WHERE id = 1");
         await handle.rollback(by);
         const told = await until('it is told', (s) => blockedBy(s)?.step === 'validate/cut-back');
-        expect(failedWith(told)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cut-back' });
+        expect(currentFailure(told)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cut-back' });
         expect(migrationIn(told)).toMatchObject({ phase: 'cut-back', authority: 'source' });
         const rows = migrationIn(told)
           ?.validations.at(-1)
@@ -99,11 +99,11 @@ describe.concurrent('R-MIG-2: what came back with the writes is compared, on rea
         ]);
         await on(source, "UPDATE shop.customer SET name = 'customer 1' WHERE id = 1");
         await handle.retry(by);
-        await until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+        await until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
         await handle.approve({ ...by, planHash: plan?.hash });
         await until('B is observed again', (s) => migrationIn(s)?.validations.at(-1)?.cut === 'cutover-2');
         await handle.rollback(by);
-        await until('asked a third time', (s) => waitsFor(s)?.step === 'cutover/3');
+        await until('asked a third time', (s) => awaitedApproval(s)?.step === 'cutover/3');
         await handle.rollback(by);
       },
     });

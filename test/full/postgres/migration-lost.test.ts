@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
-import { failedWith, migrationIn, outcomeOf, waitsFor } from '../../../core/index.js';
+import { currentFailure, migrationIn, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { StorageMigrationSpec } from '../../../core/spec.js';
 import {
   loseNode,
@@ -14,7 +14,7 @@ import {
 } from '../../../lab/postgres/sample-cluster.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
-import { makePublication } from '../../../systems/postgres/major/stream/publication.js';
+import { ensurePublications } from '../../../systems/postgres/major/stream/publication.js';
 import { createSessions } from '../../../systems/postgres/server/sessions.js';
 import { Summary } from '../../../report/summary-schema.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
@@ -97,9 +97,9 @@ async function inDualWrite({
   handle,
   sample,
 }: ScenarioContext<MigrationSample>): Promise<() => Promise<void>> {
-  const { plan } = await reached('the stream waits', (s) => waitsFor(s)?.step === 'dual-write');
+  const { plan } = await reached('the stream waits', (s) => awaitedApproval(s)?.step === 'dual-write');
   // The step creates the audit's publication first, which would wait for the lock below.
-  await makePublication(
+  await ensurePublications(
     createSessions(createSecretResolver()),
     sample.destination,
     'back',
@@ -146,7 +146,7 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
       },
     });
     const { state } = result;
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(state.decisions.map((d) => d.action)).toEqual(['approve']);
     expect(migrationIn(state)?.phases.map((p) => p.phase)).toContain('accepted');
@@ -168,14 +168,14 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
         await loseNode(source, 'pg-1');
         await release();
         const blocked = await reached('A is missed', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)).toMatchObject({ code: 'GATE_HELD', step: 'dual-write' });
-        expect(failedWith(blocked)?.message).toContain(`no reachable node of ${cluster.name}`);
+        expect(currentFailure(blocked)).toMatchObject({ code: 'GATE_HELD', step: 'dual-write' });
+        expect(currentFailure(blocked)?.message).toContain(`no reachable node of ${cluster.name}`);
 
         const before = await rowsOn(destination, 'new-1');
         await handle.rollback({ by: 'the test' });
-        const kept = await reached('it is not discarded', (s) => failedWith(s)?.step === 'discard');
-        expect(failedWith(kept)).toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
-        expect(failedWith(kept)?.message).toContain(`${destination.cluster.name} may have the only copy`);
+        const kept = await reached('it is not discarded', (s) => currentFailure(s)?.step === 'discard');
+        expect(currentFailure(kept)).toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
+        expect(currentFailure(kept)?.message).toContain(`${destination.cluster.name} may have the only copy`);
         expect(await rowsOn(destination, 'new-1')).toBe(before);
         await expect(handle.skip({ by: 'the test' })).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
         await handle.abort({ by: 'the test', reason: 'its disks are gone' });
@@ -221,7 +221,7 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
       migration: { cutover: { approval: true, ...calm }, timeouts: { gate: '8s' } },
       during: async ({ until: reached, handle, client, cluster, sample }) => {
         const { source } = sample.pair;
-        const { plan } = await reached('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
+        const { plan } = await reached('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
         await loseNode(source, 'pg-1');
         await sql(source, 'pg-2', 'SELECT pg_promote()');
         await sql(source, 'pg-2', "ALTER SYSTEM SET synchronous_standby_names = ''");
@@ -235,8 +235,8 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
         });
         await handle.approve({ by: 'the test', planHash: plan?.hash });
         const blocked = await reached('the stream is missed', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
-        expect(failedWith(blocked)?.message).toContain('rollgate_forward is missing on pg-2');
+        expect(currentFailure(blocked)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
+        expect(currentFailure(blocked)?.message).toContain('rollgate_forward is missing on pg-2');
         expect(migrationIn(blocked)).toMatchObject({ authority: 'source', switches: [] });
         await handle.rollback({ by: 'the test' });
       },
@@ -265,12 +265,12 @@ describe.concurrent('R-MIG-1: a replica of B is lost, on real servers', () => {
       during: async ({ until: reached, handle, sample }) => {
         const { destination } = sample.pair;
         const missed = 'whether new-2 is reachable';
-        const { plan } = await reached('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
+        const { plan } = await reached('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
         await loseNode(destination, 'new-2');
         await handle.approve({ by: 'the test', planHash: plan?.hash });
         const held = await reached('the cutover is held', (s) => s.status.kind === 'blocked');
-        expect(failedWith(held)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
-        expect(failedWith(held)?.message).toContain(missed);
+        expect(currentFailure(held)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
+        expect(currentFailure(held)?.message).toContain(missed);
         expect(migrationIn(held)).toMatchObject({ authority: 'source', switches: [] });
         await bringBack(destination, 'new-2');
         await handle.retry({ by: 'the test' });
@@ -282,11 +282,11 @@ describe.concurrent('R-MIG-1: a replica of B is lost, on real servers', () => {
           s.gates.some((g) => g.name === 'replicas-caught-up' && g.verdict === 'unknown'),
         );
         expect(shown.step).toBe('observe');
-        await reached('the acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+        await reached('the acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
         await handle.approve({ by: 'the test', planHash: plan?.hash });
         const refused = await reached('the acceptance is held', (s) => s.status.kind === 'blocked');
-        expect(failedWith(refused)).toMatchObject({ code: 'GATE_HELD', step: 'accept' });
-        expect(failedWith(refused)?.message).toContain(missed);
+        expect(currentFailure(refused)).toMatchObject({ code: 'GATE_HELD', step: 'accept' });
+        expect(currentFailure(refused)?.message).toContain(missed);
         await expectWrites(destination, 'new-1');
         await bringBack(destination, 'new-2');
         await handle.retry({ by: 'the test' });
@@ -295,7 +295,7 @@ describe.concurrent('R-MIG-1: a replica of B is lost, on real servers', () => {
         expect(await rowsOn(pair.destination, 'new-2')).toBe(await rowsOn(pair.destination, 'new-1'));
       },
     });
-    expect(failedWith(result.state)).toBeUndefined();
+    expect(currentFailure(result.state)).toBeUndefined();
     expect(outcomeOf(result.state)).toBe('completed');
     expect(result.state.leftUndone).toEqual([]);
     expect(result.state.writes).toMatchObject({ lost: 0 });
@@ -311,7 +311,7 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
         await loseNode(sample.pair.source, 'pg-1');
         await handle.rollback({ by: 'the test' });
         const blocked = await reached('A is missed', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)).toMatchObject({ code: 'SYSTEM_UNREACHABLE', step: 'cut-back' });
+        expect(currentFailure(blocked)).toMatchObject({ code: 'SYSTEM_UNREACHABLE', step: 'cut-back' });
         await handle.skip({ by: 'the test', reason: 'its disks are gone' });
       },
       after: async ({ sample: { pair } }) => {
@@ -357,7 +357,7 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
         await loseNode(destination, 'new-1');
         await handle.rollback({ by: 'the test' });
         const blocked = await reached('B is missed', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)).toMatchObject({ code: 'SYSTEM_UNREACHABLE', step: 'cut-back' });
+        expect(currentFailure(blocked)).toMatchObject({ code: 'SYSTEM_UNREACHABLE', step: 'cut-back' });
         onA = await probeWrites(source, 'pg-1');
         await handle.skip({ by: 'the test', reason: 'its disks are gone' });
         await reached('A is open', (s) => migrationIn(s)?.authority === 'source');
@@ -376,8 +376,8 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
         expect(lost).toBeLessThanOrEqual(missing.length);
         expect(lost).toBeGreaterThanOrEqual(missing.length - 4);
 
-        const message = failedWith(state)?.message ?? '';
-        expect(failedWith(state)).toMatchObject({ code: 'WRITES_LOST' });
+        const message = currentFailure(state)?.message ?? '';
+        expect(currentFailure(state)).toMatchObject({ code: 'WRITES_LOST' });
         for (const value of [
           `${lost} of ${acknowledged}`,
           names.destination,

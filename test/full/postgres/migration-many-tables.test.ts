@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
-import { failedWith, migrationIn, outcomeOf, type Side } from '../../../core/index.js';
+import { currentFailure, migrationIn, outcomeOf, type Side } from '../../../core/index.js';
 import { type SampleCluster, startAgain, until } from '../../../lab/postgres/sample-cluster.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 
@@ -63,7 +63,7 @@ it(`R-MIG-1: a schema of ${count} tables moves, with a small worker and a small 
   console.log(
     `${count} tables: worker ${Math.round(memory)} MiB, state ${state} bytes, write gap ${gapMs} ms`,
   );
-  expect(failedWith(end)).toBeUndefined();
+  expect(currentFailure(end)).toBeUndefined();
   expect(outcomeOf(end)).toBe('completed');
   expect(end.writes?.lost).toBe(0);
   expect(memory).toBeLessThan(1024);

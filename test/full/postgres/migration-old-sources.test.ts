@@ -6,16 +6,16 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import type { SourceVersion } from '../../../lab/postgres/sample-pair.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { writeOwned } from '../../../lab/postgres/first-node.js';
-import { ownerOf } from '../../../hosts/local/run-as.js';
+import { resolveOwner } from '../../../hosts/local/run-as.js';
 import { readResidue } from '../../../systems/postgres/major/closing-down.js';
 import { cutOver } from '../../../systems/postgres/major/cutover/cut-over.js';
 import { createMigration } from '../../../systems/postgres/major/migration.js';
-import { boundKeptWal } from '../../../systems/postgres/major/stream/kept-wal.js';
+import { limitRetainedWal } from '../../../systems/postgres/major/stream/kept-wal.js';
 import {
   createSubscription,
   subscriptionConninfo,
 } from '../../../systems/postgres/major/stream/subscription.js';
-import { primaryOf } from '../../../systems/postgres/server/primary.js';
+import { locatePrimary } from '../../../systems/postgres/server/primary.js';
 import { brokenOff } from '../../adapters/systems/postgres/major/cutover/broken-off.js';
 import {
   logIns,
@@ -168,7 +168,7 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
       await two.change.fence(pair, 'forward', limits, ctx);
       const slots = async () => (await two.sql('source', 'SELECT FROM pg_replication_slots')).length;
       expect(await slots()).toBe(2);
-      await boundKeptWal(await primaryOf(two.sessions, pair.source), 'forward', 1);
+      await limitRetainedWal(await locatePrimary(two.sessions, pair.source), 'forward', 1);
       await until('they are dropped', async () => (await slots()) === 0);
       await createMigration(two.sessions).discard(pair, ctx);
     }));
@@ -182,7 +182,7 @@ it('SYSTEM_REFUSED: 13 says why it cannot subscribe, though its errors have no c
     await writeOwned(
       key,
       await readFile(server.key),
-      await ownerOf(layoutOf(nodeSpec(pair.destination, 'new-1'))),
+      await resolveOwner(layoutOf(nodeSpec(pair.destination, 'new-1'))),
     );
     for (const setting of [`ssl_cert_file = '${server.cert}'`, `ssl_key_file = '${key}'`, 'ssl = on'])
       await two.sql('destination', `ALTER SYSTEM SET ${setting}`);

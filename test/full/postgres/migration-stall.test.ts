@@ -1,6 +1,6 @@
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
-import { failedWith, migrationIn, outcomeOf, waitsFor } from '../../../core/index.js';
+import { currentFailure, migrationIn, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 
@@ -14,7 +14,7 @@ it('R-MIG-3: a change that A cannot take holds up the writes on B for a bounded 
   const { state } = await runMigrationScenario({
     migration: { observe: { for: '1s', acceptance: true, maxCommitWait: '3s' } },
     during: async ({ sample, handle, until }) => {
-      const { plan } = await until('the acceptance is asked for', (s) => waitsFor(s)?.step === 'accept');
+      const { plan } = await until('the acceptance is asked for', (s) => awaitedApproval(s)?.step === 'accept');
       const [a, b] = await Promise.all([connect(sample.pair.source), connect(sample.pair.destination)]);
       await a.query('BEGIN; LOCK TABLE shop.customer IN ACCESS EXCLUSIVE MODE');
       const write = b.query("INSERT INTO shop.customer (name) VALUES ('while A cannot take it')");
@@ -27,7 +27,7 @@ it('R-MIG-3: a change that A cannot take holds up the writes on B for a bounded 
       await handle.approve({ by: 'the test', planHash: plan?.hash });
     },
   });
-  expect(failedWith(state)).toBeUndefined();
+  expect(currentFailure(state)).toBeUndefined();
   expect(outcomeOf(state)).toBe('completed');
   expect(state.writes).toMatchObject({ lost: 0 });
 });

@@ -1,9 +1,9 @@
 import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
-import { sendShoppers } from '../../../lab/postgres/shoppers.js';
+import { startShoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
-import { waitsFor, outcomeOf, failedWith, migrationIn } from '../../../core/index.js';
+import { awaitedApproval, outcomeOf, currentFailure, migrationIn } from '../../../core/index.js';
 import { hiddenFromAudit, resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
 
 async function on<T>(sample: SampleCluster, body: (client: Client) => Promise<T>): Promise<T> {
@@ -31,13 +31,13 @@ describe('R-PROOF-1: a shop whose customers go on buying', () => {
         const nodes = [source, destination].flatMap((side) =>
           side.cluster.nodes.map((node) => side.connection(node.id)),
         );
-        const shoppers = sendShoppers(nodes, { count: 8, pauseMs: 5 });
+        const shoppers = startShoppers(nodes, { count: 8, pauseMs: 5 });
         const approve = async (step: string): Promise<void> => {
-          const { plan } = await until(`${step} waits`, (s) => waitsFor(s)?.step === step);
+          const { plan } = await until(`${step} waits`, (s) => awaitedApproval(s)?.step === step);
           await handle.approve({ by: 'the test', planHash: plan?.hash, step });
         };
         await approve('cutover');
-        await until('the acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+        await until('the acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
         await handle.rollback({ by: 'the test' });
         await approve('cutover/2');
         await approve('accept');
@@ -46,7 +46,7 @@ describe('R-PROOF-1: a shop whose customers go on buying', () => {
         lost = await shoppers.finish();
       },
     });
-    expect(failedWith(result.state)).toBeUndefined();
+    expect(currentFailure(result.state)).toBeUndefined();
     expect(outcomeOf(result.state)).toBe('completed');
     expect(migrationIn(result.state)?.switches.map((s) => s.result)).toEqual(['done', 'done', 'done']);
     expect(lost).toEqual([]);
@@ -60,7 +60,7 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
     const result = await runMigrationScenario({
       migration: { cutover: { approval: true, maxWritePause: '10s' } },
       during: async ({ until, handle, client, cluster, sample }) => {
-        await until('the cutover waits', (s) => waitsFor(s)?.step === 'cutover');
+        await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
         expect(await client.validate(cluster.name)).toMatchObject({ mismatches: 0 });
 
         const { destination } = sample.pair;
@@ -93,9 +93,9 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
         await handle.rollback({ by: 'the test' });
         const kept = await until(
           'the rollback is blocked',
-          (s) => s.status.kind === 'blocked' && failedWith(s)?.step === 'discard',
+          (s) => s.status.kind === 'blocked' && currentFailure(s)?.step === 'discard',
         );
-        expect(failedWith(kept)?.code).toBe('FENCE_BYPASSED');
+        expect(currentFailure(kept)?.code).toBe('FENCE_BYPASSED');
         await on(destination, (b) => b.query(resolveForeignWrites));
         await handle.retry({ by: 'the test' });
       },
@@ -109,20 +109,20 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
     const result = await runMigrationScenario({
       migration: { approvals: { before: ['validate/cutover'] } },
       during: async ({ until, handle, sample }) => {
-        const { plan } = await until('the comparison waits', (s) => waitsFor(s)?.step === 'validate/cutover');
+        const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
         const { destination } = sample.pair;
         await on(destination, (b) =>
           b.query(`${hiddenFromAudit} UPDATE shop.customer SET name = 'another' WHERE id = 1`),
         );
         await handle.approve({ by: 'the test', planHash: plan?.hash });
         const blocked = await until('it is blocked', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cutover' });
+        expect(currentFailure(blocked)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cutover' });
         expect(migrationIn(blocked)).toMatchObject({ phase: 'validating-cutover', authority: 'source' });
         await on(destination, (b) => b.query("UPDATE shop.customer SET name = 'customer 1' WHERE id = 1"));
         await handle.retry({ by: 'the test' });
       },
     });
-    expect(failedWith(result.state)).toBeUndefined();
+    expect(currentFailure(result.state)).toBeUndefined();
     expect(outcomeOf(result.state)).toBe('completed');
     expect(migrationIn(result.state)?.validations.map((v) => [v.cut, v.mismatches])).toEqual([
       ['at-export', 0],

@@ -1,4 +1,4 @@
-import { outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -85,7 +85,7 @@ describe('R-PROOF-2: a control that must fail', () => {
           timeouts: { gate: '2s', drain: '2s' },
         },
         during: async ({ sample, handle, until }) => {
-          const waiting = await until('it waits', (s) => waitsFor(s) !== undefined);
+          const waiting = await until('it waits', (s) => awaitedApproval(s) !== undefined);
           const resume = await stall(sample, 'pg-1', 'pg-2', missing);
           try {
             await handle.approve({

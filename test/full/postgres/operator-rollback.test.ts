@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RunState } from '../../../core/index.js';
@@ -25,7 +25,7 @@ interface Stage {
 }
 
 const untilAsked = (step: string) => async (going: Going) => {
-  await going.until(`it waits before ${step}`, (s) => waitsFor(s)?.step === step);
+  await going.until(`it waits before ${step}`, (s) => awaitedApproval(s)?.step === step);
   return undefined;
 };
 
@@ -55,10 +55,10 @@ const stages: readonly Stage[] = [
     // Which of them is the first depends on their lag at that moment.
     approvals: ['replace/pg-2', 'replace/pg-3'],
     reach: async (going) => {
-      const first = await going.until('the first replica waits', (s) => waitsFor(s) !== undefined);
+      const first = await going.until('the first replica waits', (s) => awaitedApproval(s) !== undefined);
       await going.handle.approve({ by: 'ann', planHash: first.plan?.hash });
-      const one = waitsFor(first)?.step;
-      await going.until('the other waits', (s) => (waitsFor(s)?.step ?? one) !== one);
+      const one = awaitedApproval(first)?.step;
+      await going.until('the other waits', (s) => (awaitedApproval(s)?.step ?? one) !== one);
       return undefined;
     },
     versions: ['17.5', '17.10', '17.5'],
@@ -212,7 +212,7 @@ describe('R-SAGA-3, R-SAGA-5: the operator rolls back, and every node is again w
     await noSessionsOfOurs(sample);
 
     expect(state).toMatchObject({ borrowed: [], leftUndone: [], compensations: [], skipped: [] });
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     // On a busy host, a switchover blocks writes for long enough to be reported.
     expect(
       state.timeline.filter((e) => e.kind === 'failure' && !e.text.startsWith('Writes are blocked')),

@@ -4,7 +4,7 @@ import { Client } from 'pg';
 import { describe, expect, it } from 'vitest';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runPipelineScenario } from '../../../lab/scenario/migration.js';
-import { failedWith, waitsFor, outcomeOf } from '../../../core/index.js';
+import { currentFailure, awaitedApproval, outcomeOf } from '../../../core/index.js';
 import { hiddenFromAudit } from '../../support/postgres/foreign-writes.js';
 
 /** What every node says of itself, in the order of the spec. */
@@ -50,7 +50,7 @@ describe.concurrent('R-MIG-7: PostgreSQL 17.5 → 17.10 → 18.4 as one run', ()
         });
       },
     });
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(state.pipeline?.stages.map((s) => [s.name, s.outcome])).toEqual([
       ['to-17.10', 'completed'],
       ['to-18', 'completed'],
@@ -67,7 +67,7 @@ describe.concurrent('R-MIG-7: PostgreSQL 17.5 → 17.10 → 18.4 as one run', ()
       pipeline: { onFailure: 'rollback' },
       migration: { approvals: { before: ['validate/cutover'] } },
       during: async ({ until, handle, sample }) => {
-        const { plan } = await until('the comparison waits', (s) => waitsFor(s)?.step === 'validate/cutover');
+        const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
         expect(await versionsOf(sample.pair.source)).toEqual(['17.10', '17.10', '17.10']);
         const b = new Client(sample.pair.destination.connection('new-1'));
         await b.connect();

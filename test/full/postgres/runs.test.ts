@@ -1,7 +1,7 @@
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { withBrokenTarget } from '../../../lab/postgres/binaries.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { runScenario } from '../../../lab/scenario/run.js';
@@ -29,7 +29,7 @@ describe('R-SAGA-4: a bad target goes back to the former version, and no write i
       before: (sample) => withBrokenTarget(sample.cluster, sample.directory, 'dies'),
       upgrade: { approvals: { before: ['start'] } },
       during: async ({ cluster, handle, until }) => {
-        const waiting = await until('it waits', (s) => waitsFor(s) !== undefined);
+        const waiting = await until('it waits', (s) => awaitedApproval(s) !== undefined);
         await appendFile(join(cluster.artifacts['17.10']?.path ?? '', 'bin', 'postgres'), '# changed\n');
         await handle.approve({ by: 'the test', step: 'prepare', planHash: waiting.plan?.hash });
       },
@@ -46,7 +46,7 @@ describe('R-ROLL-8: a primary that is promoted by hand in mid-run', () => {
     const { state } = await runScenario({
       upgrade: { onFailure: 'wait', approvals: { before: ['switchover'] }, timeouts: { gate: '3s' } },
       during: async ({ sample, handle, until }) => {
-        const waiting = await until('it waits', (s) => waitsFor(s) !== undefined);
+        const waiting = await until('it waits', (s) => awaitedApproval(s) !== undefined);
         await sql(sample, 'pg-3', 'SELECT pg_promote()');
         await handle.approve({ by: 'the test', step: 'switchover/default', planHash: waiting.plan?.hash });
         await until('the run is blocked', (s) => s.status.kind === 'blocked');

@@ -2,7 +2,7 @@ import { lstat, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client } from 'pg';
 import { expect, test } from 'vitest';
-import { leftOfChange } from '../../../lab/postgres/storage.js';
+import { findStorageLeftovers } from '../../../lab/postgres/storage.js';
 import { until } from '../../adapters/systems/postgres/fixture.js';
 import { changing, node, pair } from '../../adapters/systems/postgres/storage/changing.js';
 
@@ -24,7 +24,7 @@ test('R-MIG-6: one change follows the other: to a disk, checksums in place, to a
     expect(await change.look()).toEqual({ serves: 'new', name, hasOther: false });
   }
   expect((await lstat(data)).isDirectory()).toBe(true);
-  expect([...(await readdir(disk)), ...(await leftOfChange(real.sample, node))]).toEqual([]);
+  expect([...(await readdir(disk)), ...(await findStorageLeftovers(real.sample, node))]).toEqual([]);
 });
 
 test('R-MIG-6: the other storage confirms no commit of its node, also where any replica may', async () => {

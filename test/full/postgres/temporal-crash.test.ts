@@ -1,4 +1,4 @@
-import { outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
 import { runScenario } from '../../../lab/scenario/run.js';
@@ -13,7 +13,7 @@ it('R-SAGA-1: Temporal is killed while the old primary is being fenced, and star
     const { state, journals } = await runScenario({
       upgrade: { approvals: { before: ['switchover'] }, timeouts: { switchover: '2m' } },
       during: async ({ sample, until, handle }) => {
-        const { plan } = await until('the switchover waits', (s) => waitsFor(s) !== undefined);
+        const { plan } = await until('the switchover waits', (s) => awaitedApproval(s) !== undefined);
         const session = new Client(sample.connection('pg-1'));
         session.on('error', () => undefined);
         await session.connect();

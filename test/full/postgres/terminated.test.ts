@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { failedWith, outcomeOf } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario } from '../../../lab/scenario/run.js';
@@ -23,7 +23,7 @@ it('R-SAGA-1: a run is terminated when nobody takes writes, and the next one goe
         await startAgain();
       },
     });
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(state.writes).toMatchObject({ lost: 0 });
     expect(state.borrowed).toEqual([]);

@@ -6,7 +6,7 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { freePort } from '../../../lab/free-port.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createValkeyCluster, type ValkeyCluster } from '../../../lab/valkey/cluster.js';
-import { askAdapter } from '../../../systems/program/adapter.js';
+import { invokeAdapter } from '../../../systems/program/adapter.js';
 import { testAdapter } from '../../../conformance/index.js';
 import { createAdapters } from '../../../registry/adapters.js';
 import { loadPlugins } from '../../../registry/plugins.js';
@@ -31,7 +31,7 @@ const withSettings = (settings: object): ClusterSpec => ({
   settings: { ...sample.cluster.settings, ...settings },
 });
 const observe = (node: string, cluster = sample.cluster) =>
-  askAdapter(deps, cluster, node, 'observe', {}, ctx);
+  invokeAdapter(deps, cluster, node, 'observe', {}, ctx);
 const codes = async (node: string, cluster?: ClusterSpec) =>
   (await observe(node, cluster)).obstacles.map((o) => o.code);
 
@@ -59,20 +59,20 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
   it('reads and erases more than a page by prefix, in the shard of the node, and nothing else', async () => {
     const entries = Array.from({ length: 2500 }, (_, i) => [`p/${i}`, `v${i}`] as const);
     const read = async (node: string, prefix: string) =>
-      (await askAdapter(deps, sample.cluster, node, 'read', { prefix, stale: false }, ctx)).entries;
-    await askAdapter(deps, sample.cluster, 'b2', 'write', { entries: [...entries, ['p', 'old']] }, ctx);
-    await askAdapter(deps, sample.cluster, 'b1', 'write', { entries: [['p', 'new']] }, ctx);
+      (await invokeAdapter(deps, sample.cluster, node, 'read', { prefix, stale: false }, ctx)).entries;
+    await invokeAdapter(deps, sample.cluster, 'b2', 'write', { entries: [...entries, ['p', 'old']] }, ctx);
+    await invokeAdapter(deps, sample.cluster, 'b1', 'write', { entries: [['p', 'new']] }, ctx);
     expect((await read('b3', 'p/')).sort()).toEqual([...entries].sort());
     expect(await read('a1', '')).toEqual([]);
-    await askAdapter(deps, sample.cluster, 'b3', 'erase', { prefix: 'p/' }, ctx);
+    await invokeAdapter(deps, sample.cluster, 'b3', 'erase', { prefix: 'p/' }, ctx);
     expect(await read('b1', '')).toEqual([['p', 'new']]);
-    await askAdapter(deps, sample.cluster, 'b1', 'erase', { prefix: '' }, ctx);
+    await invokeAdapter(deps, sample.cluster, 'b1', 'erase', { prefix: '' }, ctx);
     expect(await sample.call('b1', 'DBSIZE')).toBe('0');
   });
 
   it('calls a write refused that the server refuses, and keeps min-replicas-to-write', async () => {
     await configured('a1', { 'min-replicas-to-write': '3' }, async () => {
-      const write = askAdapter(deps, sample.cluster, 'a1', 'write', { entries: [['k', 'v']] }, ctx);
+      const write = invokeAdapter(deps, sample.cluster, 'a1', 'write', { entries: [['k', 'v']] }, ctx);
       await expect(write).rejects.toMatchObject({ code: 'SYSTEM_REFUSED', message: matching(/NOREPLICAS/) });
       expect(await sample.call('a1', 'DBSIZE')).toBe('0');
     });
@@ -173,10 +173,10 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
       secrets: { VALKEY_PASSWORD: `file:${file}` },
     });
     expect(await observe('c2', cluster)).toMatchObject({ obstacles: [], inSync: true, stop: { safe: true } });
-    await askAdapter(deps, cluster, 'c2', 'write', { entries: [['k', 'v']] }, ctx);
-    await askAdapter(deps, cluster, 'c2', 'read', { prefix: 'k', stale: true }, ctx);
-    await askAdapter(deps, cluster, 'c2', 'erase', { prefix: 'k' }, ctx);
-    await askAdapter(deps, cluster, 'c1', 'transfer', { to: 'c2' }, ctx);
+    await invokeAdapter(deps, cluster, 'c2', 'write', { entries: [['k', 'v']] }, ctx);
+    await invokeAdapter(deps, cluster, 'c2', 'read', { prefix: 'k', stale: true }, ctx);
+    await invokeAdapter(deps, cluster, 'c2', 'erase', { prefix: 'k' }, ctx);
+    await invokeAdapter(deps, cluster, 'c1', 'transfer', { to: 'c2' }, ctx);
     expect(await sample.info('c2', 'role')).toBe('master');
     await allInSync();
     await sample.call('c3', 'ACL', 'SETUSER', 'rollgate', '-cluster|failover');
@@ -207,14 +207,14 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     await expect
       .poll(() => observe('a2', trusting('known')), { timeout: 60_000 })
       .toMatchObject({ follows: 'a1', inSync: true, obstacles: [], stop: { safe: true } });
-    await askAdapter(deps, trusting('known'), 'a2', 'write', { entries: [['k', 'v']] }, ctx);
-    await askAdapter(deps, trusting('known'), 'a2', 'erase', { prefix: 'k' }, ctx);
+    await invokeAdapter(deps, trusting('known'), 'a2', 'write', { entries: [['k', 'v']] }, ctx);
+    await invokeAdapter(deps, trusting('known'), 'a2', 'erase', { prefix: 'k' }, ctx);
     await expect(observe('a2', trusting('other'))).rejects.toThrow(/CERTIFICATE_VERIFY_FAILED/);
   });
 
   it('gives no newest value while the primary holds writes for a successor', async () => {
     const read = (stale: boolean) =>
-      askAdapter(deps, sample.cluster, 'a1', 'read', { prefix: 'k', stale }, ctx);
+      invokeAdapter(deps, sample.cluster, 'a1', 'read', { prefix: 'k', stale }, ctx);
     await sample.call('a1', 'CLIENT', 'PAUSE', '600000', 'WRITE');
     try {
       await expect(read(false)).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });

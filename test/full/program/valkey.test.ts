@@ -1,16 +1,16 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { failedWith, outcomeOf, waitsFor } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { runOn, type ScenarioContext, type Stage } from '../../../lab/scenario/run.js';
+import { runOn, type ScenarioContext, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { createValkeyCluster, type ValkeyCluster } from '../../../lab/valkey/cluster.js';
-import { killsAroundMoves, valkeyDowngrade, valkeyUpgrade } from '../../../lab/valkey/upgrade.js';
+import { killsAroundSwitchovers, valkeyDowngrade, valkeyUpgrade } from '../../../lab/valkey/upgrade.js';
 import { toldOf } from '../../machines/upgrade.js';
 import { expectRolled, shardsReported } from '../../support/valkey.js';
 
 /** A run whose probe writes, and that waits before it touches a node. */
-const waiting = (config: readonly string[] = []): Stage<ValkeyCluster> => ({
+const waiting = (config: readonly string[] = []): ScenarioSetup<ValkeyCluster> => ({
   make: (where) => createValkeyCluster({ ...where, config }),
   start: (client, cluster) =>
     client.start({ cluster, upgrade: valkeyUpgrade(cluster, { approvals: { before: ['replace/a2'] } }) }),
@@ -29,7 +29,7 @@ async function writesGoOn(sample: ValkeyCluster, primary: string): Promise<void>
 }
 
 async function probeWrites(context: ScenarioContext<ValkeyCluster>): Promise<void> {
-  await context.until('the run waits', (s) => waitsFor(s) !== undefined);
+  await context.until('the run waits', (s) => awaitedApproval(s) !== undefined);
   for (const primary of ['a1', 'b1', 'c1']) await writesGoOn(context.sample, primary);
 }
 
@@ -40,7 +40,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
   ] as const)(
     'R-OWN-1, R-SAGA-1: goes from $version to $fields.to under 16 writers, the worker killed around each move of a primary',
     async ({ version, fields }) => {
-      const faults = killsAroundMoves('a1', 'b1', 'c1');
+      const faults = killsAroundSwitchovers('a1', 'b1', 'c1');
       const { fired, state } = await runOn(
         {
           make: (where) => createValkeyCluster({ ...where, version }),
@@ -91,7 +91,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
       async after({ artifacts }, { state }) {
         expect(lost).toBeGreaterThan(20);
         expect(outcomeOf(state), toldOf(state)).toBe('failed');
-        expect(failedWith(state)).toMatchObject({
+        expect(currentFailure(state)).toMatchObject({
           code: 'WRITES_LOST',
           message: expect.stringMatching(
             ` ${lost} of ${state.writes?.acknowledged} .*${lost} in shard a`,
@@ -99,7 +99,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
         });
         const shards = await shardsReported(artifacts, state);
         expect(shards.map((s) => s.lost)).toEqual([lost, 0, 0]);
-        console.log(failedWith(state)?.message);
+        console.log(currentFailure(state)?.message);
       },
     });
   });

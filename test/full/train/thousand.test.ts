@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
 import type { ClusterSpec } from '../../../core/index.js';
-import { progressIn } from '../../../core/train/state.js';
+import { storedProgress } from '../../../core/train/state.js';
 import { packTrain } from '../../../temporal/train-payload.js';
 import { payloadsIn, statusesOf } from '../../support/train/trains.js';
 import { createYard } from '../../support/train/workers.js';
@@ -62,7 +62,7 @@ it(
     const runsOf = (name: string) =>
       end.fleet.clusters
         .filter((c) => c.wave === name)
-        .map((c) => progressIn(end, c.name))
+        .map((c) => storedProgress(end, c.name))
         .filter((c) => c.runId);
     const lastEnd = (name: string): number =>
       Math.max(...runsOf(name).map((run) => Date.parse(run.startedAt ?? '') + (run.tookMs ?? NaN)));

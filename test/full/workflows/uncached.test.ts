@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
 import { createTemporalHarness, type Harness } from '../../saga/workflows/harness.js';
-import { outcomeOf, waitsFor } from '../../../core/index.js';
+import { outcomeOf, awaitedApproval } from '../../../core/index.js';
 
 let harness: Harness;
 beforeAll(async () => {
@@ -32,11 +32,11 @@ describe.concurrent('R-SAGA-1: with no workflow kept in memory every task replay
   it('a migration with a cut-back and a second cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
-    await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
     await run.handle.signal('rollback', { by: 'ann' });
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.handle.signal('approve', { by: 'ann' });
-    await run.until('acceptance waits again', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('acceptance waits again', (s) => awaitedApproval(s)?.step === 'accept');
     await run.handle.signal('approve', { by: 'ann' });
     expect(outcomeOf(await run.result())).toBe('completed');
     expect(model.effects.filter((e) => e === 'open destination')).toHaveLength(2);

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { planWhenServed } from '../../../lab/demo/stage.js';
+import { retryUntilWorkerReady } from '../../../lab/demo/stage.js';
 import { machineAddress, onMachine } from '../../../lab/machines/machine.js';
 import { createDebianPair, tablespace } from '../../../lab/machines/major-pair.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { shop } from '../../../lab/postgres/shop.js';
-import { sendShoppers } from '../../../lab/postgres/shoppers.js';
+import { startShoppers } from '../../../lab/postgres/shoppers.js';
 import { approve, asked, expectAccepted, inputOf, upgradeMajor } from '../major.js';
 import { toldOf } from '../upgrade.js';
 
@@ -14,7 +14,7 @@ const ownFile = (major: number): string => `${etc(major)}/conf.d/team.conf`;
 
 it('R-MIG-1, R-MIG-2: with the layout of Debian and a tablespace, 14 becomes 18, 14 again, and 18 for good', async () => {
   const nodes = [1, 5].map((machine) => ({ host: machineAddress(machine), database: 'app' }));
-  let customers: ReturnType<typeof sendShoppers> | undefined;
+  let customers: ReturnType<typeof startShoppers> | undefined;
   try {
     await upgradeMajor((where) => createDebianPair({ ...where, content }), {
       first: async (client, sample) => {
@@ -26,7 +26,7 @@ it('R-MIG-1, R-MIG-2: with the layout of Debian and a tablespace, 14 becomes 18,
           `echo "statement_timeout = 90s" >${ownFile(14)}; systemctl reload postgresql@14-main`,
         );
         await onMachine(6, `echo 'host app shop all trust' >>${etc(18)}/pg_hba.conf`);
-        const { refusals } = await planWhenServed(() => client.planMigration(inputOf(sample)));
+        const { refusals } = await retryUntilWorkerReady(() => client.planMigration(inputOf(sample)));
         expect(refusals.map(({ code, message }) => `${code} ${message}`)).toEqual([
           expect.stringMatching(/^PG_SETTINGS_DIFFER .* n5 .*n1: statement_timeout '0' instead of '90s'$/),
           expect.stringMatching(/^PG_HOST_RULES .* n6 .* only the target has "host app shop all trust"$/),
@@ -37,7 +37,7 @@ it('R-MIG-1, R-MIG-2: with the layout of Debian and a tablespace, 14 becomes 18,
           await onMachine(machine, `echo 'statement_timeout = 90000' >${ownFile(18)}`);
       },
       during: async (context) => {
-        customers = sendShoppers(nodes, { count: 4, pauseMs: 100 });
+        customers = startShoppers(nodes, { count: 4, pauseMs: 100 });
         await approve(context, 'cutover');
         await asked(context, 'accept');
         await context.handle.rollback({ by: 'the test', reason: 'to go back once' });

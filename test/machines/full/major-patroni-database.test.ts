@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { type ClusterSpec, isOver, migrationIn, outcomeOf } from '../../../core/index.js';
 import { machineAddress } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
-import { untilWhole } from '../../../lab/patroni/cluster.js';
+import { untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { createPatroniPair } from '../../../lab/patroni/major-pair.js';
 import { inDatabase } from '../../../systems/postgres/server/sessions.js';
 import { approve, asked, reach, upgradeMajor } from '../major.js';
@@ -60,7 +60,7 @@ it("R-MIG-2: an application that shares Patroni's role and database is fenced, a
           await runSql(5, 'postgres', `SELECT unnest('{${acknowledged.join()}}'::int[]) EXCEPT TABLE note`),
         ).toBe('');
         expect(await runSql(5, 'postgres', 'SELECT tgname FROM pg_trigger')).toBe('');
-        await untilWhole(sample);
+        await untilPatroniHealthy(sample);
       },
     },
   );

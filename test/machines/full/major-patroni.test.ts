@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { isOver, migrationIn, outcomeOf, type RunState } from '../../../core/index.js';
-import { planWhenServed } from '../../../lab/demo/stage.js';
+import { retryUntilWorkerReady } from '../../../lab/demo/stage.js';
 import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
-import { askPatroni, dataDirOf, untilWhole } from '../../../lab/patroni/cluster.js';
+import { callPatroniApi, dataDirOf, untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { approve, asked, expectAccepted, inputOf, reach, upgradeUnderPatroni } from '../major.js';
 import { expectUntroubled } from '../routers.js';
@@ -46,7 +46,7 @@ it('R-MIG-1, R-MIG-5: a Patroni that is set up wrongly is refused; a rollback be
     first: async (client, sample) => {
       for (const [mistake, told] of isFirst ? mistakes(sample.cluster.name) : []) {
         await onNew(`cp ${config} ${config}.right; ${mistake}`);
-        const { refusals } = await planWhenServed(() => client.planMigration(inputOf(sample)));
+        const { refusals } = await retryUntilWorkerReady(() => client.planMigration(inputOf(sample)));
         expect(refusals).toMatchObject(
           ['n5', 'n6'].map((node) => ({
             code: 'PATRONI_JOINER',
@@ -69,7 +69,7 @@ it('R-MIG-1, R-MIG-5: a Patroni that is set up wrongly is refused; a rollback be
         '',
       ]);
       expect(await onMachine(5, `patronictl -c ${config} list`)).toContain('(uninitialized)');
-      expect(await askPatroni('n1', 'config')).not.toHaveProperty('ignore_slots');
+      expect(await callPatroniApi('n1', 'config')).not.toHaveProperty('ignore_slots');
       expect(await runSql(1, 'app', ofOurs)).toBe('');
 
       await context.startAgain();
@@ -91,7 +91,7 @@ it('R-MIG-1: when the source fails over after the promotion, the run begins anew
     during: async (context) => {
       const { sample } = context;
       // The shortest that Patroni takes.
-      await askPatroni('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
+      await callPatroniApi('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
       await reach(context, 'n5 is promoted', hasLeft('n5'));
       const file = await runSql(1, 'app', "SELECT pg_relation_filepath('shop.customer')");
       const copied = await onMachine(6, `stat -c '%i %W' ${data}.rollgate-major/old/${file}`);
@@ -105,7 +105,7 @@ it('R-MIG-1: when the source fails over after the promotion, the run begins anew
       } finally {
         await boot(1);
       }
-      await untilWhole(sample);
+      await untilPatroniHealthy(sample);
       await asked(context, 'cutover');
       // pg_upgrade links the files: it is still that of the first backup.
       expect(await onMachine(6, `stat -c '%i %W' ${data}/${file}`)).toBe(copied);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
-import { createPatroniCluster, untilWhole } from '../../../lab/patroni/cluster.js';
+import { createPatroniCluster, untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { runOn, sampleUpgrade } from '../../../lab/scenario/run.js';
 
 const archive = '/var/lib/archive';
@@ -16,7 +16,7 @@ it('R-ROLL-7: a switchover under Patroni leaves no gap in a slow WAL archive', a
         const sample = await createPatroniCluster(where);
         for (const host of [1, 2, 3]) {
           await onMachine(host, `${enableSlowArchiving}; systemctl restart patroni`);
-          await untilWhole(sample, true);
+          await untilPatroniHealthy(sample, true);
         }
         return sample;
       },

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { type NodeId, outcomeOf } from '../../../core/index.js';
-import { describeAccount } from '../../../lab/patroni/clients.js';
-import { askPatroni, untilAlone, versionsOf } from '../../../lab/patroni/cluster.js';
-import { failOverByHand, freezeEtcdLeader, restartPatroni } from '../../../lab/patroni/faults.js';
+import { describeClientReport } from '../../../lab/patroni/clients.js';
+import { callPatroniApi, untilCleanedUp, versionsOf } from '../../../lab/patroni/cluster.js';
+import { failOverManually, freezeEtcdLeader, restartPatroni } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
 import { runPatroniScenario, type ServedCluster } from '../../../lab/scenario/patroni.js';
@@ -12,7 +12,7 @@ type Context = ScenarioContext<ServedCluster>;
 
 /** Directly before the old primary is fenced. */
 const primaryMoves = (): Promise<void> =>
-  until('the primary moves', async () => 'pause' in ((await askPatroni('n1', 'config')) as object), 600_000);
+  until('the primary moves', async () => 'pause' in ((await callPatroniApi('n1', 'config')) as object), 600_000);
 const isReplaced = (context: Context, node: NodeId) =>
   context.until(`${node} is replaced`, (s) => s.step === `replace/${node}`);
 
@@ -55,7 +55,7 @@ describe('an upgrade under Patroni, disturbed', () => {
       endsSessions: true,
       async happens({ sample }) {
         await primaryMoves();
-        await failOverByHand(sample);
+        await failOverManually(sample);
         return undefined;
       },
     },
@@ -68,10 +68,10 @@ describe('an upgrade under Patroni, disturbed', () => {
       after: async ({ sample }, { state: ended }) => {
         await isOver?.();
         expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
-        await untilAlone(sample);
+        await untilCleanedUp(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
         const account = await sample.clients.finish();
-        console.log(`${toldOf(ended)}\n${describeAccount(account)}`);
+        console.log(`${toldOf(ended)}\n${describeClientReport(account)}`);
         expect(account.lost).toBe(0);
         const errors = Object.keys(account.errors);
         // Held for too long, by PgBouncer's word or by their own.

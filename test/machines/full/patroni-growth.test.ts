@@ -1,23 +1,23 @@
 import { expect, it } from 'vitest';
-import { outcomeOf, waitsFor } from '../../../core/index.js';
+import { outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
-import { askNode } from '../../../lab/machines/postgres-cluster.js';
+import { queryColumn } from '../../../lab/machines/postgres-cluster.js';
 import {
-  askPatroni,
+  callPatroniApi,
   createPatroniCluster,
   dataDir,
   type PatroniCluster,
-  untilAlone,
+  untilCleanedUp,
 } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
-import { runOn, type Stage } from '../../../lab/scenario/run.js';
+import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { toldOf } from '../upgrade.js';
 
 const config = '/etc/patroni/config.yml';
 const add = ['n2', 'n3'];
 
-const single = (fields: () => object): Stage<PatroniCluster> => ({
+const single = (fields: () => object): ScenarioSetup<PatroniCluster> => ({
   make: (where) => createPatroniCluster({ ...where, synchronous: false, single: true }),
   start: (client, cluster) => client.startGrowth({ cluster, growth: sampleGrowth(cluster, fields()) }),
 });
@@ -38,7 +38,7 @@ it('R-FORM-5: a single node under Patroni grows to three, and a replica is made 
         expect(grown.plan?.refusals).toEqual([]);
         expect(outcomeOf(grown), toldOf(grown)).toBe('completed');
         expect((await context.handle.result()).writes).toMatchObject({ lost: 0 });
-        await untilAlone(context.sample);
+        await untilCleanedUp(context.sample);
         // Longer than a host waits for a server.
         await slowCopy(3, '400k');
         fields = { rebuild: ['n3'] };
@@ -48,7 +48,7 @@ it('R-FORM-5: a single node under Patroni grows to three, and a replica is made 
         expect(outcomeOf(state), toldOf(state)).toBe('completed');
         expect(state.writes).toMatchObject({ lost: 0 });
         expect(fired).toHaveLength(2);
-        await untilAlone(sample);
+        await untilCleanedUp(sample);
         expect(await onMachine(3, `cat ${dataDir}.replaced-*/PG_VERSION`)).toBe('17');
       },
     },
@@ -60,8 +60,8 @@ it('R-FORM-5: a rollback leaves a single asynchronous node, also during a copy; 
     single(() => ({ add, approvals: { before: ['restart/n2', 'restart/n3'] } })),
     {
       async during(context) {
-        await context.until('both are members', (s) => waitsFor(s) !== undefined);
-        expect(await askPatroni('n1', 'config')).toMatchObject({ synchronous_mode: true });
+        await context.until('both are members', (s) => awaitedApproval(s) !== undefined);
+        expect(await callPatroniApi('n1', 'config')).toMatchObject({ synchronous_mode: true });
         await context.handle.rollback({ by: 'the test' });
         const back = await context.handle.result();
         expect(outcomeOf(back), toldOf(back)).toBe('rolled-back');
@@ -71,13 +71,13 @@ it('R-FORM-5: a rollback leaves a single asynchronous node, also during a copy; 
         await until(
           'n2 copies',
           async () =>
-            (await askNode(context.sample, 'n1', 'SELECT pid FROM pg_stat_progress_basebackup')).length > 0,
+            (await queryColumn(context.sample, 'n1', 'SELECT pid FROM pg_stat_progress_basebackup')).length > 0,
         );
         await context.handle.rollback({ by: 'the test' });
       },
       async after({ sample, client, cluster }, { state }) {
         expect(outcomeOf(state), toldOf(state)).toBe('rolled-back');
-        expect(await askPatroni('n1', 'config')).toMatchObject({ synchronous_mode: false });
+        expect(await callPatroniApi('n1', 'config')).toMatchObject({ synchronous_mode: false });
         expect(await sample.members()).toMatchObject([{ name: 'n1', role: 'leader' }]);
         expect(await onMachine(2, `pgrep -l 'patroni|pg_basebackup' || ls -A ${dataDir}`)).toBe('');
 

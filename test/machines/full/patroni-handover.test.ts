@@ -2,12 +2,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
-import { sendClients } from '../../../lab/patroni/clients.js';
+import { startClients } from '../../../lab/patroni/clients.js';
 import {
-  askPatroni,
+  callPatroniApi,
   createPatroniCluster,
   type PatroniCluster,
-  untilWhole,
+  untilPatroniHealthy,
 } from '../../../lab/patroni/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { toldOf } from '../upgrade.js';
@@ -26,7 +26,7 @@ async function untilClosed(sample: PatroniCluster, node: string): Promise<void> 
 
 describe.each([true, false])('Patroni moves the primary by itself; synchronous: %s', (synchronous) => {
   it('R-ROLL-7, R-SAGA-1: the worker dies meanwhile: clients wait and see no error, nothing is lost, and it moves once', async () => {
-    let account: Awaited<ReturnType<Awaited<ReturnType<typeof sendClients>>['finish']>> | undefined;
+    let account: Awaited<ReturnType<Awaited<ReturnType<typeof startClients>>['finish']>> | undefined;
     const { state } = await runOn(
       {
         make: (where) => createPatroniCluster({ ...where, synchronous }),
@@ -50,7 +50,7 @@ describe.each([true, false])('Patroni moves the primary by itself; synchronous: 
           settings: { ...cluster.settings, patroni: { port: 8008, switchover: 'patroni' } },
         }),
         during: async ({ sample, worker, until }) => {
-          const clients = await sendClients({ writers: 4, readers: 4 });
+          const clients = await startClients({ writers: 4, readers: 4 });
           try {
             await until('the switchover begins', ({ switchovers }) => switchovers.length > 0);
             await untilClosed(sample, 'n1');
@@ -63,8 +63,8 @@ describe.each([true, false])('Patroni moves the primary by itself; synchronous: 
         },
         after: async ({ sample }, { state: ended }) => {
           expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
-          await untilWhole(sample, synchronous);
-          expect(await askPatroni('n1', 'history')).toHaveLength(1);
+          await untilPatroniHealthy(sample, synchronous);
+          expect(await callPatroniApi('n1', 'history')).toHaveLength(1);
         },
       },
     );

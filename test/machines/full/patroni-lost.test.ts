@@ -3,16 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { settlePrimary } from '../../../activities/settle-primary.js';
-import type { EffectContext, FencedSwitchover, NodeId, SettledPrimary } from '../../../core/index.js';
+import type { EffectContext, FencedSwitchover, NodeId, ReconcileResult } from '../../../core/index.js';
 import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
-import { describeAccount, few, sendClients } from '../../../lab/patroni/clients.js';
+import { describeClientReport, lightLoad, startClients } from '../../../lab/patroni/clients.js';
 import {
-  askPatroni,
+  callPatroniApi,
   createPatroniCluster,
   dataDir,
   type PatroniCluster,
-  untilWhole,
+  untilPatroniHealthy,
 } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createHosts } from '../../../registry/hosts.js';
@@ -48,7 +48,7 @@ describe('something of a cluster under Patroni is lost while we move its primary
   });
 
   /** As a run does: again as long as nobody leads. */
-  async function settle({ from, to, epoch }: Who): Promise<SettledPrimary> {
+  async function settle({ from, to, epoch }: Who): Promise<ReconcileResult> {
     const { cluster } = sample;
     for (;;) {
       const settled = await settlePrimary(
@@ -102,14 +102,14 @@ describe('something of a cluster under Patroni is lost while we move its primary
       gone: 'from',
     },
   ])('R-ROLL-7: $what', async ({ what, happens, gone, isRejected }) => {
-    await untilWhole(sample);
+    await untilPatroniHealthy(sample);
     const members = await sample.members();
     const named = (role: string): NodeId => members.find((m) => m.role === role)?.name ?? '';
     const epoch = members.find((m) => m.role === 'leader')?.timeline ?? 0;
     const who: Who = { from: named('leader'), to: named('sync_standby'), other: named('replica'), epoch };
     const { switchover } = system;
     if (switchover?.kind !== 'fence') throw new Error('it has no fence');
-    const clients = await sendClients({ ...few, readers: 0 });
+    const clients = await startClients({ ...lightLoad, readers: 0 });
     try {
       await switchover.prepare(sample.cluster, who.from, [who.to], ctx);
       await happens(switchover, who);
@@ -121,10 +121,10 @@ describe('something of a cluster under Patroni is lost while we move its primary
       if (isRejected)
         expect(settled).toMatchObject({ did: [], primary: who.from, refused: { code: 'HOST_UNKNOWN' } });
       if (gone) await boot(machineOf(who[gone]));
-      await untilWhole(sample);
-      expect(await askPatroni(who.to, 'config')).not.toHaveProperty('pause');
+      await untilPatroniHealthy(sample);
+      expect(await callPatroniApi(who.to, 'config')).not.toHaveProperty('pause');
       const account = await clients.finish();
-      console.log(`${what}: ${describeAccount(account)}`);
+      console.log(`${what}: ${describeClientReport(account)}`);
       expect(account.lost).toBe(0);
     } finally {
       await clients.leave();

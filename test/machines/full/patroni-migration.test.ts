@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { failedWith, migrationIn, outcomeOf, waitsFor } from '../../../core/index.js';
-import { failOverByHand } from '../../../lab/patroni/faults.js';
-import { untilWhole } from '../../../lab/patroni/cluster.js';
+import { currentFailure, migrationIn, outcomeOf, awaitedApproval } from '../../../core/index.js';
+import { failOverManually } from '../../../lab/patroni/faults.js';
+import { untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { migrateUnderPatroni } from '../patroni-pair.js';
 import { toldOf } from '../upgrade.js';
@@ -10,12 +10,12 @@ it('R-MIG-2, R-MIG-5: a failover of Patroni on the source holds the cutover, and
   await migrateUnderPatroni({
     migration: { timeouts: { gate: '20s' } },
     during: async ({ handle, sample, until: comes }) => {
-      const { plan } = await comes('it asks for the cutover', (s) => waitsFor(s)?.step === 'cutover');
-      await failOverByHand(sample);
-      await untilWhole(sample);
+      const { plan } = await comes('it asks for the cutover', (s) => awaitedApproval(s)?.step === 'cutover');
+      await failOverManually(sample);
+      await untilPatroniHealthy(sample);
       await handle.approve({ by: 'the test', planHash: plan?.hash });
       const state = await comes('it holds', (s) => s.status.kind === 'blocked');
-      expect(failedWith(state), toldOf(state)).toMatchObject({ step: 'cutover' });
+      expect(currentFailure(state), toldOf(state)).toMatchObject({ step: 'cutover' });
       await handle.rollback({ by: 'the test', reason: 'the copy cannot go on' });
     },
     after: async ({ sample }, { state }) => {

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { bothSides } from '../../../activities/take-clients.js';
-import { failedWith, migrationIn, outcomeOf, type Pair, waitsFor } from '../../../core/index.js';
+import { combinedCluster } from '../../../activities/take-clients.js';
+import { currentFailure, migrationIn, outcomeOf, type Pair, awaitedApproval } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
-import { askPatroni, untilWhole } from '../../../lab/patroni/cluster.js';
+import { callPatroniApi, untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../../registry/routers.js';
@@ -16,7 +16,7 @@ import { toldOf } from '../upgrade.js';
 /** A worker that was frozen while clients waited: the machine of PgBouncer looks for the primary, and both sides have one. */
 async function wakeUpLate(pair: Pair): Promise<void> {
   const router = createRouters();
-  const both = bothSides({ router }, pair);
+  const both = combinedCluster({ router }, pair);
   if (!both) throw new Error('nobody can be held');
   const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'late' };
   await router(both).prolong?.(both, ctx);
@@ -27,9 +27,9 @@ it('R-MIG-2: a source that has failed over while the destination takes the write
   await migrateUnderPatroni({
     migration: { cutover: { approval: false, maxWritePause: '10s' }, timeouts: { gate: '10s' } },
     during: async ({ handle, sample, clients, until: comes }) => {
-      await comes('it asks for the acceptance', (s) => waitsFor(s)?.step === 'accept');
+      await comes('it asks for the acceptance', (s) => awaitedApproval(s)?.step === 'accept');
       // The shortest that Patroni takes.
-      await askPatroni('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
+      await callPatroniApi('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
       await sleep(5000);
       const cuts = [await cutReplication('n1', 'n2'), await cutReplication('n1', 'n3')];
       const before = clients.confirmed();
@@ -42,18 +42,18 @@ it('R-MIG-2: a source that has failed over while the destination takes the write
         (await sample.members()).some((m) => m.name !== 'n1' && m.role === 'leader' && m.state === 'running'),
       );
       await onMachine(1, 'systemctl start patroni');
-      await untilWhole(sample);
+      await untilPatroniHealthy(sample);
 
       await handle.rollback({ by: 'the test', reason: 'to go back' });
       const held = await comes('it holds', (s) => s.status.kind === 'blocked');
-      expect(failedWith(held), toldOf(held)).toMatchObject({ code: 'GATE_HELD' });
+      expect(currentFailure(held), toldOf(held)).toMatchObject({ code: 'GATE_HELD' });
       await handle.skip({ by: 'the test', reason: 'there is no cut-back' });
-      const { plan } = await comes('it asks again', (s) => waitsFor(s)?.step === 'accept');
+      const { plan } = await comes('it asks again', (s) => awaitedApproval(s)?.step === 'accept');
       await handle.approve({ by: 'the test', planHash: plan?.hash });
 
       // The failover has lost the audit slot and broken reverse replication, so only an operator can vouch for the source.
       const unverified = await comes('finalization is blocked', (s) => s.status.kind === 'blocked');
-      expect(failedWith(unverified), toldOf(unverified)).toMatchObject({ code: 'FENCE_UNVERIFIED' });
+      expect(currentFailure(unverified), toldOf(unverified)).toMatchObject({ code: 'FENCE_UNVERIFIED' });
       const leader = (await sample.members()).find(({ role }) => role === 'leader');
       await runSql(
         machineOf(leader?.name ?? ''),

@@ -2,9 +2,9 @@ import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { prepareEtcd } from '../../../lab/etcd/binaries.js';
-import { letIn, onMachine } from '../../../lab/machines/machine.js';
-import { sendClients } from '../../../lab/patroni/clients.js';
-import { askPatroni, createPatroniCluster } from '../../../lab/patroni/cluster.js';
+import { grantAccessScript, onMachine } from '../../../lab/machines/machine.js';
+import { startClients } from '../../../lab/patroni/clients.js';
+import { callPatroniApi, createPatroniCluster } from '../../../lab/patroni/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { sudoers } from '../../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../../hosts/installed/settings.js';
@@ -13,7 +13,7 @@ import { toldOf } from '../upgrade.js';
 it('R-ROLL-1: the etcd below Patroni is upgraded, and the clients of PostgreSQL notice nothing', async () => {
   const programs = await Promise.all((['3.5.35', '3.6.16'] as const).map((v) => prepareEtcd(v)));
   const path = [...programs.map((p) => p.directory), process.env['PATH']].join(':');
-  let account: Awaited<ReturnType<Awaited<ReturnType<typeof sendClients>>['finish']>> | undefined;
+  let account: Awaited<ReturnType<Awaited<ReturnType<typeof startClients>>['finish']>> | undefined;
   await runOn(
     {
       env: { PATH: path },
@@ -22,7 +22,7 @@ it('R-ROLL-1: the etcd below Patroni is upgraded, and the clients of PostgreSQL 
         const { store } = sample;
         await Promise.all(
           store.nodes.map(({ host }, i) =>
-            onMachine(i + 1, letIn(sudoers('rollgate', InstalledHostSettings.parse(host), store.artifacts))),
+            onMachine(i + 1, grantAccessScript(sudoers('rollgate', InstalledHostSettings.parse(host), store.artifacts))),
           ),
         );
         return { ...sample, cluster: store };
@@ -42,7 +42,7 @@ it('R-ROLL-1: the etcd below Patroni is upgraded, and the clients of PostgreSQL 
     },
     {
       during: async ({ until }) => {
-        const clients = await sendClients({ writers: 4, readers: 4 });
+        const clients = await startClients({ writers: 4, readers: 4 });
         try {
           await until('it is over', ({ status }) => status.kind === 'ended');
           account = await clients.finish();
@@ -52,7 +52,7 @@ it('R-ROLL-1: the etcd below Patroni is upgraded, and the clients of PostgreSQL 
       },
       after: async (_context, { state }) => {
         expect(outcomeOf(state), toldOf(state)).toBe('completed');
-        expect(await askPatroni('n1', 'history')).toEqual([]);
+        expect(await callPatroniApi('n1', 'history')).toEqual([]);
       },
     },
   );

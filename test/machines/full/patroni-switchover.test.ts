@@ -11,12 +11,12 @@ import {
 } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { machineOf } from '../../../lab/machines/postgres-cluster.js';
-import { sendClients } from '../../../lab/patroni/clients.js';
+import { startClients } from '../../../lab/patroni/clients.js';
 import {
-  askPatroni,
+  callPatroniApi,
   createPatroniCluster,
   type PatroniCluster,
-  untilWhole,
+  untilPatroniHealthy,
 } from '../../../lab/patroni/cluster.js';
 import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
@@ -50,7 +50,7 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
       who: { from: NodeId; to: NodeId; other: NodeId; epoch: number },
     ) => Promise<void>,
   ): Promise<void> {
-    await untilWhole(sample, synchronous);
+    await untilPatroniHealthy(sample, synchronous);
     const { cluster } = sample;
     const system = createSystems({
       host: createHosts({ scratch: join(directory, 'copies') }),
@@ -63,15 +63,15 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
     const { switchover } = system;
     if (switchover?.kind !== 'fence') throw new Error('it has no fence');
     await switchover.prepare(cluster, from, [to], ctx);
-    const clients = await sendClients();
+    const clients = await startClients();
     try {
       await until('there are writes', () => Promise.resolve(clients.confirmed() > 100));
       await goesWrong(switchover, { from, to, other, epoch });
       const before = clients.confirmed();
       await until('writes go on', () => Promise.resolve(clients.confirmed() > before + 100));
-      await untilWhole(sample, synchronous);
+      await untilPatroniHealthy(sample, synchronous);
       await until('nothing of ours is left', async () => {
-        const config = await askPatroni('n1', 'config');
+        const config = await callPatroniApi('n1', 'config');
         return !('pause' in (config as object)) && !('rollgate' in (config as object));
       });
       expect((await clients.finish()).lost).toBe(0);
@@ -88,7 +88,7 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
   it('R-ROLL-7: a colleague ends the maintenance mode after the fence', () =>
     switchOver(async (switchover, { from, to, epoch }) => {
       const fence = await switchover.fence(sample.cluster, from, { ...limits, epoch, heir: to }, ctx);
-      await askPatroni(to, 'config', { pause: null });
+      await callPatroniApi(to, 'config', { pause: null });
       await switchover
         .promote(sample.cluster, to, fence, { ...limits, begun: false }, ctx)
         .catch(() => undefined);
@@ -98,7 +98,7 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
     switchOver(async (switchover, { from, to, epoch }) => {
       const fence = await switchover.fence(sample.cluster, from, { ...limits, epoch, heir: to }, ctx);
       const promoted = switchover.promote(sample.cluster, to, fence, { ...limits, begun: false }, ctx);
-      await askPatroni(from, 'config', { pause: null });
+      await callPatroniApi(from, 'config', { pause: null });
       await promoted.catch(() => undefined);
     }));
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { clusterFile } from '../../../client/cli/commands/discover.js';
 import { outcomeOf } from '../../../core/index.js';
 import { boot, cutPower, machineAddress, onMachine, sshConfig } from '../../../lab/machines/machine.js';
-import { askNode, createMachineCluster, dataDir, etc, unit } from '../../../lab/machines/postgres-cluster.js';
+import { queryColumn, createMachineCluster, dataDir, etc, unit } from '../../../lab/machines/postgres-cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
 import { runOn } from '../../../lab/scenario/run.js';
@@ -35,15 +35,15 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
             onMachine(n, 'rm -rf /srv/fast; install -d -o postgres /srv/fast /srv/fast/space'),
           ),
         );
-        await askNode(sample, 'n1', "CREATE TABLESPACE fast LOCATION '/srv/fast/space'");
-        await askNode(sample, 'n1', 'CREATE TABLE kept TABLESPACE fast AS SELECT 7 AS n');
+        await queryColumn(sample, 'n1', "CREATE TABLESPACE fast LOCATION '/srv/fast/space'");
+        await queryColumn(sample, 'n1', 'CREATE TABLE kept TABLESPACE fast AS SELECT 7 AS n');
         return sample.cluster;
       },
       async during({ sample, worker, until: untilRun }) {
         const copies = async (node: string): Promise<unknown[]> => {
           await untilRun(`${node} joins`, (s) => s.step === `add/${node}`);
-          await until(`${node} copies`, async () => (await askNode(sample, 'n1', backups)).length > 0);
-          return askNode(sample, 'n1', backups);
+          await until(`${node} copies`, async () => (await queryColumn(sample, 'n1', backups)).length > 0);
+          return queryColumn(sample, 'n1', backups);
         };
         const senders = new Set(await copies('n2'));
         await expect(onMachine(2, `systemctl start ${unit}`)).rejects.toThrow(unit);
@@ -52,8 +52,8 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
         );
         worker.kill();
         await until('n2 has its copy', async () => {
-          for (const pid of await askNode(sample, 'n1', backups)) senders.add(pid);
-          return (await askNode(sample, 'n2', 'SELECT 1')).length > 0;
+          for (const pid of await queryColumn(sample, 'n1', backups)) senders.add(pid);
+          return (await queryColumn(sample, 'n2', 'SELECT 1')).length > 0;
         });
         expect(senders.size).toBe(1);
         await copies('n3');
@@ -62,7 +62,7 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
         try {
           await cutPower(3);
           await boot(3);
-          await expect(askNode(sample, 'n3', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
+          await expect(queryColumn(sample, 'n3', 'SELECT 1')).rejects.toThrow('ECONNREFUSED');
         } finally {
           worker.kill();
         }
@@ -70,7 +70,7 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
       async after({ sample, client, cluster }, { state }) {
         expect(outcomeOf(state), toldOf(state)).toBe('completed');
         expect(state.writes).toMatchObject({ lost: 0 });
-        expect(await askNode(sample, 'n3', 'SELECT n FROM kept')).toEqual([7]);
+        expect(await queryColumn(sample, 'n3', 'SELECT n FROM kept')).toEqual([7]);
 
         // As the package leaves a machine.
         await onMachine(

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { type ClusterSpec, outcomeOf, waitsFor } from '../../../core/index.js';
+import { type ClusterSpec, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { StorageChangeSpec } from '../../../core/spec.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { createMachineCluster, dataDir, unit } from '../../../lab/machines/postgres-cluster.js';
 import {
-  askPatroni,
+  callPatroniApi,
   createPatroniCluster,
   dataDir as patroniData,
-  untilAlone,
+  untilCleanedUp,
 } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runOn, type Sample, type ScenarioContext } from '../../../lab/scenario/run.js';
@@ -50,9 +50,9 @@ async function accept(run: ScenarioContext<Sample>): Promise<void> {
   await run.until('two have changed', (s) => s.status.kind === 'blocked' || s.switchovers.length > 0);
   const state = await run.until(
     'it waits to be accepted',
-    (s) => waitsFor(s) !== undefined || s.status.kind === 'blocked',
+    (s) => awaitedApproval(s) !== undefined || s.status.kind === 'blocked',
   );
-  expect(waitsFor(state), toldOf(state)).toBeDefined();
+  expect(awaitedApproval(state), toldOf(state)).toBeDefined();
   const [now = ''] = await sql('SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() END');
   await until('the old storages are current', async () => {
     const seen = await sql(
@@ -109,7 +109,7 @@ it('R-MIG-6: under Patroni the storage changes once pg_rewind is off, and nothin
             (plan = JSON.stringify(await client.planStorageChange(change))) !== '';
           await until('the worker is there', isPlanned, 180_000);
           expect(plan).toContain('PATRONI_REWIND');
-          await askPatroni('n1', 'config', { postgresql: { use_pg_rewind: false } });
+          await callPatroniApi('n1', 'config', { postgresql: { use_pg_rewind: false } });
           return client.startStorageChange(change);
         },
       },
@@ -118,9 +118,9 @@ it('R-MIG-6: under Patroni the storage changes once pg_rewind is off, and nothin
         async after({ sample }, { state }) {
           expect(outcomeOf(state), toldOf(state)).toBe('completed');
           expect(state.writes).toMatchObject({ lost: 0 });
-          await untilAlone(sample);
+          await untilCleanedUp(sample);
           await expectMoved(patroniData, 'off');
-          expect(await askPatroni('n1', 'config')).not.toHaveProperty('ignore_slots');
+          expect(await callPatroniApi('n1', 'config')).not.toHaveProperty('ignore_slots');
           expect(await onAll(`grep -c feedback ${patroniData}/postgresql.auto.conf || true`)).toEqual(
             thrice('0'),
           );

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
-import { type Clients, few, sendClients } from '../../../lab/patroni/clients.js';
+import { type Clients, lightLoad, startClients } from '../../../lab/patroni/clients.js';
 import { behindRouters, expectUntroubled, leadStraight } from '../routers.js';
 import { toldOf, upgradePostgres } from '../upgrade.js';
 
@@ -19,7 +19,7 @@ describe('a whole upgrade behind PgBouncer and HAProxy', () => {
       before: async (sample) => {
         const cluster = await behindRouters(sample);
         if (straight) await leadStraight(entry);
-        clients = await sendClients(few);
+        clients = await startClients(lightLoad);
         return cluster;
       },
       after: async (_context, { state: ended }) => {

@@ -2,12 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { outcomeOf, type RunState } from '../../../core/index.js';
 import {
   type Clients,
-  describeAccount,
-  errorsBesideReads,
-  few,
-  sendClients,
+  describeClientReport,
+  unexpectedErrors,
+  lightLoad,
+  startClients,
 } from '../../../lab/patroni/clients.js';
-import { untilAlone } from '../../../lab/patroni/cluster.js';
+import { untilCleanedUp } from '../../../lab/patroni/cluster.js';
 import { runPatroniScenario } from '../../../lab/scenario/patroni.js';
 import { behindRouters, leadStraight } from '../routers.js';
 import { toldOf, upgradePostgres } from '../upgrade.js';
@@ -28,8 +28,8 @@ async function expectSound(state: RunState, clients: Clients | undefined): Promi
   expect(state.switchovers[0]?.clientsWaitedMs, told).toBeGreaterThan(750);
   const account = await clients?.finish();
   if (!account) throw new Error('there were no clients');
-  console.log(describeAccount(account));
-  expect(errorsBesideReads(account), told).toEqual([]);
+  console.log(describeClientReport(account));
+  expect(unexpectedErrors(account), told).toEqual([]);
   expect(account.lost).toBe(0);
 }
 
@@ -48,7 +48,7 @@ describe.each([
         before: async (sample) => {
           const cluster = await behindRouters(sample);
           await leadStraight();
-          clients = await sendClients(few);
+          clients = await startClients(lightLoad);
           return cluster;
         },
         after: (_context, { state }) => expectSound(state, clients),
@@ -61,7 +61,7 @@ describe.each([
         ...steps,
         after: async ({ sample }, { state }) => {
           await expectSound(state, sample.clients);
-          await untilAlone(sample);
+          await untilCleanedUp(sample);
         },
       }),
     ));

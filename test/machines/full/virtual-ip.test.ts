@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type ClusterSpec, nodeSpec, outcomeOf } from '../../../core/index.js';
 import { machineAddress, onMachine, sshConfig } from '../../../lab/machines/machine.js';
-import { askNode, etc, machineOf, unit } from '../../../lab/machines/postgres-cluster.js';
+import { queryColumn, etc, machineOf, unit } from '../../../lab/machines/postgres-cluster.js';
 import { sampleUpgrade } from '../../../lab/scenario/run.js';
 import { createInstalledHost } from '../../../hosts/installed/host.js';
 import { createPostgresSystem } from '../../../systems/postgres/system.js';
@@ -42,7 +42,7 @@ it('R-ROLL-1, R-SAFE-4: a cluster behind a virtual IP is upgraded, and that addr
     before: async (sample) => {
       for (const machine of [1, 2, 3]) await onMachine(machine, setUp);
       for (const id of ['n2', 'n3'])
-        await expect.poll(() => askNode(sample, id, upstream)).toEqual([virtualIp]);
+        await expect.poll(() => queryColumn(sample, id, upstream)).toEqual([virtualIp]);
       for (const given of [virtualIp, machineAddress(1), machineAddress(2)]) {
         const { spec } = await discoverCluster({
           url: `postgres://postgres@${given}`,
@@ -61,7 +61,7 @@ it('R-ROLL-1, R-SAFE-4: a cluster behind a virtual IP is upgraded, and that addr
       expect(state.writes).toMatchObject({ lost: 0 });
       const primary = state.switchovers[0]?.to ?? '';
       for (const { id } of cluster.nodes)
-        expect(await askNode(sample, id, upstream)).toEqual(id === primary ? [] : [virtualIp]);
+        expect(await queryColumn(sample, id, upstream)).toEqual(id === primary ? [] : [virtualIp]);
 
       const host = createInstalledHost();
       const launch = createPostgresSystem({ host, secrets: createSecretResolver() }).launch(cluster, 'n1');

@@ -4,13 +4,13 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { failedWith, outcomeOf, waitsFor } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { machineAddress, onMachine } from '../../../lab/machines/machine.js';
 import { etc, type MachineCluster } from '../../../lab/machines/postgres-cluster.js';
-import { type Clients, few, sendClients } from '../../../lab/patroni/clients.js';
+import { type Clients, lightLoad, startClients } from '../../../lab/patroni/clients.js';
 import { routerMachine } from '../../../lab/patroni/routers.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { behindRouters, expectUntroubled, leadStraight, pgbouncer } from '../routers.js';
@@ -138,7 +138,7 @@ describe('R-PLAN-2, R-SAGA-7: only the first primary lets replicas in', () => {
           return { ...sample.cluster, system: 'unchecked' };
         },
         during: async ({ sample, cluster, client, handle, until: untilRun }) => {
-          const { plan } = await untilRun('it is to be approved', (s) => waitsFor(s) !== undefined);
+          const { plan } = await untilRun('it is to be approved', (s) => awaitedApproval(s) !== undefined);
           const checked = { ...cluster, system: 'postgres' };
           const upgrade = RollingUpgradeSpec.parse({ name: 'u', cluster: cluster.name, to: '17.10' });
           const refused = await client.plan(checked, upgrade);
@@ -178,14 +178,14 @@ describe('R-SAGA-7, R-ROUTE-2: clients who are held, and whom nothing can send t
         before: async (sample) => {
           const cluster = await behindRouters(sample);
           await leadStraight(entry);
-          clients = await sendClients({ ...few, readers: 0 });
+          clients = await startClients({ ...lightLoad, readers: 0 });
           return { ...cluster, routing: { kind: 'locked', as: { ...pgbouncer, writes: ['app'] } } };
         },
         upgrade: { onFailure: 'wait' },
         during: async ({ handle, until: untilRun }) => {
           await untilRun(
             'the switchover is reverted',
-            (s) => s.status.kind === 'blocked' && failedWith(s)?.code === 'ROUTER_REFUSED',
+            (s) => s.status.kind === 'blocked' && currentFailure(s)?.code === 'ROUTER_REFUSED',
           );
           // The preflight check before each node would reject the rollback while the file is read-only.
           await onMachine(routerMachine, 'chown postgres /etc/pgbouncer/databases.ini');

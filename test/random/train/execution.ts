@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
-import { act, lookAt } from '../../../activities/train.js';
+import { act, observeTrain } from '../../../activities/train.js';
 import type { ClusterSpec } from '../../../core/spec.js';
 import {
-  objectionToTrain,
+  whyTrainRejects,
   recordRequest,
-  takeControl,
+  applyTrainControl,
   type TrainControl,
   type TrainControlInput,
 } from '../../../core/train/controls.js';
@@ -14,8 +14,8 @@ import {
   type ActionOutcome,
   newTrain,
   packFor,
-  takeDecision,
-  takeOutcome,
+  applyDecision,
+  recordOutcome,
   type TrainAction,
   type TrainState,
 } from '../../../core/train/state.js';
@@ -66,7 +66,7 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
     if (life.isOver || life.isDeciding) return;
     if (++life.turns >= 100 && state.underway.length === 0) continueAsNew();
     const [revision, outcomes, at] = [state.wanted.revision, state.outcomes.length, clock.now];
-    const look = await lookAt(looking, state);
+    const look = await observeTrain(looking, state);
     const made = (sabotage.decide ?? decide)(state, look, at, digest);
     const decision = made && dice.chance(0.05) ? throughJson(made) : made;
     const take = (): void => {
@@ -80,7 +80,7 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
       judge.decided(look, decision, at);
       if (decision) {
         if (decision.progress.halt?.number !== state.progress.halt?.number) meet(world, 'halt');
-        (sabotage.takeDecision ?? takeDecision)(state, decision);
+        (sabotage.takeDecision ?? applyDecision)(state, decision);
         meet(world, 'decision');
         for (const action of decision.actions) dispatch(action);
         onDecision();
@@ -130,7 +130,7 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
     const answer = (outcome: ActionOutcome): void => {
       meet(world, `${action.kind}: ${outcome.kind}`);
       judge.answered(action, outcome);
-      takeOutcome(state, action, outcome);
+      recordOutcome(state, action, outcome);
       lookIn(second);
       if (outcome.kind === 'unknown') clock.after(2 * minute, () => lookIn(0));
     };
@@ -168,7 +168,7 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
     terminate: (): void => void (life.isOver = true),
     ask(action: TrainControl, given: TrainControlInput = {}, written?: Documents): void {
       const input = { by: 'ann', reason: 'as agreed', ...given, documents: written && packed(written) };
-      if (life.isOver || objectionToTrain(state, action, input) !== undefined) {
+      if (life.isOver || whyTrainRejects(state, action, input) !== undefined) {
         meet(world, `${action} refused`);
         return;
       }
@@ -178,7 +178,7 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
         given.cluster === undefined ? (state.progress.approval?.clusters ?? []) : [given.cluster],
         written,
       );
-      recordRequest(state, action, input, at, true, takeControl(state, action, input, at));
+      recordRequest(state, action, input, at, true, applyTrainControl(state, action, input, at));
       documents = written ?? documents;
       meet(world, action);
       lookIn(dice.between(0, second));

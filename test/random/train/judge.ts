@@ -1,4 +1,4 @@
-import type { TrainLook } from '../../../core/train/decide/next.js';
+import type { TrainObservation } from '../../../core/train/decide/next.js';
 import type { ControlInput } from '../../../core/run/control.js';
 import type { Calendar } from '../../../core/schedule/calendar.js';
 import type { ClusterSpec } from '../../../core/spec.js';
@@ -92,7 +92,7 @@ export function createJudge(world: World, id: string, first: Documents) {
   const cleared = new Set<WaveSpec>();
   const texts = new Map<string, string>();
 
-  function hear(look: TrainLook, at: number): void {
+  function hear(look: TrainObservation, at: number): void {
     const isNew = (key: string): boolean => !heardOf.has(key) && Boolean(heardOf.add(key));
     const { failed, writeGap = Infinity } = spec.halt;
     const news: string[] = [];
@@ -151,7 +151,7 @@ export function createJudge(world: World, id: string, first: Documents) {
     cleared.add(wave);
   }
 
-  function judgeStart(cluster: string, look: TrainLook, at: number): void {
+  function judgeStart(cluster: string, look: TrainObservation, at: number): void {
     const { wave, document } = memberOf(cluster);
     if (stop.isPaused || stop.isHalted || stop.isAborted)
       fail(6, `${cluster} starts in ${JSON.stringify(stop)}`);
@@ -184,7 +184,7 @@ export function createJudge(world: World, id: string, first: Documents) {
   }
 
   /** Checks that each observed run without a pending action is paused if required. */
-  function judgeRest(look: TrainLook): void {
+  function judgeRest(look: TrainObservation): void {
     for (const run of world.open) {
       const { name: cluster } = run.cluster;
       const seen = Object.hasOwn(look.runs, cluster) ? look.runs[cluster] : undefined;
@@ -224,7 +224,7 @@ export function createJudge(world: World, id: string, first: Documents) {
     },
 
     /** Checks a decision, which is `undefined` if the observation changed nothing. */
-    decided(look: TrainLook, decision: TrainDecision | undefined, at: number): void {
+    decided(look: TrainObservation, decision: TrainDecision | undefined, at: number): void {
       hear(look, at);
       for (const [cluster, { status }] of Object.entries(decision?.progress.clusters ?? {}))
         if ((status === 'done' || status === 'already') && !finished.has(cluster))

@@ -1,4 +1,4 @@
-import type { TrainMeans } from '../../../activities/train.js';
+import type { TrainDeps } from '../../../activities/train.js';
 import type { Plan } from '../../../core/index.js';
 import { calendarOf } from '../../../core/schedule/calendar.js';
 import type { ClusterSpec } from '../../../core/spec.js';
@@ -17,7 +17,7 @@ interface Actor {
 }
 
 /** Returns the train's activity dependencies in the simulated world, for one poll or one action attempt. */
-export function meansIn(world: World, { judge, train, packs }: Actor, action?: TrainAction): TrainMeans {
+export function meansIn(world: World, { judge, train, packs }: Actor, action?: TrainAction): TrainDeps {
   const { clock, back } = world;
   const clusterOf = (name: string) => world.clusters.get(name) as Cluster;
   const doing = action as TrainAction;

@@ -1,7 +1,7 @@
 import type { Calendar } from '../../../core/schedule/calendar.js';
 import { opennessAt } from '../../../core/schedule/openings.js';
-import type { RunAsk } from '../../../core/train/decide/learn.js';
-import type { RunMark, SeenRun } from '../../../core/train/state.js';
+import type { RunQuery } from '../../../core/train/decide/learn.js';
+import type { RunMark, RunObservation } from '../../../core/train/state.js';
 import { day, hour, minute, second } from './chance.js';
 import { befalls, Broken, type Cluster, meet, type Run, withWorker, type World } from './world.js';
 
@@ -151,7 +151,7 @@ export const isDeleted = ({ clock, retentionMs }: World, { endedAt = Infinity }:
   endedAt + retentionMs < clock.now;
 
 /** Returns a cluster's run as the train observes it in Temporal. */
-export function seenOf(world: World, cluster: Cluster, { runId, since }: RunAsk, mark: RunMark): SeenRun {
+export function seenOf(world: World, cluster: Cluster, { runId, since }: RunQuery, mark: RunMark): RunObservation {
   const kept = cluster.runs.filter((run) => !isDeleted(world, run));
   const isMarked = (run: Run): boolean =>
     run.mark?.trainId === mark.trainId && run.mark.attempt === mark.attempt;

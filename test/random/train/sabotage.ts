@@ -1,7 +1,7 @@
-import { act, type TrainMeans } from '../../../activities/train.js';
+import { act, type TrainDeps } from '../../../activities/train.js';
 import { decide } from '../../../core/train/decide/next.js';
 import type { WaveSpec } from '../../../core/train/spec.js';
-import { takeDecision, type Train } from '../../../core/train/state.js';
+import { applyDecision, type Train } from '../../../core/train/state.js';
 import { day } from './chance.js';
 import type { Broken } from './world.js';
 
@@ -11,7 +11,7 @@ import type { Broken } from './world.js';
 export interface Sabotage {
   readonly decide?: typeof decide;
   readonly act?: typeof act;
-  readonly takeDecision?: typeof takeDecision;
+  readonly takeDecision?: typeof applyDecision;
   /** Gives each initiator separate workflow IDs, so Temporal allows concurrent runs on one cluster. */
   readonly ownIds?: true;
 }
@@ -23,7 +23,7 @@ const believing = (wrong: (train: Train) => Partial<Train>): Sabotage => ({
 const withWaves = (wrong: Partial<WaveSpec>): Sabotage =>
   believing(({ spec }) => ({ spec: { ...spec, waves: spec.waves.map((wave) => ({ ...wave, ...wrong })) } }));
 
-const withRuns = (wrong: (runs: TrainMeans['runs']) => Partial<TrainMeans['runs']>): Sabotage => ({
+const withRuns = (wrong: (runs: TrainDeps['runs']) => Partial<TrainDeps['runs']>): Sabotage => ({
   act: (means, input) => act({ ...means, runs: { ...means.runs, ...wrong(means.runs) } }, input),
 });
 
@@ -39,7 +39,7 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
     'a cluster that is done gets another attempt',
     {
       takeDecision(train, decision) {
-        takeDecision(train, decision);
+        applyDecision(train, decision);
         for (const [name, { status, attempt }] of Object.entries(decision.progress.clusters))
           if (status === 'done' && attempt === undefined)
             train.progress.clusters[name] = { status: 'pending', attempt: 2 };
@@ -132,7 +132,7 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
   [
     10,
     'actions are not recorded',
-    { takeDecision: (train, decision) => takeDecision(train, { ...decision, actions: [] }) },
+    { takeDecision: (train, decision) => applyDecision(train, { ...decision, actions: [] }) },
   ],
   ['ends', 'a soak never ends', withWaves({ soak: 400 * day })],
   [
@@ -140,7 +140,7 @@ export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] 
     'the state grows with each decision',
     {
       takeDecision(train, decision) {
-        takeDecision(train, decision);
+        applyDecision(train, decision);
         train.requests.push({
           at: train.startedAt,
           by: 'the train',

@@ -1,6 +1,6 @@
 import type { Calendar } from '../../../core/schedule/calendar.js';
 import type { MetricVerdict } from '../../../core/train/decide/halt.js';
-import type { RunMark, SeenRun } from '../../../core/train/state.js';
+import type { RunMark, RunObservation } from '../../../core/train/state.js';
 import type { Clock, Dice } from './chance.js';
 import type { Sabotage } from './sabotage.js';
 
@@ -63,7 +63,7 @@ export interface Run {
   mayProceed?: boolean;
   /** A generation counter. Incrementing it cancels the run's scheduled continuation. */
   turn: number;
-  end?: Extract<SeenRun, { kind: 'ended' }>;
+  end?: Extract<RunObservation, { kind: 'ended' }>;
   endedAt?: number;
 }
 

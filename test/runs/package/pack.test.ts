@@ -18,7 +18,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClusterSpec, RollgateError, type Router } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import type { program as Program } from '../../../shell/load-script.js';
+import type { loadScript as Program } from '../../../shell/load-script.js';
 import { createAdapters } from '../../../registry/adapters.js';
 import { loadPlugins } from '../../../registry/plugins.js';
 import { createSecretResolver } from '../../../registry/secrets.js';

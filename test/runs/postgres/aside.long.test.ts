@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type ClusterSpec, failedWith, outcomeOf } from '../../../core/index.js';
+import { type ClusterSpec, currentFailure, outcomeOf } from '../../../core/index.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { runScenario } from '../../../lab/scenario/run.js';
@@ -43,7 +43,7 @@ it('R-ROLL-1: upgrades delayed and cascading replicas without promoting or recon
     sample: { nodes: 4 },
     before: configureReplicas,
     after: async ({ sample }, { state: ended }) => {
-      expect(failedWith(ended)).toBeUndefined();
+      expect(currentFailure(ended)).toBeUndefined();
       expect((await inspectNodes(sample)).map((n) => [n.version, n.primary])).toEqual([
         ['17.10', false],
         ['17.10', true],

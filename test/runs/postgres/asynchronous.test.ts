@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { createBench, type Bench } from '../../support/postgres/bench.js';
-import { outcomeOf, failedWith } from '../../../core/index.js';
+import { outcomeOf, currentFailure } from '../../../core/index.js';
 
 const risk = 'asynchronous-replication';
 
@@ -28,8 +28,8 @@ describe('R-PLAN-2: a cluster with asynchronous replication', () => {
         remedy: expect.stringContaining(risk) as string,
       },
     ]);
-    expect(failedWith(state)?.code).toBe('PLAN_REFUSED');
-    expect(failedWith(state)?.message).toContain('PG_ASYNCHRONOUS');
+    expect(currentFailure(state)?.code).toBe('PLAN_REFUSED');
+    expect(currentFailure(state)?.message).toContain('PG_ASYNCHRONOUS');
     expect(state).toMatchObject({ steps: [], switchovers: [], borrowed: [], leftUndone: [] });
     expect(await bench.changes(state.run.id)).toEqual({ 'pg-1': [], 'pg-2': [], 'pg-3': [] });
     expect(await inspectNodes(bench.sample)).toEqual(before);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { drainedIn, nodeSpec, outcomeOf } from '../../../core/index.js';
+import { drainedNode, nodeSpec, outcomeOf } from '../../../core/index.js';
 import { createSampleCluster } from '../../../lab/postgres/cluster.js';
 import { sampleContext, sampleLaunch, type SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes } from '../../../lab/scenario/leftovers.js';
@@ -19,7 +19,7 @@ async function updateExternally({ cluster }: SampleCluster): Promise<void> {
 
 it('R-ROLL-4, 6, 7: the primary is drained, updated externally, and rejoins as a replica', async () => {
   const during = async ({ client, sample, cluster, until }: ScenarioContext): Promise<void> => {
-    const { nodes } = await until('drained', (s) => drainedIn(s) === node);
+    const { nodes } = await until('drained', (s) => drainedNode(s) === node);
     expect(nodes.map((n) => n.roleAfter)).toEqual(['replica', 'primary', 'replica']);
     // An interrupted script may repeat the request.
     await client.drain({ cluster, node });

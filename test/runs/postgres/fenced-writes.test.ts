@@ -1,6 +1,6 @@
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
-import { failedWith, migrationIn, outcomeOf, type Side, waitsFor } from '../../../core/index.js';
+import { currentFailure, migrationIn, outcomeOf, type Side, awaitedApproval } from '../../../core/index.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 
 it('R-MIG-2: a write on the fenced source blocks finalization, with or without its WAL, until the destination has it', async () => {
@@ -19,19 +19,19 @@ it('R-MIG-2: a write on the fenced source blocks finalization, with or without i
         await client.query(statement).finally(() => client.end());
       };
       const blocked = (code: string) =>
-        until(code, (s) => s.status.kind === 'blocked' && failedWith(s)?.code === code);
+        until(code, (s) => s.status.kind === 'blocked' && currentFailure(s)?.code === code);
       const write = 'UPDATE shop.orders SET amount = 4711 WHERE id = 1';
 
-      const { plan } = await until('accept waits', (s) => waitsFor(s)?.step === 'accept');
+      const { plan } = await until('accept waits', (s) => awaitedApproval(s)?.step === 'accept');
       await sql('source', write);
-      const failure = failedWith(await blocked('FENCE_BYPASSED'));
+      const failure = currentFailure(await blocked('FENCE_BYPASSED'));
       expect(failure?.message).toContain('shop.orders');
 
       // A release before 0.2.0 dropped this slot after the cutover.
       await sql('source', "SELECT pg_drop_replication_slot('rollgate_look')");
       await sql('source', /UPDATE .*?;/.exec(failure?.remedy ?? '')?.[0] ?? '');
       await handle.retry();
-      await until('accept waits again', (s) => waitsFor(s)?.step === 'accept');
+      await until('accept waits again', (s) => awaitedApproval(s)?.step === 'accept');
       await handle.approve({ step: 'accept', planHash: plan?.hash });
       await blocked('FENCE_UNVERIFIED');
 

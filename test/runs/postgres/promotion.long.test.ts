@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
-import { failedWith, outcomeOf, waitsFor } from '../../../core/index.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario } from '../../../lab/scenario/run.js';
 import { query } from '../../random/client.js';
@@ -30,11 +30,11 @@ it('R-PLAN-2: a setting changed after the plan blocks the switchover, and the su
       return sample.cluster;
     },
     async during({ sample, handle, until }) {
-      const { plan } = await until('the switchover awaits approval', (s) => waitsFor(s) !== undefined);
+      const { plan } = await until('the switchover awaits approval', (s) => awaitedApproval(s) !== undefined);
       await alterSystem(sample, 'pg-2', "SET lock_timeout = '1h'");
       await handle.approve({ planHash: plan?.hash });
       const blocked = await until('the run is blocked', (s) => s.status.kind === 'blocked');
-      expect(failedWith(blocked)).toMatchObject({
+      expect(currentFailure(blocked)).toMatchObject({
         code: 'REHEARSAL_FAILED',
         message: expect.stringContaining('lock_timeout') as string,
       });

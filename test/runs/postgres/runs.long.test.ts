@@ -1,7 +1,7 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { wayBack } from '../../../client/way-back.js';
+import { buildDowngrade } from '../../../client/way-back.js';
 import type { RunState } from '../../../core/index.js';
 import { Client as TemporalClient } from '@temporalio/client';
 import { Client } from 'pg';
@@ -51,7 +51,7 @@ describe('R-SAGA-4: a failed upgrade is rolled back or retried without losing wr
       upgrade: { onFailure: 'wait', approvals: { before: ['switchover'] }, timeouts: { gate: '2s' } },
       during: async ({ sample, handle, until }) => {
         // All nodes are running while the run waits for approval.
-        const { plan } = await until('it waits', (s) => waitsFor(s) !== undefined);
+        const { plan } = await until('it waits', (s) => awaitedApproval(s) !== undefined);
         const replicas = ['pg-2', 'pg-3'];
         for (const id of replicas) await sql(sample, id, 'SELECT pg_wal_replay_pause()');
         await handle.approve({ by: 'the test', planHash: plan?.hash });
@@ -71,7 +71,7 @@ it('R-SAGA-4: a separate run rolls back a completed upgrade without losing write
   let versions: string[] = [];
   await runScenario({
     after: async (context, { state }) => {
-      const handle = await context.client.start(wayBack(state));
+      const handle = await context.client.start(buildDowngrade(state));
       back = await handle.wait();
       versions = await versionsNow(context);
     },
@@ -108,7 +108,7 @@ describe('R-SPEC-3: secrets', () => {
           // A run blocked with NO_PRIMARY resumes automatically.
           (s) =>
             s.status.kind === 'ended' ||
-            (s.status.kind === 'blocked' && failedWith(s)?.code !== 'NO_PRIMARY'),
+            (s.status.kind === 'blocked' && currentFailure(s)?.code !== 'NO_PRIMARY'),
         );
         if (state.status.kind === 'blocked') await handle.retry({ by: 'the test' });
       },

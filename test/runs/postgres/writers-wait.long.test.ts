@@ -2,7 +2,7 @@ import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type ClusterSpec, nodeSpec } from '../../../core/index.js';
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario, type Scenario, type ScenarioContext } from '../../../lab/scenario/run.js';
@@ -63,7 +63,7 @@ const faults: Readonly<Record<string, Fault>> = {
     async during(sample, until) {
       const blocked = await until('the rule is not given back', (s) => s.status.kind === 'blocked');
       expect(blocked.stall).toBeUndefined();
-      expect(failedWith(blocked)?.message).toMatch(/synchronous_standby_names on pg-2 .* 1 of \(pg-3/);
+      expect(currentFailure(blocked)?.message).toMatch(/synchronous_standby_names on pg-2 .* 1 of \(pg-3/);
       await sql(sample, 'pg-2', 'ALTER SYSTEM RESET synchronous_standby_names');
       await reload(sample);
     },
@@ -103,13 +103,13 @@ describe('R-SAGA-7: commits stall after a switchover without preflight checks', 
     const { state } = await runScenario({
       upgrade: { onFailure: 'wait', approvals: { before: ['finish'] } },
       during: async ({ sample, handle, until }) => {
-        const { plan } = await until('it is to end', (s) => waitsFor(s) !== undefined);
+        const { plan } = await until('it is to end', (s) => awaitedApproval(s) !== undefined);
         await sql(sample, 'pg-2', "ALTER SYSTEM SET synchronous_standby_names = 'ghost'");
         await sql(sample, 'pg-2', 'SELECT pg_reload_conf()');
         await until('writers wait', (s) => s.stall !== undefined);
         await handle.approve({ by: 'the test', step: 'finish', planHash: plan?.hash });
         const blocked = await until('it is blocked', (s) => s.status.kind === 'blocked');
-        expect(failedWith(blocked)?.code).toBe('WRITES_WAIT');
+        expect(currentFailure(blocked)?.code).toBe('WRITES_WAIT');
         await handle.rollback({ by: 'the test', reason: 'writes first' });
         await until('writes pass', (s) => s.stall === undefined);
       },

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { outcomeOf, waitsFor } from '../../../core/index.js';
+import { outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { toldOf } from '../../machines/upgrade.js';
@@ -45,7 +45,7 @@ it('R-OWN-1: upgrades and rolls back Valkey, repointing its replicas, without lo
     },
     {
       during: async ({ sample, cluster, handle, until }) => {
-        await until('all nodes are on the target', (s) => waitsFor(s)?.step === 'finish');
+        await until('all nodes are on the target', (s) => awaitedApproval(s)?.step === 'finish');
         for (const { id } of cluster.nodes) expect(await sample.version(id)).toBe('9.1.0');
         await handle.rollback({ by: 'the test' });
       },

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type NodeId, outcomeOf, waitsFor } from '../../../core/index.js';
+import { type NodeId, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../../lab/shelf/cluster.js';
 import { toldOf } from '../../machines/upgrade.js';
@@ -44,7 +44,7 @@ it('R-SAGA-5, R-OWN-1: a rollback rejoins the old nodes with their previous data
     sample: { spares: 3 },
     upgrade: { ...strategy, approvals: { before: ['finish'] } },
     during: async ({ sample, until, handle }) => {
-      await until('all have come', (s) => waitsFor(s)?.step === 'finish');
+      await until('all have come', (s) => awaitedApproval(s)?.step === 'finish');
       // The probe's clients must have moved from the old nodes to the new ones.
       const written = async () => (await sample.admin('n4', 'list', 'rollgate/ledger/')).length;
       const before = await written();

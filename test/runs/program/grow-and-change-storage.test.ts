@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { failedWith, isOver, outcomeOf, phaseOf, type RunState, waitsFor } from '../../../core/index.js';
+import { currentFailure, isOver, outcomeOf, phaseOf, type RunState, awaitedApproval } from '../../../core/index.js';
 import { everyReply, storageActivities } from '../../../lab/scenario/crash/scenario.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import { toldOf } from '../../machines/upgrade.js';
@@ -66,12 +66,12 @@ it(
         await alterJournal(sample, 'n3', 'green', 'brown');
         writeFileSync(join(sample.directory, 'adapter.altered'), '');
         const blocked = await until('the difference is found', isBlocked);
-        expect(failedWith(blocked)).toMatchObject({ code: 'COPIES_DIFFER', step: 'change/n3' });
+        expect(currentFailure(blocked)).toMatchObject({ code: 'COPIES_DIFFER', step: 'change/n3' });
         expect(await sample.storages('n3')).toEqual(['bolt']);
         expect(await sample.node('n3', 'status')).toBe(process);
 
         await context.handle.retry({ by: 'the test' });
-        const changed = await until('all have changed', (s) => waitsFor(s)?.step === 'accept');
+        const changed = await until('all have changed', (s) => awaitedApproval(s)?.step === 'accept');
         expect(done(changed, 'change').sort()).toEqual(all);
         for (const id of all) expect(await sample.storages(id)).toEqual(['bolt', 'journal']);
         await context.handle.approve({ step: 'accept', by: 'the test', planHash: changed.plan?.hash });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { outcomeOf, waitsFor } from '../../../core/index.js';
+import { outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../../lab/shelf/cluster.js';
 import { toldOf } from '../../machines/upgrade.js';
@@ -14,7 +14,7 @@ it('R-OWN-3: upgrades and rolls back two shards, with separate switchovers and w
     sample: { shards: 2 },
     upgrade: { soak: '0ms', approvals: { before: ['finish'] } },
     during: async ({ sample, until, handle }) => {
-      await until('both are upgraded', (s) => waitsFor(s)?.step === 'finish');
+      await until('both are upgraded', (s) => awaitedApproval(s)?.step === 'finish');
       await expectVersion(sample, '2.0.0');
       await handle.rollback({ by: 'the test' });
     },

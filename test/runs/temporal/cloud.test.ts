@@ -7,7 +7,7 @@ import { google } from '@temporalio/proto';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
-import { runOn, type Stage } from '../../../lab/scenario/run.js';
+import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
 import { toldOf } from '../../machines/upgrade.js';
@@ -44,7 +44,7 @@ afterAll(async () => {
 
 it('R-SAFE-1: completes a run with an API key and mTLS, without access to search attributes', async () => {
   const upgrade = { name: 'u', to: '2.0.0', soak: '500ms', onFailure: 'rollback', probe: { enabled: false } };
-  const stage: Stage<ShelfCluster> = {
+  const stage: ScenarioSetup<ShelfCluster> = {
     make: (where) => createShelfCluster(where),
     async start(client, cluster) {
       await until('a worker is there', async () => (await client.workers()).length > 0);

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { Client } from '@temporalio/client';
 import { expect, it } from 'vitest';
-import { type RunState, waitsFor, workflowTypes } from '../../../core/index.js';
+import { type RunState, awaitedApproval, workflowTypes } from '../../../core/index.js';
 import { runScenario, sampleUpgrade } from '../../../lab/scenario/run.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { connectTemporal } from '../../../temporal/connection.js';
@@ -25,7 +25,7 @@ it('R-SAGA-2: a lock is taken over only from a run that has ended, whatever the 
           taskQueue: `scenario-${cluster.name}`,
           args: [input],
         });
-      await context.until('the first run waits', (s) => waitsFor(s) !== undefined);
+      await context.until('the first run waits', (s) => awaitedApproval(s) !== undefined);
       expect((await client.plan(cluster, input.upgrade)).refusals).toEqual([]);
 
       const rejected = await startOther();
@@ -35,7 +35,7 @@ it('R-SAGA-2: a lock is taken over only from a run that has ended, whatever the 
       await workflow.getHandle(`rollgate/${cluster.name}`).terminate();
       const other = await startOther();
       await expect
-        .poll(async () => waitsFor(await other.query<RunState>('status')), { timeout: 120_000 })
+        .poll(async () => awaitedApproval(await other.query<RunState>('status')), { timeout: 120_000 })
         .toBeDefined();
 
       // Release 0.1.0 did not record the workflow ID.

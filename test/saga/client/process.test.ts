@@ -1,4 +1,4 @@
-import { outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -65,7 +65,7 @@ describe('the built CLI', () => {
     const { code, stderr } = await watch.ended;
     expect(code).toBe(130);
     expect(stderr).toContain(`rollgate watch ${stage.cluster.name}`);
-    expect(waitsFor(await run.status())?.step).toBe('prepare');
+    expect(awaitedApproval(await run.status())?.step).toBe('prepare');
     await run.abort({ by: 'ann' });
     expect(outcomeOf(await run.result())).toBe('aborted');
   });

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -56,7 +56,7 @@ describe('R-FORM-1: cluster formation through the client', () => {
     await stage.startWorker();
     const end = await run.result();
     expect([end.kind, end.run.name, outcomeOf(end)]).toEqual(['ClusterFormation', 'f', 'failed']);
-    expect(failedWith(end)?.code).toBe('PLAN_CHANGED');
+    expect(currentFailure(end)?.code).toBe('PLAN_CHANGED');
     expect(end.spec).toMatchObject({ stages: formationStages, formation: { seed: 'a' } });
     expect(stage.model.effects).toEqual([]);
 

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from '@temporalio/client';
@@ -10,7 +10,7 @@ import {
   type RunHandle,
   type RunState,
 } from '../../../client/index.js';
-import { createEventTeller } from '../../../client/cli/run-lines.js';
+import { createEventTracker } from '../../../client/cli/run-lines.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { createStage, type Stage } from '../../support/client/temporal.js';
 
@@ -48,7 +48,7 @@ it('the events of a switchover are printed once, while its activity is still run
   stage.model.onEffect = (effect) => (effect.startsWith('rejoin a') ? released : undefined);
   await stage.startWorker();
   const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade() });
-  const tell = createEventTeller();
+  const tell = createEventTracker();
   const isPromotion = ({ text }: { text: string }) => text.startsWith('Promoted');
 
   const live = await until(run, (state) => state.timeline.some(isPromotion)).finally(release);
@@ -143,7 +143,7 @@ describe('R-SAGA-2: one run per cluster at a time', () => {
     await stage.startWorker();
     const input = { cluster: stage.cluster, upgrade: stage.upgrade(approval) };
     const first = await client.start(input);
-    await until(first, (s) => waitsFor(s) !== undefined);
+    await until(first, (s) => awaitedApproval(s) !== undefined);
     await expect(client.start(input)).rejects.toMatchObject({ code: 'RUN_ALREADY_RUNNING', exitCode: 6 });
     await first.abort({ by: 'ann' });
     expect(outcomeOf(await first.result())).toBe('aborted');
@@ -165,7 +165,7 @@ describe('R-SAGA-3: client controls', () => {
   it('approves by step and hash, and rejects a stale hash or an inapplicable control', async () => {
     await stage.startWorker();
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade(approval) });
-    const state = await until(run, (s) => waitsFor(s) !== undefined);
+    const state = await until(run, (s) => awaitedApproval(s) !== undefined);
     await expect(run.approve({ planHash: 'stale', by: 'ann' })).rejects.toMatchObject({
       code: 'CONTROL_REFUSED',
       message: expect.stringContaining('stale') as string,
@@ -219,13 +219,13 @@ describe('R-SAGA-6: run status', () => {
   it('reports a terminated workflow as failed, with its pending undo actions', async () => {
     await stage.startWorker();
     const run = await client.start({ cluster: stage.cluster, upgrade: stage.upgrade(approval) });
-    await until(run, (s) => waitsFor(s) !== undefined);
+    await until(run, (s) => awaitedApproval(s) !== undefined);
     await new Client({ connection: stage.connection }).workflow
       .getHandle(run.workflowId)
       .terminate('by mistake');
     const state = await run.status();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.message).toContain('terminated');
+    expect(currentFailure(state)?.message).toContain('terminated');
     expect(state.leftUndone.map((l) => l.what)).toEqual(state.compensations.map((c) => c.id));
     expect(state.leftUndone.length).toBeGreaterThan(0);
     await expect(run.result()).rejects.toMatchObject({
@@ -283,7 +283,7 @@ describe('R-SAGA-6: run status', () => {
     });
     const end = await run.result();
     expect(outcomeOf(end)).toBe('failed');
-    expect(failedWith(end)?.code).toBe('PLAN_CHANGED');
+    expect(currentFailure(end)?.code).toBe('PLAN_CHANGED');
     expect(stage.model.effects).toEqual([]);
   });
 });

@@ -1,4 +1,4 @@
-import { failedWith, isToPause, outcomeOf, phaseOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, isPauseRequested, outcomeOf, phaseOf, awaitedApproval } from '../../../core/run/status.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createRollgateClient, type RunHandle } from '../../../client/index.js';
@@ -36,7 +36,7 @@ const byCli: SendControl = (cluster, action, state) =>
       action,
       cluster,
       ...(action === 'approve'
-        ? ['--plan-hash', state.plan?.hash ?? '', '--step', waitsFor(state)?.step ?? '']
+        ? ['--plan-hash', state.plan?.hash ?? '', '--step', awaitedApproval(state)?.step ?? '']
         : []),
       '--by',
       'ann',
@@ -64,19 +64,19 @@ describe.each([
     const send = async (action: ControlAction): Promise<void> => {
       expect(await steer(name, action, await run.status())).toMatchObject({ code: 0 });
     };
-    await until(run, 'waits before it starts', (s) => waitsFor(s)?.step === 'prepare');
+    await until(run, 'waits before it starts', (s) => awaitedApproval(s)?.step === 'prepare');
     await send('pause');
-    await until(run, 'is to pause', isToPause);
+    await until(run, 'is to pause', isPauseRequested);
     await send('approve');
     await until(run, 'is paused', (s) => s.status.kind === 'paused');
     expect(stage.model.effects.filter((e) => e.startsWith('drain'))).toEqual([]);
     await send('resume');
-    await until(run, 'waits before the switchover', (s) => waitsFor(s)?.step === 'switchover/default');
+    await until(run, 'waits before the switchover', (s) => awaitedApproval(s)?.step === 'switchover/default');
     await send('reject');
     const rejected = await until(run, 'is blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(rejected)?.code).toBe('APPROVAL_REJECTED');
+    expect(currentFailure(rejected)?.code).toBe('APPROVAL_REJECTED');
     await send('retry');
-    await until(run, 'waits again', (s) => waitsFor(s)?.step === 'switchover/default');
+    await until(run, 'waits again', (s) => awaitedApproval(s)?.step === 'switchover/default');
     await send('abort');
     const state = await run.result();
     expect(outcomeOf(state)).toBe('aborted');
@@ -96,7 +96,7 @@ describe.each([
     const client = createRollgateClient({ connection: stage.connection, taskQueue: stage.taskQueue });
     const upgrade = stage.upgrade({ approvals: { before: ['switchover'] } });
     const run = await client.start({ cluster: stage.cluster, upgrade });
-    const waiting = await until(run, 'waits', (s) => waitsFor(s) !== undefined);
+    const waiting = await until(run, 'waits', (s) => awaitedApproval(s) !== undefined);
     expect(await steer(stage.cluster.name, 'rollback', waiting)).toMatchObject({ code: 0 });
     expect(outcomeOf(await run.result())).toBe('rolled-back');
     expect(stage.model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Done, TimelineEvent } from '../../../core/index.js';
+import type { NodeChange, TimelineEvent } from '../../../core/index.js';
 import { recordChanges } from '../../../workflows/engine/record.js';
 import type { Run } from '../../../workflows/engine/run.js';
 import { rolling } from '../../support/client/run-states.js';
@@ -7,7 +7,7 @@ import { rolling } from '../../support/client/run-states.js';
 const second = (n: number): string => `2020-01-01T00:00:0${n}.000Z`;
 
 /** The activity was scheduled at second 1, and the workflow recorded a stall at second 3. */
-function timelineAfter(...changes: Done[]): TimelineEvent[] {
+function timelineAfter(...changes: NodeChange[]): TimelineEvent[] {
   const timeline: TimelineEvent[] = [
     { at: second(1), kind: 'switchover', text: 'Start' },
     { at: second(3), kind: 'failure', text: 'Stall' },

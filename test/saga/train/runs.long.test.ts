@@ -2,8 +2,8 @@ import { isGrpcDeadlineError } from '@temporalio/client';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { phaseOf, type RunState } from '../../../core/index.js';
 import { pausesOf } from '../../../core/run/pauses.js';
-import { progressIn, type Train } from '../../../core/train/state.js';
-import { upgradeOf } from '../../../core/train/upgrade.js';
+import { storedProgress, type Train } from '../../../core/train/state.js';
+import { buildUpgradeSpec } from '../../../core/train/upgrade.js';
 import { stateAtEnd } from '../../../temporal/executions.js';
 import { barrier, createTrainStage, type FleetCluster, type TrainStage } from '../../support/train/stage.js';
 import {
@@ -27,7 +27,7 @@ const run = (cluster: FleetCluster) => runOf(stage.client, cluster);
 const endOf = (cluster: FleetCluster) => stateAtEnd(run(cluster).result() as Promise<RunState>);
 const versions = ({ model }: FleetCluster): string[] => model.nodes.map((n) => n.version);
 const owners = (state: RunState) => pausesOf(state).map((pause) => pause.owner ?? pause.by);
-const waitsOf = (train: Train, { name }: FleetCluster) => progressIn(train, name).waits?.phase;
+const waitsOf = (train: Train, { name }: FleetCluster) => storedProgress(train, name).waits?.phase;
 const are =
   (...statuses: string[]) =>
   (train: Train): boolean =>
@@ -55,7 +55,7 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
     const { train, lose } = await withLostReply(cluster);
     lose();
     const found = await train.until(are('running'));
-    expect(progressIn(found, cluster.name).runId).toBe((await run(cluster).describe()).runId);
+    expect(storedProgress(found, cluster.name).runId).toBe((await run(cluster).describe()).runId);
     looks.open();
     expect(statusesOf(await train.result())).toEqual(['already']);
     expect(await endedRuns(stage.client, cluster)).toHaveLength(1);
@@ -67,7 +67,7 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
     await endOf(cluster);
     lose();
     const end = await train.result();
-    expect(progressIn(end, cluster.name)).toMatchObject({ status: 'done', acknowledged: 10, lost: 0 });
+    expect(storedProgress(end, cluster.name)).toMatchObject({ status: 'done', acknowledged: 10, lost: 0 });
     expect([end.progress.status, versions(cluster)]).toEqual(['completed', ['1.1', '1.1']]);
     const runs = await endedRuns(stage.client, cluster);
     expect(
@@ -87,7 +87,7 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
       if (how === 'has ended too') await (looks.open(), theirs.result());
       lose();
       const halted = await train.until((t) => t.progress.status === 'halted');
-      expect(progressIn(halted, cluster.name)).toMatchObject({ status: 'refused', runId: ours.run.id });
+      expect(storedProgress(halted, cluster.name)).toMatchObject({ status: 'refused', runId: ours.run.id });
       looks.open();
       await train.control('abort');
       await Promise.all([train.result(), theirs.result()]);
@@ -113,7 +113,7 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
 
   it('failure 3: a stalled worker starts no run after the deadline', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
-    const input = { cluster: cluster.document, upgrade: upgradeOf(trainSpec('late'), cluster.name, false) };
+    const input = { cluster: cluster.document, upgrade: buildUpgradeSpec(trainSpec('late'), cluster.name, false) };
     const mark = { train: 'late', trainId: 'late', to: '1.1', attempt: 1 };
     await expect(stage.runs.start(input, mark, Date.now() - 1)).rejects.toSatisfy(isGrpcDeadlineError);
     const runId = await stage.runs.start(input, mark, Date.now() + 60_000);
@@ -153,8 +153,8 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
     await updated;
     const halted = await train.until(are('failed', 'failed', 'pending'));
     expect(halted.progress.status).toBe('halted');
-    expect(progressIn(halted, terminated.name).why).toContain('status: terminated');
-    expect(progressIn(halted, deleted.name).why).toContain('no longer exists in Temporal');
+    expect(storedProgress(halted, terminated.name).why).toContain('status: terminated');
+    expect(storedProgress(halted, deleted.name).why).toContain('no longer exists in Temporal');
     for (const one of looks) one.open();
     await train.control('retry', { cluster: terminated.name });
     await train.control('skip', { cluster: deleted.name, reason: 'by hand, later' });
@@ -168,14 +168,14 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
     const [looks, step] = [alone.holdLooks(), found.holdStep()];
     const fields = { waves: [{ clusters: 'others', atOnce: 2 }] };
     const first = await stage.start([alone, found], fields);
-    const { runId } = progressIn(await first.until(are('running', 'running')), found.name);
+    const { runId } = storedProgress(await first.until(are('running', 'running')), found.name);
     await first.handle.terminate();
     looks.open();
     expect((await endOf(alone)).status).toMatchObject({ outcome: 'completed' });
     const second = await stage.start([alone, found], fields, { name: first.name });
     await second.until(are('already', 'running'));
     step.open();
-    expect(progressIn(await second.result(), found.name)).toMatchObject({ status: 'done', runId });
+    expect(storedProgress(await second.result(), found.name)).toMatchObject({ status: 'done', runId });
     expect(await endedRuns(stage.client, found)).toHaveLength(1);
   });
 
@@ -185,11 +185,11 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
     const newer = await stage.start([cluster], { to: '1.2' });
     await step.reached;
     const older = await stage.start([cluster], { to: '1.1' });
-    await older.until((t) => progressIn(t, cluster.name).busySince !== undefined);
+    await older.until((t) => storedProgress(t, cluster.name).busySince !== undefined);
     step.open();
     expect(statusesOf(await newer.result())).toEqual(['done']);
     const halted = await older.until((t) => t.progress.status === 'halted');
-    expect(progressIn(halted, cluster.name).why).toMatch(/1\.2.*1\.1|1\.1.*1\.2/);
+    expect(storedProgress(halted, cluster.name).why).toMatch(/1\.2.*1\.1|1\.1.*1\.2/);
     expect([statusesOf(halted), versions(cluster)]).toEqual([['refused'], ['1.2', '1.2']]);
     await older.control('abort');
     await older.result();
@@ -226,7 +226,7 @@ describe('R-TRAIN-2, R-TRAIN-3: a train controls its runs', () => {
     await untilRun(run(cluster), (state) => state.calendars?.run.freezes?.length === 1);
     step.open();
     const waiting = await train.until((t) => waitsOf(t, cluster) === 'waiting-for-window');
-    expect(progressIn(waiting, cluster.name).waits?.why).toContain('year end');
+    expect(storedProgress(waiting, cluster.name).waits?.why).toContain('year end');
     expect(versions(cluster)).toEqual(['1.0', '1.1']);
     await train.update({});
     expect(statusesOf(await train.result())).toEqual(['done']);

@@ -3,7 +3,7 @@ import { Worker } from '@temporalio/worker';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { searchAttributes } from '../../../core/index.js';
 import { trainControls } from '../../../core/train/controls.js';
-import { progressIn, type Train, type TrainDecision } from '../../../core/train/state.js';
+import { storedProgress, type Train, type TrainDecision } from '../../../core/train/state.js';
 import { packTrain } from '../../../temporal/train-payload.js';
 import { recordHistory } from '../../support/recorded-history.js';
 import { workerOptions } from '../../support/temporal-worker.js';
@@ -76,7 +76,7 @@ describe('R-TRAIN-1: the long-running train workflow', () => {
     await train.handle.signal('approve');
     await step.reached;
     await train.control('pause');
-    await train.until((t) => progressIn(t, good.name).heldFor !== undefined && t.underway.length === 0);
+    await train.until((t) => storedProgress(t, good.name).heldFor !== undefined && t.underway.length === 0);
     await train.control('resume');
     step.open();
     const end = await train.result();
@@ -123,7 +123,7 @@ describe('R-TRAIN-1: the long-running train workflow', () => {
     const after = await train.status();
     expect(Object.keys(after.wanted.skipped)).toHaveLength(2 * pairs);
     const runsIn = (t: Train) =>
-      first.map(({ name }) => [progressIn(t, name).status, progressIn(t, name).runId]);
+      first.map(({ name }) => [storedProgress(t, name).status, storedProgress(t, name).runId]);
     expect(runsIn(after)).toEqual(runsIn(before));
     for (const one of looks) one.open();
     await train.until((t) => t.progress.waits.some((wait) => wait.kind === 'soak'));
@@ -291,14 +291,14 @@ describe('R-TRAIN-1: a train in other namespaces', () => {
       waves: [{ clusters: 'others', atOnce: 2 }],
       upgrade: { approvals: { before: ['switchover'] } },
     });
-    await train.until((t) => progressIn(t, cluster.name).waits?.phase === 'waiting-for-approval');
+    await train.until((t) => storedProgress(t, cluster.name).waits?.phase === 'waiting-for-approval');
     looks.open();
     await train.until((t) => t.progress.status === 'halted' && t.underway.length === 0);
     await runOf(own.client, cluster).executeUpdate('abort', { args: [{ by: 'grace' }] });
     await train.control('abort');
     await train.until((t) => t.progress.endedAt !== undefined);
     const end = await train.result();
-    expect(progressIn(end, bad.name)).toMatchObject({
+    expect(storedProgress(end, bad.name)).toMatchObject({
       status: 'refused',
       why: expect.stringContaining('1.1') as string,
     });

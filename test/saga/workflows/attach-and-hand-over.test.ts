@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { drainedIn, failedWith, outcomeOf, type RunState, waitsFor } from '../../../core/index.js';
+import { drainedNode, currentFailure, outcomeOf, type RunState, awaitedApproval } from '../../../core/index.js';
 import { forgetPrimary } from '../../fakes/model-roles.js';
 import { Model, type ModelNode } from '../../fakes/model.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
@@ -14,10 +14,10 @@ const ids = ['a', 'b', 'c'];
 const did = (model: Model, what: RegExp): string[] => model.effects.filter((e) => what.test(e));
 const blocked = (state: RunState): boolean => state.status.kind === 'blocked';
 const handedOut = (run: TestRun, node: string) =>
-  run.until(`${node} is its caller's`, (s) => drainedIn(s) === node);
+  run.until(`${node} is its caller's`, (s) => drainedNode(s) === node);
 
 function expectEnd(state: RunState, outcome = 'completed'): void {
-  expect(outcomeOf(state), failedWith(state)?.message).toBe(outcome);
+  expect(outcomeOf(state), currentFailure(state)?.message).toBe(outcome);
   expect(state).toMatchObject({ borrowed: [], leftUndone: [] });
 }
 
@@ -58,7 +58,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
     it('R-SAGA-5: attaches nodes during a rollback', async () => {
       const model = detached();
       const run = await harness.start(model, { approvals: { before: ['finish'] } });
-      await run.until('the end', (s) => waitsFor(s) !== undefined);
+      await run.until('the end', (s) => awaitedApproval(s) !== undefined);
       await run.update('rollback');
       expectEnd(await run.result(), 'rolled-back');
       expect(followed(model)).toEqual([undefined, 'a', 'a']);
@@ -75,7 +75,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       const model = detached();
       refuse(model, () => true);
       const run = await harness.start(model);
-      expect(failedWith(await run.until('blocked', blocked))?.message).toBe('b does not follow a');
+      expect(currentFailure(await run.until('blocked', blocked))?.message).toBe('b does not follow a');
       await run.update('retry');
       await run.until(
         'blocked again',
@@ -92,7 +92,7 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       const model = detached();
       refuse(model, () => model.node('b').role === 'primary' && model.node('a').role === 'replica');
       const run = await harness.start(model);
-      expect(failedWith(await run.until('blocked', blocked))?.message).toBe('c does not follow b');
+      expect(currentFailure(await run.until('blocked', blocked))?.message).toBe('c does not follow b');
       refuse(model, () => false);
       await run.update('retry');
       const state = await run.result();
@@ -119,9 +119,9 @@ describe.concurrent.each(['replica', 'primary'] as const)(
       await run.update('rejoin', { withinMs: 20_000 });
       const state = await run.until(
         'an end',
-        (s) => outcomeOf(s) !== 'running' || failedWith(s) !== undefined,
+        (s) => outcomeOf(s) !== 'running' || currentFailure(s) !== undefined,
       );
-      expect(failedWith(state)).toBeUndefined();
+      expect(currentFailure(state)).toBeUndefined();
       expectEnd(await run.result());
       expect(did(model, / b/)).toEqual(['drain b', 'attach b a', 'restore b']);
     });
@@ -208,7 +208,7 @@ describe.concurrent('R-OWN-1: nodes that lead additional groups', () => {
       model.leading?.clinging.add('b');
       model.node('b').routed = routed;
       const state = await (await harness.drain(model, 'b')).result();
-      expect((failedWith(state) ?? state.cause)?.message).toContain('b has not handed over');
+      expect((currentFailure(state) ?? state.cause)?.message).toContain('b has not handed over');
       expect(leadershipEffects(model).at(-1)).toBe('allow b');
       expect(model.node('b').routed).toBe(routed);
     },

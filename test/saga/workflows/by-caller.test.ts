@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RunState } from '../../../core/index.js';
-import { drainedIn, failedWith, outcomeOf } from '../../../core/run/status.js';
+import { drainedNode, currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 
@@ -16,7 +16,7 @@ const byCaller = { install: 'by-caller' };
 const onNodes = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 
 const waitsFor = (run: TestRun, node: string): Promise<RunState> =>
-  run.until(`${node} is its caller's`, (s) => drainedIn(s) === node);
+  run.until(`${node} is its caller's`, (s) => drainedNode(s) === node);
 
 /** Upgrades a drained node and requests its rejoin, as an external updater would. */
 async function update(model: Model, run: TestRun, node: string, version = '1.1'): Promise<void> {
@@ -32,7 +32,7 @@ describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
     const run = await harness.start(model, byCaller);
     for (const node of ['b', 'c', 'a']) await update(model, run, node);
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(onNodes(model)).toEqual([
       'drain b',
@@ -67,8 +67,8 @@ describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
     const run = await harness.start(model, byCaller);
     await waitsFor(run, 'b');
     await run.update('rejoin', { node: 'b', withinMs: 100 });
-    const state = await run.until('the reason', (s) => drainedIn(s) === 'b' && failedWith(s) !== undefined);
-    expect(failedWith(state)?.message).toMatch(/version-reported .*: b .*1\.0/);
+    const state = await run.until('the reason', (s) => drainedNode(s) === 'b' && currentFailure(s) !== undefined);
+    expect(currentFailure(state)?.message).toMatch(/version-reported .*: b .*1\.0/);
     expect(model.node('b').routed).toBe(false);
     await run.update('abort');
     await run.result();
@@ -80,8 +80,8 @@ describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
     await waitsFor(run, 'b');
     Object.assign(model.node('b'), { version: '1.1', installed: '1.1', role: 'primary' });
     await run.update('rejoin', { withinMs: 100 });
-    const state = await run.until('the reason', (s) => drainedIn(s) === 'b' && failedWith(s) !== undefined);
-    expect(failedWith(state)?.message).toMatch(/\(a, b\).*writes/);
+    const state = await run.until('the reason', (s) => drainedNode(s) === 'b' && currentFailure(s) !== undefined);
+    expect(currentFailure(state)?.message).toMatch(/\(a, b\).*writes/);
     expect(onNodes(model)).toEqual(['drain b']);
     model.node('b').role = 'replica';
     for (const node of ['b', 'c', 'a']) await update(model, run, node);
@@ -94,7 +94,7 @@ describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
     await update(model, run, 'b');
     await waitsFor(run, 'c');
     await run.update('rollback', { by: 'ann' });
-    const turned = await run.until('turned', (s) => s.direction === 'back' && drainedIn(s) === 'c');
+    const turned = await run.until('turned', (s) => s.direction === 'back' && drainedNode(s) === 'c');
     expect(turned.nodes.find((n) => n.id === 'c')?.status).toBe('upgrading');
     await update(model, run, 'c', '1.0');
     await update(model, run, 'b', '1.0');

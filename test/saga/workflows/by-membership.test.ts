@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollgateError, type RunState } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
@@ -41,7 +41,7 @@ const everything = [
 const voters = (model: Model): string[] =>
   [...model.member.list].flatMap(([id, m]) => (m.role === 'voter' ? [id] : [])).sort();
 const untilApproval = (run: TestRun, step: string): Promise<RunState> =>
-  run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
+  run.until(`waits for ${step}`, (s) => awaitedApproval(s)?.step === step);
 const blocked = (run: TestRun): Promise<RunState> => run.until('blocked', (s) => s.status.kind === 'blocked');
 
 describe.concurrent('R-ROLL-11: an upgrade by member replacement', () => {
@@ -54,7 +54,7 @@ describe.concurrent('R-ROLL-11: an upgrade by member replacement', () => {
     expect(waits.switches).toMatchObject([{ from: '3.5', to: '3.6', how: 'by-last-node' }]);
     await run.update('approve', { planHash: waits.plan?.hash });
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model)).toEqual(everything);
     expect(voters(model)).toEqual(['d', 'e', 'f']);
@@ -120,7 +120,7 @@ describe.concurrent('R-ROLL-11: an upgrade by member replacement', () => {
     };
     const state = await (await harness.start(model, { ...upgrade, ...noApproval, ...noProbe })).result();
     expect([...lost]).toEqual([]);
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model)).toEqual(everything);
   });
@@ -174,7 +174,7 @@ describe.concurrent('R-SAGA-5: rolling back a member replacement', () => {
     await untilApproval(run, 'switch/default');
     await run.update('rollback', { by: 'ann', reason: 'not today' });
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('rolled-back');
     const forth = everything.slice(0, -2);
     expect(effects(model).slice(forth.length)).toEqual([
@@ -227,7 +227,7 @@ describe.concurrent('R-SAGA-5: rolling back a member replacement', () => {
     await untilApproval(run, 'finish');
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({
+    expect(currentFailure(state)).toMatchObject({
       code: 'STUCK',
       remedy: expect.stringContaining('strategy in-place') as string,
     });

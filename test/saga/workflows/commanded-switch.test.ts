@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollgateError, type RunState } from '../../../core/index.js';
 import { describeUndo } from '../../../core/run/undo.js';
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { loseWorker } from '../../fakes/temporal/execution.js';
 import { Model } from '../../fakes/model.js';
 import { blockedBy } from '../../support/status.js';
@@ -25,7 +25,7 @@ const noApproval = { approval: false };
 const shortTimeout = { timeouts: { gate: '400ms' } };
 
 const untilApproval = (run: TestRun, step = 'switch'): Promise<RunState> =>
-  run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
+  run.until(`waits for ${step}`, (s) => awaitedApproval(s)?.step === step);
 const blocked = (run: TestRun): Promise<RunState> => run.until('blocked', (s) => s.status.kind === 'blocked');
 
 async function approve(run: TestRun, step = 'switch'): Promise<void> {
@@ -57,7 +57,7 @@ describe.concurrent('R-SWITCH: a version switch by command', () => {
     expect(describeUndo(waits)).toContain('nothing to undo');
     await approve(run);
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model)).toEqual(['raise 2']);
     expect(levels(model)).toEqual(['2', '2', '2']);
@@ -74,8 +74,8 @@ describe.concurrent('R-SWITCH: a version switch by command', () => {
     };
     const run = await harness.switch(model, shortTimeout);
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'GATE_HELD', step: 'switch' });
-    expect(failedWith(held)?.message).toMatch(/feature-level-understood could not .* c .*mute/);
+    expect(currentFailure(held)).toMatchObject({ code: 'GATE_HELD', step: 'switch' });
+    expect(currentFailure(held)?.message).toMatch(/feature-level-understood could not .* c .*mute/);
     model.commanded.mute.clear();
     await run.update('retry');
     await approve(run);
@@ -88,7 +88,7 @@ describe.concurrent('R-SWITCH: a version switch by command', () => {
     await untilApproval(run);
     model.node('c').version = '1.0';
     await approve(run);
-    expect(failedWith(await blocked(run))?.message).toMatch(/: c .*level 2 \(supported: 1\)/);
+    expect(currentFailure(await blocked(run))?.message).toMatch(/: c .*level 2 \(supported: 1\)/);
     expect(effects(model)).toEqual([]);
     model.node('c').version = '1.1';
     await run.update('retry');
@@ -103,7 +103,7 @@ describe.concurrent('R-SWITCH: a version switch by command', () => {
       if (e === 'scratch') model.node('c').inSync = false;
     };
     const run = await harness.switch(model, { ...noApproval, ...shortTimeout, burnIn: '300ms' });
-    expect(failedWith(await blocked(run))?.message).toMatch(/soak-held .*c is not in sync/);
+    expect(currentFailure(await blocked(run))?.message).toMatch(/soak-held .*c is not in sync/);
     expect(effects(model)).toEqual([]);
     model.node('c').inSync = true;
     const since = Date.now();
@@ -147,7 +147,7 @@ describe.concurrent('R-SWITCH: a version switch by command', () => {
     const model = commanded();
     model.commanded.stuck.add('c');
     const run = await harness.switch(model, { ...noApproval, ...shortTimeout });
-    expect(failedWith(await blocked(run))).toMatchObject({
+    expect(currentFailure(await blocked(run))).toMatchObject({
       code: 'GATE_HELD',
       step: 'switch',
       message: /: c .*level 1/,
@@ -170,7 +170,7 @@ describe.concurrent('R-SWITCH: a version switch by command', () => {
       if (e === 'raise 2') model.commanded.astray.add('b');
     };
     const run = await harness.switch(model, { ...noApproval, ...shortTimeout });
-    expect(failedWith(await blocked(run))?.message).toMatch(/feature-level-position .*: b .* 18,.* 17/);
+    expect(currentFailure(await blocked(run))?.message).toMatch(/feature-level-position .*: b .* 18,.* 17/);
     await run.update('abort');
     expect(outcomeOf(await run.result())).toBe('aborted');
   });
@@ -202,7 +202,7 @@ describe.concurrent('R-SAGA-1: the outcome of the command is observed, regardles
     const model = commanded();
     model[when] = once('raise 2', then);
     const state = await (await harness.switch(model, noApproval)).result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect([outcomeOf(state), effects(model)]).toEqual(['completed', ['raise 2']]);
     expect([state.leftUndone, state.compensations]).toEqual([[], []]);
   });
@@ -213,7 +213,7 @@ describe.concurrent('R-SAGA-1: the outcome of the command is observed, regardles
     const run = await harness.switch(model);
     await approve(run);
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'switch' });
+    expect(currentFailure(held)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'switch' });
     expect(describeUndo(held)).toContain('nothing to undo');
     expect(effects(model)).toEqual([]);
     await run.update('retry');
@@ -242,7 +242,7 @@ describe.concurrent('R-SWITCH-3: rolling back a version switch by command', () =
     expect(describeUndo(await untilApproval(run, 'finish'))).toMatch(/^Rollback: changes .*2 to 1/);
     await run.update('rollback', { by: 'ann', reason: 'the application has errors' });
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect([outcomeOf(state), effects(model)]).toEqual(['rolled-back', ['raise 2', 'lower 1']]);
     expect(state.switches.map((s) => [s.from, s.to, s.nodesAtLevel.length, s.position?.text])).toEqual([
       ['1', '2', 3, '17'],
@@ -307,7 +307,7 @@ describe.concurrent('R-TRUTH-1: an external feature level change during the run'
     await untilApproval(run);
     model.commanded.active = '3';
     await approve(run);
-    expect(failedWith(await blocked(run))).toMatchObject({ code: 'STUCK', message: /feature level 3/ });
+    expect(currentFailure(await blocked(run))).toMatchObject({ code: 'STUCK', message: /feature level 3/ });
     model.commanded.active = '1';
     await run.update('retry');
     expect([outcomeOf(await run.result()), effects(model)]).toEqual(['completed', ['raise 2']]);
@@ -320,7 +320,7 @@ describe.concurrent('R-SWITCH-5: expand, switch, contract', () => {
   it('upgrades in one pipeline to a release that supports only the new level', async () => {
     const model = commanded({ version: '1.0' });
     const state = await (await harness.pipe(model, stages, { versionSwitch: noApproval })).result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(model.nodes.map((n) => [n.version, n.level])).toEqual([
       ['1.2', '2'],
@@ -391,7 +391,7 @@ describe.concurrent('R-PLAN-2: a release that does not support the feature level
     };
     const run = await harness.start(model, { to: '1.2', ...shortTimeout });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({
+    expect(currentFailure(held)).toMatchObject({
       step: 'replace/c',
       message: /version-understands-level .*level 1,.*1\.2 .*supported: 2/,
     });
@@ -408,7 +408,7 @@ describe.concurrent('R-PLAN-2: a release that does not support the feature level
     model.commanded.active = '2';
     await run.update('rollback', { by: 'ann' });
     const held = await blocked(run);
-    expect(failedWith(held)?.message).toMatch(/version-understands-level .*level 2,.*1\.0 .*supported: 1/);
+    expect(currentFailure(held)?.message).toMatch(/version-understands-level .*level 2,.*1\.0 .*supported: 1/);
     expect(model.nodes.map((n) => n.version)).toEqual(['1.1', '1.1', '1.1']);
     model.commanded.active = '1';
     await run.update('retry');

@@ -1,5 +1,5 @@
 import type { RunState } from '../../../core/index.js';
-import { drainedIn, failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { drainedNode, currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
@@ -14,10 +14,10 @@ afterAll(() => harness.close());
 it('R-SAGA-1: a run with a long history continues as new and completes', async () => {
   const model = new Model();
   const run = await harness.start(model, { approvals: { before: ['switchover', 'finish'] } });
-  const first = await run.until('waits before the switchover', (s) => waitsFor(s) !== undefined);
+  const first = await run.until('waits before the switchover', (s) => awaitedApproval(s) !== undefined);
   // Queries and signals go to the latest execution.
   await run.handle.signal('approve', { by: 'ann', planHash: first.plan?.hash });
-  const last = await run.until('waits before the end', (s) => waitsFor(s)?.step === 'finish');
+  const last = await run.until('waits before the end', (s) => awaitedApproval(s)?.step === 'finish');
   expect(last.run.id).toBe(first.run.id);
   expect(last.decisions.map((d) => d.action)).toEqual(['approve']);
   await run.handle.signal('approve', { by: 'ann' });
@@ -41,7 +41,7 @@ it('R-SAGA-1: a run with a long history continues as new and completes', async (
 it('R-SAGA-3: a rollback undoes the changes of an earlier execution', async () => {
   const model = new Model();
   const run = await harness.start(model, { approvals: { before: ['finish'] } });
-  await run.until('waits before the end', (s) => waitsFor(s)?.step === 'finish');
+  await run.until('waits before the end', (s) => awaitedApproval(s)?.step === 'finish');
   await run.handle.signal('rollback', { by: 'ann' });
   const state = await run.result();
   expect(outcomeOf(state)).toBe('rolled-back');
@@ -54,13 +54,13 @@ it('R-SAGA-1: a drained node stays with its caller across executions and failed 
   const model = new Model();
   const run = await harness.drain(model, 'b');
   const since = (s: RunState) => s.nodes.find((n) => n.id === 'b')?.withCaller;
-  const first = await run.until('drained', (s) => drainedIn(s) === 'b');
+  const first = await run.until('drained', (s) => drainedNode(s) === 'b');
   model.node('b').lag = 9;
   for (let tries = 1; !(await run.continued()); tries++) {
     await run.handle.signal('rejoin', { withinMs: 20 });
     await run.until(
       `try ${tries}`,
-      (s) => drainedIn(s) === 'b' && s.steps.filter((step) => step.result === 'failed').length === tries,
+      (s) => drainedNode(s) === 'b' && s.steps.filter((step) => step.result === 'failed').length === tries,
     );
   }
   expect(since(await run.status())).toBe(since(first));
@@ -78,21 +78,21 @@ it("R-MIG-2: a migration continues as new, and its failback undoes an earlier ex
     observe: { for: '0ms', acceptance: true },
     approvals: { before: ['dual-write'] },
   });
-  const first = await run.until('waits in mid-migration', (s) => waitsFor(s)?.step === 'dual-write');
+  const first = await run.until('waits in mid-migration', (s) => awaitedApproval(s)?.step === 'dual-write');
   for (const step of ['dual-write', 'cutover']) {
-    await run.until(`${step} waits`, (s) => waitsFor(s)?.step === step);
+    await run.until(`${step} waits`, (s) => awaitedApproval(s)?.step === step);
     await run.handle.signal('approve', { by: 'ann' });
   }
-  await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+  await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
   expect(await run.continued()).toBe(true);
   await run.handle.signal('rollback', { by: 'ann' });
-  await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+  await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
   expect(model.copies.lost('source')).toEqual([]);
   await run.handle.signal('approve', { by: 'ann' });
-  await run.until('acceptance waits again', (s) => waitsFor(s)?.step === 'accept');
+  await run.until('acceptance waits again', (s) => awaitedApproval(s)?.step === 'accept');
   await run.handle.signal('approve', { by: 'ann' });
   const state = await run.result();
-  expect(failedWith(state)).toBeUndefined();
+  expect(currentFailure(state)).toBeUndefined();
   expect([state.run.id, outcomeOf(state)]).toEqual([first.run.id, 'completed']);
   expect([state.borrowed, state.leftUndone, model.copies.violations]).toEqual([[], [], []]);
   expect(model.copies.lost('destination')).toEqual([]);

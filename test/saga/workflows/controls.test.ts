@@ -1,6 +1,6 @@
 import type { ApplicationFailure } from '@temporalio/common';
 import { isRunEndingRejection } from '../../../core/run/control.js';
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
@@ -31,7 +31,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('requires the current plan hash for an approval', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
-    const state = await run.until('waits', (s) => waitsFor(s)?.step === 'switchover/default');
+    const state = await run.until('waits', (s) => awaitedApproval(s)?.step === 'switchover/default');
     await expect(run.update('approve', { planHash: 'stale', by: 'ann' })).rejects.toThrow();
     await expect(run.update('approve', { by: 'ann' })).rejects.toThrow();
     await expect(run.update('approve', { planHash: state.plan?.hash, step: 'replace/b' })).rejects.toThrow();
@@ -45,11 +45,11 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('accepts an approve signal without input, and only records one with a stale hash', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
-    await run.until('waits', (s) => waitsFor(s) !== undefined);
+    await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     await run.handle.signal('approve', { planHash: 'stale' });
     const refused = await run.until('recorded', (s) => s.decisions.length === 1);
     expect(refused.decisions[0]).toMatchObject({ accepted: false });
-    expect(waitsFor(refused)).toBeDefined();
+    expect(awaitedApproval(refused)).toBeDefined();
     await run.handle.signal('approve');
     expect(outcomeOf(await run.result())).toBe('completed');
   });
@@ -57,7 +57,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('a request with unknown keys is rejected and recorded unless it names the step and the plan hash', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
-    const { plan } = await run.until('waits', (s) => waitsFor(s) !== undefined);
+    const { plan } = await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     const [step, planHash] = ['switchover/default', plan?.hash];
     const ambiguous = [
       { planhash: 'wrong', wave: 'x', stepId: 'replace/b' },
@@ -74,7 +74,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     const rejected = await run.until('recorded', (s) => s.decisions.length === 2 * ambiguous.length + 2);
     expect(rejected.decisions.filter((d) => d.accepted)).toEqual([]);
     expect(rejected.decisions[0]?.note).toContain('planhash, wave, stepId');
-    expect(waitsFor(rejected)?.step).toBe(step);
+    expect(awaitedApproval(rejected)?.step).toBe(step);
     await run.handle.signal('approve', { step, planHash, ticket: 'OPS-1' });
     expect(outcomeOf(await run.result())).toBe('completed');
   });
@@ -83,7 +83,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     'a pause with the data %j counts, and a resume with a misspelled owner does not lift it',
     async (data) => {
       const run = await harness.start(new Model(), waiting);
-      await run.until('waits', (s) => waitsFor(s) !== undefined);
+      await run.until('waits', (s) => awaitedApproval(s) !== undefined);
       await run.handle.signal('pause', data);
       await run.handle.signal('resume', { ownr: 'deploy' });
       const state = await run.until('recorded', (s) => s.decisions.length === 2);
@@ -98,7 +98,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
     await run.handle.signal('approve');
-    const state = await run.until('waits', (s) => waitsFor(s) !== undefined);
+    const state = await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     expect(state.decisions).toMatchObject([{ action: 'approve', accepted: false }]);
     await run.update('abort');
     await run.result();
@@ -120,12 +120,12 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('blocks on reject, and requests approval again on retry', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
-    await run.until('waits', (s) => waitsFor(s) !== undefined);
+    await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     await run.handle.signal('reject');
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)?.code).toBe('APPROVAL_REJECTED');
+    expect(currentFailure(blocked)?.code).toBe('APPROVAL_REJECTED');
     await run.handle.signal('retry');
-    const again = await run.until('waits again', (s) => waitsFor(s) !== undefined);
+    const again = await run.until('waits again', (s) => awaitedApproval(s) !== undefined);
     await run.update('approve', { planHash: again.plan?.hash });
     expect(outcomeOf(await run.result())).toBe('completed');
   });
@@ -140,7 +140,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     };
     const run = await harness.start(model, upgrade);
     if (upgrade === waiting) {
-      await run.until('waits', (s) => waitsFor(s) !== undefined);
+      await run.until('waits', (s) => awaitedApproval(s) !== undefined);
       await run.handle.cancel();
     }
     const state = await run.result();
@@ -153,7 +153,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('aborts on a signal without input and leaves no temporary overrides', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
-    await run.until('waits', (s) => waitsFor(s) !== undefined);
+    await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     await run.handle.signal('abort');
     const state = await run.result();
     expect(outcomeOf(state)).toBe('aborted');
@@ -165,7 +165,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('R-TRUTH-2: rejoins the old primary as a replica before requesting approval to upgrade it', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['replace/a'] } });
-    await run.until('waits', (s) => waitsFor(s)?.step === 'replace/a');
+    await run.until('waits', (s) => awaitedApproval(s)?.step === 'replace/a');
     expect(model.node('a')).toMatchObject({ running: true, role: 'replica', upstream: 'b', version: '1.0' });
     await run.handle.signal('abort', { by: 'ann' });
     const state = await run.result();
@@ -179,7 +179,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('accepts a rollback while the finish step awaits approval', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['finish'] } });
-    const waits = await run.until('waits', (s) => waitsFor(s)?.step === 'finish');
+    const waits = await run.until('waits', (s) => awaitedApproval(s)?.step === 'finish');
     expect(model.nodes.map((n) => n.version)).toEqual(['1.1', '1.1', '1.1']);
     expect(model.probing).toBe(true);
     expect(waits.writes).toBeUndefined();
@@ -217,7 +217,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
     await run.update('skip', { by: 'ann', step: 'replace/c' });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.message).toContain('c');
+    expect(currentFailure(state)?.message).toContain('c');
     expect(model.node('c').version).toBe('1.0');
     expect(model.node('a').version).toBe('1.1');
   });
@@ -235,7 +235,7 @@ describe.concurrent('R-SAGA-3: controls', () => {
   it('rejects inapplicable controls, and controls after the run has finished', async () => {
     const model = new Model();
     const run = await harness.start(model, waiting);
-    await run.until('waits', (s) => waitsFor(s) !== undefined);
+    await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     await expect(run.update('resume')).rejects.toThrow();
     await expect(run.update('retry')).rejects.toThrow();
     await run.update('abort');
@@ -253,7 +253,7 @@ describe.concurrent('R-SAGA-3: the finalize step', () => {
     ['reject', 'signal', 'finalize', 'rolled-back'],
   ])('accepts the %s %s for step %s', async (action, channel, step, outcome) => {
     const run = await harness.changeStorage(new Model(), { acceptance: true, onFailure: 'rollback' });
-    const { plan } = await run.until('waits', (s) => waitsFor(s)?.step === 'accept');
+    const { plan } = await run.until('waits', (s) => awaitedApproval(s)?.step === 'accept');
     const input = { step, planHash: plan?.hash };
     await (channel === 'update' ? run.update(action, input) : run.handle.signal(action, input));
     const end = await run.result();
@@ -266,7 +266,7 @@ describe.concurrent('R-SAGA-3: the finalize step', () => {
 
   it('does not approve another step under that name', async () => {
     const run = await harness.start(new Model(), waiting);
-    const { plan } = await run.until('waits', (s) => waitsFor(s) !== undefined);
+    const { plan } = await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     const failure = await rejectionOf(run.update('approve', { step: 'finalize', planHash: plan?.hash }));
     expect(failure.message).toMatch(/switchover\/default.*finalize/);
     expect(isRunEndingRejection(failure)).toBe(false);

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { failedWith, outcomeOf } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
 
@@ -30,7 +30,7 @@ describe.concurrent('R-OWN-1: backups and data comparison through an external ad
     };
     const run = await harness.start(model);
     const held = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(held)).toMatchObject({ code: 'COPIES_DIFFER', step: 'finish' });
+    expect(currentFailure(held)).toMatchObject({ code: 'COPIES_DIFFER', step: 'finish' });
     expect(held.plan?.steps.at(-1)?.gates).toContain('copies-identical');
     model.copies = { verdict: 'pass', observed: 'all copies are equal' };
     await run.update('retry');

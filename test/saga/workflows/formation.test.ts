@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formationIn, formationStages, type RunState } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
@@ -47,7 +47,7 @@ const voters = (model: Model): string[] =>
   [...model.member.list].filter(([, m]) => m.role === 'voter').map(([id]) => id);
 const blocked = (run: TestRun): Promise<RunState> => run.until('blocked', (s) => s.status.kind === 'blocked');
 const untilApproval = (run: TestRun, step: string): Promise<RunState> =>
-  run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
+  run.until(`waits for ${step}`, (s) => awaitedApproval(s)?.step === step);
 
 async function approve(run: TestRun, step: string): Promise<void> {
   const { plan } = await untilApproval(run, step);
@@ -58,7 +58,7 @@ describe.concurrent('R-FORM-1: forming a cluster from a standalone node', () => 
   it('runs the stages in order and records each checkpoint', async () => {
     const model = standalone();
     const state = await (await harness.form(model, whole)).result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(effects(model)).toEqual(everything);
     expect(formationIn(state)?.checkpoints.map((c) => c.name)).toEqual([
@@ -116,7 +116,7 @@ describe.concurrent('R-FORM-1: forming a cluster from a standalone node', () => 
     const model = standalone();
     for (const stage of formationStages) {
       const state = await (await harness.form(model, whole, { stages: [stage] })).result();
-      expect(failedWith(state), stage).toBeUndefined();
+      expect(currentFailure(state), stage).toBeUndefined();
       expect(outcomeOf(state), stage).toBe('completed');
     }
     // Each later run takes its own initial backup.
@@ -128,14 +128,14 @@ describe.concurrent('R-FORM-1: forming a cluster from a standalone node', () => 
     const model = standalone();
     const state = await (await harness.form(model, whole, { stages: ['expand'] })).result();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.message).toContain('STAGE_TOO_EARLY');
+    expect(currentFailure(state)?.message).toContain('STAGE_TOO_EARLY');
     expect(model.effects).toEqual([]);
   });
 
   it('changes nothing if the plan differs from the expected plan', async () => {
     const model = standalone();
     const state = await (await harness.form(model, whole, { expectPlan: 'another' })).result();
-    expect(failedWith(state)?.code).toBe('PLAN_CHANGED');
+    expect(currentFailure(state)?.code).toBe('PLAN_CHANGED');
     expect(model.effects).toEqual([]);
   });
 
@@ -157,7 +157,7 @@ it('R-SAGA-1: does not repeat an operation whose reply is lost', async () => {
   };
   const state = await (await harness.form(model, { ...whole, ...noProbe })).result();
   expect([...lost]).toEqual([]);
-  expect(failedWith(state)).toBeUndefined();
+  expect(currentFailure(state)).toBeUndefined();
   expect(outcomeOf(state)).toBe('completed');
   expect(effects(model)).toEqual(everything);
 });
@@ -201,7 +201,7 @@ describe.concurrent('R-SAGA-3: formation controls', () => {
     model.member.seedVerdict = { verdict: 'hold', observed: 'hash 8' };
     const run = await harness.form(model, { ...whole, ...noProbe });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({
+    expect(currentFailure(state)).toMatchObject({
       code: 'BACKUP_UNVERIFIED',
       message: expect.stringMatching(/seed-verified.*hash 8.*hash 7/) as string,
       remedy: expect.stringMatching(/roll back .*standalone/) as string,
@@ -271,7 +271,7 @@ describe.concurrent('R-SAGA-3: formation controls', () => {
     };
     const run = await harness.form(model, { ...whole, ...noProbe });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ step: 'expand/b', node: 'b' });
+    expect(currentFailure(state)).toMatchObject({ step: 'expand/b', node: 'b' });
     expect(state.nodes.find((n) => n.id === 'b')?.status).toBe('failed');
     broken = false;
     await run.update('retry');
@@ -316,7 +316,7 @@ describe.concurrent('R-FORM-2, R-SAGA-5: rolling back to the standalone node', (
     expect(outcomeOf(await first.result())).toBe('aborted');
     expect(model.node('a').running).toBe(false);
     const second = await (await harness.form(model, noProbe, { rollback: true })).result();
-    expect(failedWith(second)).toBeUndefined();
+    expect(currentFailure(second)).toBeUndefined();
     expect(outcomeOf(second)).toBe('rolled-back');
     expect(effects(model).slice(-3)).toEqual(undone);
   });
@@ -362,7 +362,7 @@ describe.concurrent('R-FORM-2, R-SAGA-5: rolling back to the standalone node', (
     await untilApproval(run, before[0]);
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({
+    expect(currentFailure(state)).toMatchObject({
       code: 'STUCK',
       message: expect.stringContaining(`mode "${mode}"`) as string,
       remedy: expect.stringContaining('Abort') as string,

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { GateName } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
@@ -301,13 +301,13 @@ async function expectBlockAndRecovery(
 ): Promise<void> {
   const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
   expect(test.effects).not.toContain(test.mustNot);
-  expect(`${failedWith(blocked)?.code ?? ''} ${failedWith(blocked)?.message ?? ''}`).toMatch(
+  expect(`${currentFailure(blocked)?.code ?? ''} ${currentFailure(blocked)?.message ?? ''}`).toMatch(
     test.says ?? new RegExp(name),
   );
   test.heal();
   await run.update('retry');
   const state = await run.result();
-  expect(failedWith(state)).toBeUndefined();
+  expect(currentFailure(state)).toBeUndefined();
   expect(outcomeOf(state)).toBe('completed');
 }
 
@@ -344,7 +344,7 @@ describe('R-ROLL-3: every gate can block a run', () => {
         : test.commanded === 'now'
           ? await harness.switch(model, { approval: false, ...common })
           : await harness.start(model, { to, switch: { approval: false }, ...common });
-    const asked = await run.until('waits', (s) => waitsFor(s) !== undefined);
+    const asked = await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     if (test.after === undefined) test.disturb(model);
     else {
       onceAfter(model.effects, test.after, () => {
@@ -367,7 +367,7 @@ describe.concurrent('R-ROLL-3: an unknown state never passes a gate', () => {
       approvals: { before: ['switchover'] },
       timeouts: { gate: '800ms' },
     });
-    const state = await run.until('waits', (s) => waitsFor(s) !== undefined);
+    const state = await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     model.observeFailure = 'no route to any node';
     await run.update('approve', { planHash: state.plan?.hash });
     await run.until('blocked', (s) => s.status.kind === 'blocked');
@@ -384,11 +384,11 @@ describe.concurrent('R-ROLL-3: an unknown state never passes a gate', () => {
       maxObservationAge: '1s',
       timeouts: { gate: '800ms' },
     });
-    const state = await run.until('waits', (s) => waitsFor(s) !== undefined);
+    const state = await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     model.observedAtSkewMs = -60_000;
     await run.update('approve', { planHash: state.plan?.hash });
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)?.code).toBe('GATE_HELD');
+    expect(currentFailure(blocked)?.code).toBe('GATE_HELD');
     expect(blocked.gates.find((g) => g.name === 'cluster-healthy')?.verdict).toBe('unknown');
     expect(model.effects).not.toContain('fence a');
     model.observedAtSkewMs = 0;

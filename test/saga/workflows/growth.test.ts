@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { failedWith, outcomeOf, RollgateError, type RunState, waitsFor } from '../../../core/index.js';
+import { currentFailure, outcomeOf, RollgateError, type RunState, awaitedApproval } from '../../../core/index.js';
 import { describePlan } from '../../../core/plan/describe.js';
-import { machineUnasked, notTried } from '../../../core/view.js';
+import { hostCommandFailure, notTried } from '../../../core/view.js';
 import { summarize } from '../../../report/summarize.js';
 import { Summary } from '../../../report/summary-schema.js';
 import { withoutData } from '../../fakes/model-disks.js';
@@ -107,7 +107,7 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
     await run.until('b is not admitted', blocked);
     failOnce(model, 'start c 1.0');
     await run.update('retry');
-    await run.until('c does not start', (s) => blocked(s) && failedWith(s)?.node === 'c');
+    await run.until('c does not start', (s) => blocked(s) && currentFailure(s)?.node === 'c');
     expect(model.modes.get('c')?.resumeHint).toBe('rollgate grow FILE --add b c --synchronous');
     await run.handle.terminate();
     expect(outcomeOf(await grown(model))).toBe('completed');
@@ -142,7 +142,7 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
     await first.until('b does not start', blocked);
     await first.handle.terminate();
     const run = await harness.grow(model, { add, approvals: { before: [step] } });
-    await run.until('it waits', (s) => waitsFor(s)?.step === step);
+    await run.until('it waits', (s) => awaitedApproval(s)?.step === step);
     await run.update(control);
     expect((await run.result()).leftUndone.map((l) => l.what)).toEqual(left);
     expect(model.disks.joining.size).toBe(left.length);
@@ -153,7 +153,7 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
     async (step) => {
       const model = single();
       const run = await harness.grow(model, { add, approvals: { before: [step] } });
-      await run.until('it waits', (s) => waitsFor(s)?.step === step);
+      await run.until('it waits', (s) => awaitedApproval(s)?.step === step);
       await run.update('rollback');
       expect(await run.result()).toMatchObject({
         borrowed: [],
@@ -240,7 +240,7 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
 
   it('R-PLAN-2: reports missing host permissions only once', async () => {
     const model = single();
-    const blind = (node: string) => notTried(node, `node ${node}: ${machineUnasked}: sudo wants a password`);
+    const blind = (node: string) => notTried(node, `node ${node}: ${hostCommandFailure}: sudo wants a password`);
     const rights = { code: 'HOST_RIGHTS', node: 'b', message: 'may not', remedy: 'Give them.' };
     model.disks.obstacles = [blind('b'), blind('c'), rights, { ...rights, code: 'NO_ROOM' }];
     expect((await grown(model)).plan?.refusals.map((r) => `${r.code} ${r.node}`)).toEqual([
@@ -284,7 +284,7 @@ describe.concurrent('R-PROOF-3: restart verification of every node', () => {
     const model = single();
     model.dyingVersions.add('1.0');
     const run = await harness.grow(model, { add });
-    expect(failedWith(await run.until('b stays down', blocked))).toMatchObject({
+    expect(currentFailure(await run.until('b stays down', blocked))).toMatchObject({
       code: 'HOST_START_FAILED',
       step: 'restart/b',
     });
@@ -297,7 +297,7 @@ describe.concurrent('R-PROOF-3: restart verification of every node', () => {
   it('performs the restarts that an aborted run did not reach', async () => {
     const model = new Model();
     const run = await harness.grow(model, { rebuild: ['c'], approvals: { before: ['restart/b'] } });
-    await run.until('it waits', (s) => waitsFor(s) !== undefined);
+    await run.until('it waits', (s) => awaitedApproval(s) !== undefined);
     await run.update('abort');
     await run.result();
     expect(outcomeOf(await grown(model, { rebuild: ['c'] }))).toBe('completed');

@@ -14,7 +14,7 @@ import type {
   StageSpec,
 } from '../../../core/index.js';
 import { documentOf } from '../../../core/run/documents.js';
-import { failedWith, phaseOf } from '../../../core/run/status.js';
+import { currentFailure, phaseOf } from '../../../core/run/status.js';
 import {
   ClusterFormationSpec,
   ClusterGrowthSpec,
@@ -479,7 +479,7 @@ function testRun(handle: Handle): TestRun {
         if (holds(state)) return state;
         if (Date.now() > deadline) {
           throw new Error(
-            `never: ${what}; phase ${phaseOf(state)}, failure ${failedWith(state)?.message ?? 'none'}`,
+            `never: ${what}; phase ${phaseOf(state)}, failure ${currentFailure(state)?.message ?? 'none'}`,
           );
         }
         await (isRemote(handle) ? settled(handle.workflowId, polls) : delay(5));

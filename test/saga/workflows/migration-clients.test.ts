@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { failedWith, migrationIn, RollgateError } from '../../../core/index.js';
+import { currentFailure, migrationIn, RollgateError } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness } from './harness.js';
 import { approve, blocked, expectAccepted, observing } from './migration-run.js';
@@ -71,7 +71,7 @@ describe.concurrent('R-ROUTE-2: client routing during a migration', () => {
     const model = routed();
     model.lateFences = 1;
     const run = await harness.migrate(model);
-    expect(failedWith(await blocked(run))?.code).toBe('FENCE_LATE');
+    expect(currentFailure(await blocked(run))?.code).toBe('FENCE_LATE');
     expect(moves(model)).toEqual(['hold at a1', 'fence source', 'unfence source', 'release to a1']);
     expect(model.clients).toEqual({ at: 'a1', wait: false });
     await run.update('retry', { by: 'ann' });
@@ -82,7 +82,7 @@ describe.concurrent('R-ROUTE-2: client routing during a migration', () => {
     const model = routed();
     model.fail('cutOver', 'FENCE_VOID');
     const run = await harness.migrate(model);
-    expect(failedWith(await blocked(run))?.code).toBe('FENCE_VOID');
+    expect(currentFailure(await blocked(run))?.code).toBe('FENCE_VOID');
     expect(moves(model)).toEqual(['hold at a1', 'fence source', 'unfence source', 'release to a1']);
     expect(model.clients).toEqual({ at: 'a1', wait: false });
     await run.update('retry', { by: 'ann' });
@@ -98,7 +98,7 @@ describe.concurrent('R-ROUTE-2: client routing during a migration', () => {
       throw new RollgateError('CLIENTS_NOT_HELD', 'a transaction goes on', 'End it.');
     };
     const run = await harness.migrate(model, { timeouts: { gate: '1m', switchover: '2500ms' } });
-    expect(failedWith(await blocked(run))?.code).toBe('CLIENTS_NOT_HELD');
+    expect(currentFailure(await blocked(run))?.code).toBe('CLIENTS_NOT_HELD');
     expect([tries, moves(model)]).toEqual([2, []]);
     model.onEffect = () => undefined;
     await run.update('retry', { by: 'ann' });

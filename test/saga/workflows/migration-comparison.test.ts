@@ -1,4 +1,4 @@
-import { failedWith } from '../../../core/run/status.js';
+import { currentFailure } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, RollgateError } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
@@ -28,7 +28,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
       };
       const run = await harness.migrate(model);
       const before = await blocked(run);
-      expect(failedWith(before)?.code).toBe('COPIES_DIFFER');
+      expect(currentFailure(before)?.code).toBe('COPIES_DIFFER');
       expect(before.gates.find((g) => g.name === 'copies-equal')?.verdict).toBe('hold');
       const found = migrationIn(before)?.validations.at(-1);
       expect(found?.mismatches).toBe(1);
@@ -41,7 +41,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
         'blocked again',
         (s) => (migrationIn(s)?.validations.length ?? 0) === 3 && s.status.kind === 'blocked',
       );
-      expect(failedWith(again)?.code).toBe('COPIES_DIFFER');
+      expect(currentFailure(again)?.code).toBe('COPIES_DIFFER');
       model.onEffect = () => undefined;
       const right = model.copies.table('source', 'customers').rows.get(key);
       model.copies.corrupt('destination', 'customers', key, right);
@@ -73,7 +73,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     };
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'COPIES_DIFFER', step: 'observe' });
+    expect(currentFailure(state)).toMatchObject({ code: 'COPIES_DIFFER', step: 'observe' });
     expect(migrationIn(state)).toMatchObject({ phase: 'observing', authority: 'destination' });
     await run.update('retry');
     await run.until(
@@ -95,7 +95,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     model.definitions = ['the index orders_at is only on the source'];
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)?.message).toContain('orders_at');
+    expect(currentFailure(state)?.message).toContain('orders_at');
     expect(model.effects).not.toContain('stream back');
     model.definitions = [];
     await run.update('retry');
@@ -113,7 +113,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
       model.fail(first, 'SYSTEM_REFUSED', nth);
       const run = await harness.migrate(model);
       const state = await blocked(run);
-      expect(failedWith(state)?.message).toContain(`${first} fails`);
+      expect(currentFailure(state)?.message).toContain(`${first} fails`);
       expect(migrationIn(state)?.validations).toHaveLength(nth - 1);
       expect(model.copies.destination.open).toBe(nth === 3);
       model.onCall = (c) => {
@@ -145,7 +145,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     model.fail('hashRange destination', 'CUT_LOST');
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)?.code).toBe('CUT_LOST');
+    expect(currentFailure(state)?.code).toBe('CUT_LOST');
     expect(migrationIn(state)?.validations).toEqual([]);
     await run.update('retry');
     expectAccepted(model, await run.result());
@@ -161,7 +161,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
       model.loseSnapshot('source', 'export');
     };
     const run = await harness.migrate(model);
-    expect(failedWith(await blocked(run))?.code).toBe('CUT_LOST');
+    expect(currentFailure(await blocked(run))?.code).toBe('CUT_LOST');
     await run.update('retry');
     expectAccepted(model, await run.result());
     expect(model.effects.filter((e) => e === 'export')).toHaveLength(2);
@@ -175,7 +175,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     };
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'CUT_LOST', step: 'observe' });
+    expect(currentFailure(state)).toMatchObject({ code: 'CUT_LOST', step: 'observe' });
     expect(model.effects).not.toContain('accept');
     await run.update('retry');
     expectAccepted(model, await run.result());
@@ -216,8 +216,8 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     truncateAt(model, ['before-cutover-1', 'before-cutover-1.2', 'before-cutover-1.3']);
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)?.code).toBe('CUT_REFUSED');
-    expect(failedWith(state)?.message).toContain('orders');
+    expect(currentFailure(state)?.code).toBe('CUT_REFUSED');
+    expect(currentFailure(state)?.message).toContain('orders');
     expect(migrationIn(state)?.validations.map((v) => v.cut)).toEqual(['at-export']);
     expect(model.copies.source.held.size).toBe(0);
     model.afterEffect = () => undefined;
@@ -245,7 +245,7 @@ describe.concurrent('R-MIG-3: a migration requires a successful data comparison'
     };
     const run = await harness.migrate(model, { timeouts: { gate: '3s' } });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'CUT_REFUSED', remedy: 'Wait.' });
+    expect(currentFailure(state)).toMatchObject({ code: 'CUT_REFUSED', remedy: 'Wait.' });
     expect(refused).toBeGreaterThan(1);
     expect(refused).toBeLessThan(10);
     model.onCall = () => undefined;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { failedWith, migrationIn, RollgateError, waitsFor } from '../../../core/index.js';
+import { currentFailure, migrationIn, RollgateError, awaitedApproval } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness } from './harness.js';
 import { approve, blocked, expectAccepted } from './migration-run.js';
@@ -32,13 +32,13 @@ describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
       });
       const { plan } = await run.until(
         'audited',
-        (s) => waitsFor(s)?.step === step && migrationIn(s)?.fenceAudit?.side === side,
+        (s) => awaitedApproval(s)?.step === step && migrationIn(s)?.fenceAudit?.side === side,
       );
       model.foreignWrites[side] = ['orders'];
       // Use a signal, because an update would throw if the watch blocked the run first.
       if (approved) await run.handle.signal('approve', { step, planHash: plan?.hash });
       const state = await blocked(run);
-      expect(failedWith(state)).toMatchObject({ code: 'FENCE_BYPASSED', step });
+      expect(currentFailure(state)).toMatchObject({ code: 'FENCE_BYPASSED', step });
       expect(state.gates.find((gate) => gate.name === 'fence-intact')?.verdict).toBe('hold');
       expect(migrationIn(state)).toMatchObject({
         phase: step === 'cutover' ? 'validating-cutover' : 'observing',
@@ -60,7 +60,7 @@ describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
       if (call === 'audit destination') throw new RollgateError('SYSTEM_REFUSED', 'no audit', 'Retry.');
     };
     const run = await harness.migrate(model);
-    expect(failedWith(await blocked(run))).toMatchObject({
+    expect(currentFailure(await blocked(run))).toMatchObject({
       code: 'SYSTEM_REFUSED',
       step: 'validate/cutover',
     });
@@ -73,9 +73,9 @@ describe.concurrent('R-MIG-2: a write on the fenced cluster', () => {
     const model = audited();
     model.foreignWrites.source = ['orders'];
     const run = await harness.migrate(model, { observe: { for: '10h' } });
-    expect(failedWith(await blocked(run))).toMatchObject({ code: 'FENCE_BYPASSED', step: 'observe' });
+    expect(currentFailure(await blocked(run))).toMatchObject({ code: 'FENCE_BYPASSED', step: 'observe' });
     await run.update('rollback');
-    const state = await run.until('failed back', (s) => waitsFor(s)?.step === 'cutover/2');
+    const state = await run.until('failed back', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(migrationIn(state)?.authority).toBe('source');
     await run.update('abort');
     await run.result();

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { failedWith, type Holder } from '../../../core/index.js';
+import { currentFailure, type Holder } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import type { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
@@ -55,7 +55,7 @@ describe.concurrent('R-SAGA-2: a migration', () => {
       if (name === 'holdData') destination.locks.set(idsOf(destination).at(-1) ?? '', other);
     };
     const run = await harness.migrate(model);
-    expect(failedWith(await blocked(run))?.code).toBe('DATA_HELD');
+    expect(currentFailure(await blocked(run))?.code).toBe('DATA_HELD');
     expect([...source.locks.values(), ...destination.locks.values()]).toEqual([other]);
     expect(source.effects).toEqual([]);
     await run.update('abort', { by: 'me' });

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, type MigrationRunState, type Obstacle, type RunState } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
@@ -34,7 +34,7 @@ describe.concurrent('R-MIG-4: blockers are checked again at the cutover', () => 
     model.inTheWay.forward.push(photos);
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({
+    expect(currentFailure(state)).toMatchObject({
       code: 'GATE_HELD',
       step: 'validate/cutover',
       message: expect.stringContaining('LARGE_OBJECTS: 3 large objects') as string,
@@ -61,11 +61,11 @@ describe.concurrent('R-MIG-4: blockers are checked again at the cutover', () => 
     async (code, setBlocker) => {
       const model = new MigrationModel();
       const run = await harness.migrate(model, { cutover: { approval: true } });
-      await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
+      await run.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
       setBlocker(model, true);
       await approve(run, 'cutover');
       const state = await blocked(run);
-      expect(failedWith(state)).toMatchObject({ code, step: 'cutover' });
+      expect(currentFailure(state)).toMatchObject({ code, step: 'cutover' });
       expect(migrationIn(state)).toMatchObject({ phase: 'validating-cutover', authority: 'source' });
       expect(model.effects).not.toContain('stream back');
       setBlocker(model, false);
@@ -93,7 +93,7 @@ describe.concurrent('R-MIG-4: blockers are checked again at the cutover', () => 
     model.fail('obstacles forward', 'SYSTEM_REFUSED', 2);
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'cutover' });
+    expect(currentFailure(state)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'cutover' });
     expect(model.effects).not.toContain('stream back');
     await run.update('retry');
     expectAccepted(model, await run.result());
@@ -107,12 +107,12 @@ describe.concurrent('R-MIG-4: blockers are checked again at the cutover', () => 
     expect(told).toMatchObject({ status: { work: 'migrating' }, migration: { phase: 'observing' } });
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
+    expect(currentFailure(state)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
     expect(migrationIn(state)).toMatchObject({ phase: 'cut-back', authority: 'source' });
     expect(cutsOf(state).at(-1)).toEqual(['cut-back-1', 0]);
     model.inTheWay.back.length = 0;
     await run.update('retry');
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
   });
@@ -146,7 +146,7 @@ describe.concurrent('R-MIG-2: data comparison after a failback', () => {
     tamper(model);
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({
+    expect(currentFailure(state)).toMatchObject({
       code: 'COPIES_DIFFER',
       step: 'validate/cut-back',
       message: expect.stringContaining('accepting writes again') as string,
@@ -159,7 +159,7 @@ describe.concurrent('R-MIG-2: data comparison after a failback', () => {
     expect(model.copies.destination.held.size).toBe(0);
     model.copies.corrupt('source', 'customers', 2, 'first 2');
     await run.update('retry');
-    const again = await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    const again = await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(cutsOf(again).at(-1)).toEqual(['cut-back-1', 0]);
     expect(model.effects).toContain('cut cut-back-1');
     await approve(run, 'cutover/2');
@@ -173,7 +173,7 @@ describe.concurrent('R-MIG-2: data comparison after a failback', () => {
     tamper(model);
     const run = await harness.migrate(model, { onFailure: 'rollback' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cut-back' });
+    expect(currentFailure(state)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cut-back' });
     expect(model.effects).not.toContain('discard');
     model.copies.corrupt('source', 'customers', 2, 'first 2');
     await run.update('rollback', { by: 'ann' });
@@ -219,9 +219,9 @@ describe.concurrent('R-MIG-2: data comparison after a failback', () => {
     };
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'CUT_LOST', step: 'validate/cut-back' });
+    expect(currentFailure(state)).toMatchObject({ code: 'CUT_LOST', step: 'validate/cut-back' });
     await run.update('retry');
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(model.effects).toContain('cut cut-back-1');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
@@ -253,7 +253,7 @@ describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () =
   it('compares again after a late approval, without a second approval', async () => {
     const model = new MigrationModel();
     const first = await harness.migrate(model, asked);
-    const waiting = await first.until('waits', (s) => waitsFor(s)?.step === 'cutover');
+    const waiting = await first.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     const run = await resumeTwoHoursLater(model, first, asked, ofMigration(waiting));
     await approve(run, 'cutover');
     await approve(run, 'accept');
@@ -277,12 +277,12 @@ describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () =
   it('blocks despite the approval if the new comparison finds a difference', async () => {
     const model = new MigrationModel();
     const first = await harness.migrate(model, asked);
-    const waiting = await first.until('waits', (s) => waitsFor(s)?.step === 'cutover');
+    const waiting = await first.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     const run = await resumeTwoHoursLater(model, first, asked, ofMigration(waiting));
     model.copies.corrupt('destination', 'customers', 1, 'another');
     await approve(run, 'cutover');
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cutover' });
+    expect(currentFailure(state)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cutover' });
     expect(model.effects).not.toContain('fence source');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
@@ -292,7 +292,7 @@ describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () =
     const model = new MigrationModel();
     const first = await observing(harness, model);
     await first.update('rollback');
-    const waiting = await first.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    const waiting = await first.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     const spec = { observe: { for: '0ms', acceptance: true } };
     const run = await resumeTwoHoursLater(model, first, spec, ofMigration(waiting));
     await approve(run, 'cutover/2');

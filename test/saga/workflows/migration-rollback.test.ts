@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, RollgateError } from '../../../core/index.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
@@ -37,7 +37,7 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
     const model = new MigrationModel();
     const before = step === 'prepare' ? 'start' : step;
     const run = await harness.migrate(model, { approvals: { before: [before] } });
-    await run.until('waits', (s) => waitsFor(s)?.step === step);
+    await run.until('waits', (s) => awaitedApproval(s)?.step === step);
     await run.update('rollback', { by: 'ann' });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('rolled-back');
@@ -103,7 +103,7 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
   it('discards the migration on an abort before the cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, asked);
-    await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
+    await run.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     await run.update('abort', { by: 'ann' });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('aborted');
@@ -114,7 +114,7 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
   it('reports a failed discard with the cleanup command', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, onFailure: 'rollback' });
-    await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
+    await run.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     model.onCall = (call) => {
       if (call === 'discard') throw new RollgateError('SYSTEM_REFUSED', 'no', 'Say yes.');
     };
@@ -135,9 +135,9 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     const model = new MigrationModel();
     const run = await harness.migrate(model, asked);
     await approve(run, 'cutover');
-    await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
     await run.update('rollback', { by: 'ann', reason: 'the application has errors' });
-    const back = await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    const back = await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(migrationIn(back)).toMatchObject({ phase: 'awaiting-approval', authority: 'source' });
     // The comparison result is available before the approval.
     expect(migrationIn(back)?.validations.at(-1)).toMatchObject({ cut: 'cut-back-1', mismatches: 0 });
@@ -201,7 +201,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     const model = new MigrationModel();
     const run = await observing(harness, model);
     await run.update('rollback', { by: 'ann' });
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.update('rollback', { by: 'ann' });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('rolled-back');
@@ -243,7 +243,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     const run = await harness.migrate(model, { observe: { for: '1h', acceptance: false } });
     await run.until('observing', (s) => migrationIn(s)?.observedSince !== undefined);
     await run.update('rollback', { by: 'ann' });
-    const state = await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    const state = await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(migrationIn(state)?.authority).toBe('source');
     await run.update('abort');
     expectDiscarded(model, await run.result());
@@ -255,7 +255,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
       if (e === 'fence source') await run.handle.signal('rollback', { by: 'ann' });
     };
     const run = await harness.migrate(model);
-    const state = await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    const state = await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(migrationIn(state)?.switches.map((s) => [s.direction, s.result])).toEqual([
       ['forward', 'done'],
       ['back', 'done'],
@@ -274,12 +274,12 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     model.fail('cutOver back', 'FENCE_VOID');
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'FENCE_VOID', step: 'cut-back' });
+    expect(currentFailure(state)).toMatchObject({ code: 'FENCE_VOID', step: 'cut-back' });
     expect(model.effects.slice(-2)).toEqual(['unfence destination', 'end forward']);
     expect([model.copies.source.open, model.copies.destination.open]).toEqual([false, true]);
     expect(state.borrowed.map((b) => b.id)).not.toContain('fence/back');
     await run.update('retry');
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
   });
@@ -290,13 +290,13 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     model.lateFences = 1;
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)?.code).toBe('FENCE_LATE');
+    expect(currentFailure(state)?.code).toBe('FENCE_LATE');
     expect(migrationIn(state)?.authority).toBe('destination');
     expect(model.effects).not.toContain('end back');
     expect(model.copies.destination.open).toBe(true);
     expect(await refusalOf(run.update('abort'))).toContain('already accepting writes');
     await run.update('retry');
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
   });
@@ -308,7 +308,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     model.loseDestination();
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({
+    expect(currentFailure(state)).toMatchObject({
       code: 'SYSTEM_UNREACHABLE',
       step: 'cut-back',
       remedy: expect.stringContaining('rollgate skip') as string,
@@ -337,7 +337,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
       observe: { for: '0ms', acceptance: true },
       timeouts: { gate: '500ms', switchover: '1m' },
     });
-    expect(failedWith(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'observe' });
+    expect(currentFailure(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'observe' });
     await run.update('skip', { by: 'ann' });
     await approve(run, 'accept');
     const state = await run.result();
@@ -351,7 +351,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     const run = await observing(harness, model, { timeouts });
     model.copies.streams.back.stalled = true;
     await run.update('rollback', { by: 'ann' });
-    expect(failedWith(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'cut-back' });
+    expect(currentFailure(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'cut-back' });
     expect(model.copies.destination.open).toBe(true);
     await run.update('skip', { by: 'ann' });
     await approve(run, 'accept');
@@ -373,7 +373,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
       throw new RollgateError('GATE_HELD', 'a2 has become the primary', 'Skip.');
     };
     await run.update('rollback', { by: 'ann' });
-    expect(failedWith(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'cut-back' });
+    expect(currentFailure(await blocked(run))).toMatchObject({ code: 'GATE_HELD', step: 'cut-back' });
     expect([model.copies.source.open, model.copies.destination.open]).toEqual([false, true]);
     await run.update('skip', { by: 'ann' });
     await run.until('its end is held', (s) => blockedBy(s)?.step === 'observe');
@@ -386,12 +386,12 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
   it('blocks the cutover if the target has two primaries', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, timeouts: { gate: '3s', switchover: '1m' } });
-    await run.until('the cutover waits', (state) => waitsFor(state)?.step === 'cutover');
+    await run.until('the cutover waits', (state) => awaitedApproval(state)?.step === 'cutover');
     model.clusters.destination.node('b2').role = 'primary';
     await approve(run, 'cutover');
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
-    expect(failedWith(state)?.message).toContain('(b1, b2)');
+    expect(currentFailure(state)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
+    expect(currentFailure(state)?.message).toContain('(b1, b2)');
     expect(model.effects).not.toContain('fence source');
     model.clusters.destination.node('b2').role = 'replica';
     await run.update('retry');
@@ -408,9 +408,9 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     model.lost = false;
     await run.update('skip', { by: 'ann' });
     const state = await run.until('refused', (s) => blockedBy(s)?.step === 'alone');
-    expect(failedWith(state)?.code).toBe('SYSTEM_REFUSED');
+    expect(currentFailure(state)?.code).toBe('SYSTEM_REFUSED');
     await run.update('retry', { by: 'ann' });
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
   });
@@ -440,10 +440,10 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     model.sourceLost = true;
     await run.update('rollback', { by: 'ann' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'SYSTEM_UNREACHABLE', step: 'cut-back' });
+    expect(currentFailure(state)).toMatchObject({ code: 'SYSTEM_UNREACHABLE', step: 'cut-back' });
     await run.update('skip', { by: 'ann', reason: 'its disks are gone' });
     const end = await run.result();
-    expect(failedWith(end)).toBeUndefined();
+    expect(currentFailure(end)).toBeUndefined();
     expect(outcomeOf(end)).toBe('completed');
     expect(migrationIn(end)).toMatchObject({ phase: 'accepted', authority: 'destination' });
     expect([end.borrowed, end.leftUndone, end.compensations]).toEqual([[], [], []]);
@@ -461,7 +461,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     await blocked(run);
     expect(await refusalOf(run.update('skip'))).toContain('cannot reach');
     await run.update('retry');
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
   });
@@ -493,7 +493,7 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
     model.fail('accept', 'SYSTEM_REFUSED');
     const run = await harness.migrate(model, { onFailure: 'rollback' });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'accept' });
+    expect(currentFailure(state)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'accept' });
     expect(await refusalOf(run.update('rollback'))).toContain('being finalized');
     expect(await refusalOf(run.update('abort'))).toContain('being finalized');
     await run.update('retry');

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { WorkflowUpdateFailedError } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 import { expect } from 'vitest';
@@ -9,7 +9,7 @@ import type { Harness, TestRun } from './harness.js';
 /* Shared steps and assertions for the tests of the migration workflow. */
 
 export async function approve(run: TestRun, step: string): Promise<RunState> {
-  const state = await run.until(`${step} waits for approval`, (s) => waitsFor(s)?.step === step);
+  const state = await run.until(`${step} waits for approval`, (s) => awaitedApproval(s)?.step === step);
   await run.update('approve', { step, planHash: state.plan?.hash, by: 'ann' });
   return state;
 }
@@ -37,7 +37,7 @@ export function ofMigration(state: RunState): MigrationRunState {
 
 /** Asserts that the target has every write, the source is closed, and no migration objects remain. */
 export function expectAccepted(model: MigrationModel, state: RunState): void {
-  expect(failedWith(state)).toBeUndefined();
+  expect(currentFailure(state)).toBeUndefined();
   expect(outcomeOf(state)).toBe('completed');
   expect(migrationIn(state)).toMatchObject({ phase: 'accepted', authority: 'destination' });
   expect([state.borrowed, state.leftUndone, state.compensations]).toEqual([[], [], []]);
@@ -85,6 +85,6 @@ export async function observing(
   migration: Record<string, unknown> = {},
 ): Promise<TestRun> {
   const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true }, ...migration });
-  await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+  await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
   return run;
 }

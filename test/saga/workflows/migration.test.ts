@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { migrationIn, RollgateError, type RunState } from '../../../core/index.js';
-import { viewOf } from '../../../core/run/view.js';
+import { buildRunView } from '../../../core/run/view.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 import {
@@ -112,14 +112,14 @@ describe.concurrent('R-MIG-1: migration phases', () => {
       observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
     });
     await approve(run, 'cutover');
-    await run.until('it waits for the acceptance', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('it waits for the acceptance', (s) => awaitedApproval(s)?.step === 'accept');
     expect(model.synchronous).toBe(true);
     back.stalled = true;
     const state = await run.until('it confirms alone', (s) => !s.borrowed.some((b) => b.kind === 'setting'));
     expect(model.synchronous).toBe(false);
     expect(state.timeline.map((e) => e.text).join()).toContain('to asynchronous mode');
     expect(migrationIn(state)?.asynchronousSince).toBeDefined();
-    expect(JSON.stringify(viewOf(state, new Date().toISOString()))).toContain('asynchronous mode at');
+    expect(JSON.stringify(buildRunView(state, new Date().toISOString()))).toContain('asynchronous mode at');
     back.stalled = false;
     await approve(run, 'accept');
     expectAccepted(model, await run.result());
@@ -138,10 +138,10 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     model.copies.streams.back.stalled = true;
     await run.until('it confirms alone', (s) => migrationIn(s)?.asynchronousSince !== undefined);
     expect(model.synchronous).toBe(false);
-    expect(failedWith(await run.status())).toBeUndefined();
+    expect(currentFailure(await run.status())).toBeUndefined();
     model.copies.streams.back.stalled = false;
     model.clusters.source.node('a2').running = true;
-    await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
   });
@@ -157,7 +157,7 @@ describe.concurrent('R-MIG-1: migration phases', () => {
       if (model.synchronous) throw new RollgateError('SYSTEM_UNREACHABLE', 'a1 is gone', 'Bring it back.');
     };
     await run.update('rollback', { by: 'ann' });
-    const state = await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    const state = await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(migrationIn(state)?.asynchronousSince).toBeDefined();
     await run.update('rollback');
     expectDiscarded(model, await run.result());
@@ -175,7 +175,7 @@ describe.concurrent('R-MIG-1: migration phases', () => {
       observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
     });
     await approve(run, 'cutover');
-    await run.until('it waits for the acceptance', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('it waits for the acceptance', (s) => awaitedApproval(s)?.step === 'accept');
     fails = true;
     await run.until('it is told', (s) => s.timeline.at(-1)?.text.includes('no password') === true);
     fails = false;
@@ -212,8 +212,8 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     const model = new MigrationModel();
     const observe = { for: '0ms', acceptance: false, synchronousReverse: false };
     const refused = await (await harness.migrate(model, { observe })).result();
-    expect(failedWith(refused)).toMatchObject({ code: 'PLAN_REFUSED' });
-    expect(failedWith(refused)?.message).toContain('WINDOW_NOT_ACCEPTED');
+    expect(currentFailure(refused)).toMatchObject({ code: 'PLAN_REFUSED' });
+    expect(currentFailure(refused)?.message).toContain('WINDOW_NOT_ACCEPTED');
     expect(model.effects).toEqual([]);
     const accept = ['reverse-asynchronous'];
     expectAccepted(model, await (await harness.migrate(model, { observe, accept })).result());
@@ -224,10 +224,10 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     const model = new MigrationModel();
     model.obstacles = [{ code: 'NO_KEY', message: 'orders has no key', remedy: 'Give it one.' }];
     const refused = await (await harness.migrate(model)).result();
-    expect(failedWith(refused)).toMatchObject({ code: 'PLAN_REFUSED', message: 'NO_KEY: orders has no key' });
+    expect(currentFailure(refused)).toMatchObject({ code: 'PLAN_REFUSED', message: 'NO_KEY: orders has no key' });
     model.obstacles = [];
     const changed = await (await harness.migrate(model, {}, { expectPlan: 'another' })).result();
-    expect(failedWith(changed)?.code).toBe('PLAN_CHANGED');
+    expect(currentFailure(changed)?.code).toBe('PLAN_CHANGED');
     expect(model.effects).toEqual([]);
   });
 
@@ -269,7 +269,7 @@ describe.concurrent('R-MIG-1: initial copy and replication', () => {
     };
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)?.code).toBe('MIGRATION_RESTART');
+    expect(currentFailure(state)?.code).toBe('MIGRATION_RESTART');
     expect(model.effects.filter((e) => e === 'export')).toHaveLength(3);
     model.onCall = () => undefined;
     await run.update('retry');
@@ -304,7 +304,7 @@ describe.concurrent('R-MIG-1: initial copy and replication', () => {
     };
     const run = await harness.migrate(model, { timeouts: { gate: '500ms' } });
     const state = await blocked(run);
-    expect(failedWith(state)).toMatchObject({ code: 'GATE_HELD', step: 'dual-write' });
+    expect(currentFailure(state)).toMatchObject({ code: 'GATE_HELD', step: 'dual-write' });
     expect(model.effects).not.toContain('end forward');
     model.copies.streams.forward.stalled = false;
     await run.update('retry');
@@ -326,11 +326,11 @@ describe.concurrent('R-MIG-1: initial copy and replication', () => {
   it('blocks the cutover if a replica of the target is down', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, timeouts: { gate: '500ms' } });
-    await run.until('waits', (s) => waitsFor(s)?.step === 'cutover');
+    await run.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     model.clusters.destination.node('b2').running = false;
     await approve(run, 'cutover');
     const state = await blocked(run);
-    expect(failedWith(state)?.message).toContain('b2');
+    expect(currentFailure(state)?.message).toContain('b2');
     expect(model.effects).not.toContain('fence source');
     expect(model.copies.residue('destination')).not.toContain('slot back');
     model.clusters.destination.node('b2').running = true;
@@ -346,7 +346,7 @@ describe.concurrent('R-MIG-1: a cutover happens at most once', () => {
     model.lateFences = 1;
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)?.code).toBe('FENCE_LATE');
+    expect(currentFailure(state)?.code).toBe('FENCE_LATE');
     expect([model.copies.source.open, model.copies.destination.open]).toEqual([true, false]);
     expect(state.borrowed.map((b) => b.id).sort()).toEqual([
       'migration',
@@ -367,7 +367,7 @@ describe.concurrent('R-MIG-1: a cutover happens at most once', () => {
     model.fail('cutOver', 'FENCE_VOID');
     const run = await harness.migrate(model);
     const state = await blocked(run);
-    expect(failedWith(state)?.code).toBe('FENCE_VOID');
+    expect(currentFailure(state)?.code).toBe('FENCE_VOID');
     expect(model.copies.source.open).toBe(true);
     expect(model.effects.slice(-3)).toEqual([
       'unfence source',
@@ -562,7 +562,7 @@ describe.concurrent('R-SAGA-3: migration controls', () => {
       approvals: { expireAfter: '400ms' },
     });
     const state = await blocked(run);
-    expect(failedWith(state)?.code).toBe('APPROVAL_EXPIRED');
+    expect(currentFailure(state)?.code).toBe('APPROVAL_EXPIRED');
     expect(model.effects).not.toContain('stream back');
     expect(model.copies.lost('source')).toEqual([]);
     // On a busy host, the new request can expire too before it is approved.
@@ -594,13 +594,13 @@ describe.concurrent('R-SAGA-3: migration controls', () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { ...asked, onFailure: 'wait' });
     await approve(run, 'cutover');
-    await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
     await run.update('rollback');
-    const state = await run.until('asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    const state = await run.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     const wrong = { step: 'cutover', planHash: state.plan?.hash };
     expect(await refusalOf(run.update('approve', wrong))).toContain('is cutover/2');
     await run.update('reject', { by: 'ann' });
-    expect(failedWith(await blocked(run))?.code).toBe('APPROVAL_REJECTED');
+    expect(currentFailure(await blocked(run))?.code).toBe('APPROVAL_REJECTED');
     await run.update('rollback');
     expectDiscarded(model, await run.result());
   });

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { drainedIn, failedWith, outcomeOf, phaseOf } from '../../../core/run/status.js';
+import { drainedNode, currentFailure, outcomeOf, phaseOf } from '../../../core/run/status.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 
@@ -12,10 +12,10 @@ afterAll(() => harness.close());
 /** Returns the recorded operations, except those on test data and the probe. */
 const onNodes = (model: Model): string[] => model.effects.filter((e) => !/scratch|probe/.test(e));
 
-const drained = (run: TestRun) => run.until('drained', (s) => drainedIn(s) !== undefined);
+const drained = (run: TestRun) => run.until('drained', (s) => drainedNode(s) !== undefined);
 /** Waits until a rejoin has failed and the node is still drained. */
 const stillOut = (run: TestRun) =>
-  run.until('waits again', (s) => drainedIn(s) !== undefined && failedWith(s) !== undefined);
+  run.until('waits again', (s) => drainedNode(s) !== undefined && currentFailure(s) !== undefined);
 
 /** Restarts a drained node, as an external caller would. */
 function reboot(model: Model, node: string, version = model.node(node).version): void {
@@ -174,13 +174,13 @@ describe.concurrent('rejoining a drained node', () => {
     model.node('b').running = false;
     await run.update('rejoin', { node: 'b', withinMs: 200 });
     const down = await stillOut(run);
-    expect(failedWith(down)?.message).toMatch(/b is unreachable/);
+    expect(currentFailure(down)?.message).toMatch(/b is unreachable/);
     reboot(model, 'b');
     model.node('b').lag = 9;
     await run.update('rejoin', { node: 'b', withinMs: 200 });
     const behind = await run.until(
       'the new reason',
-      (s) => failedWith(s)?.message.includes('b is 9 ') === true,
+      (s) => currentFailure(s)?.message.includes('b is 9 ') === true,
     );
     expect(behind.nodes.find((n) => n.id === 'b')?.status).toBe('drained');
     expect(model.node('b').routed).toBe(false);
@@ -204,7 +204,7 @@ describe.concurrent('rejoining a drained node', () => {
     await drained(run);
     model.node('b').role = 'primary';
     await run.update('rejoin', { withinMs: 200 });
-    expect(failedWith(await stillOut(run))?.message).toMatch(/\(a, b\).*writes/);
+    expect(currentFailure(await stillOut(run))?.message).toMatch(/\(a, b\).*writes/);
     expect(model.node('b').routed).toBe(false);
     model.node('b').role = 'replica';
     await run.update('rejoin');
@@ -217,7 +217,7 @@ describe.concurrent('rejoining a drained node', () => {
     await drained(run);
     model.deaf.add('b');
     await run.update('rejoin');
-    expect(failedWith(await stillOut(run))?.code).toBe('CANARY_MISSING');
+    expect(currentFailure(await stillOut(run))?.code).toBe('CANARY_MISSING');
     model.deaf.clear();
     await run.update('rejoin');
     expect(outcomeOf(await run.result())).toBe('completed');

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RunState } from '../../../core/index.js';
 import { pausesOf } from '../../../core/run/pauses.js';
-import { outcomeOf, waitsFor } from '../../../core/run/status.js';
-import { describe as markdown } from '../../../workflows/engine/publish.js';
+import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
+import { renderRunMarkdown as markdown } from '../../../workflows/engine/publish.js';
 import { Model } from '../../fakes/model.js';
 import { createForgetfulHarness, createHarness, type Harness, type TestRun } from './harness.js';
 
@@ -124,7 +124,7 @@ describe.concurrent('R-TRAIN-2: pause ownership', () => {
     const run = await forgetful.pipe(model, ['1.1', '1.2'], {
       upgrade: { approvals: { before: ['finish'] } },
     });
-    await run.until('the last approval of the first stage', (s) => waitsFor(s) !== undefined);
+    await run.until('the last approval of the first stage', (s) => awaitedApproval(s) !== undefined);
     await run.update('pause', train);
     await run.handle.signal('approve');
     const state = await run.until('paused', isPaused);

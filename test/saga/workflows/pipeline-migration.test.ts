@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
@@ -32,7 +32,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     const model = new MigrationModel();
     const run = await harness.pipe(model, ['17.11', 'B', '18.5']);
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(versionsOf(model)).toEqual({ source: ['17.11', '17.11'], destination: ['18.5', '18.5'] });
     expect(state.pipeline).toMatchObject({ outcome: 'completed', pointOfNoReturn: 'm' });
     expect(state.pipeline?.stages.map((s) => [s.name, s.kind, s.outcome])).toEqual([
@@ -82,7 +82,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
       ...back,
       upgrade: { approvals: { before: ['finish'] } },
     });
-    await run.until('the upgrade waits', (s) => waitsFor(s)?.step === 'finish');
+    await run.until('the upgrade waits', (s) => awaitedApproval(s)?.step === 'finish');
     model.obstacles = [{ code: 'LARGE_OBJECTS', message: 'there is 1', remedy: 'Remove it.' }];
     await approve(run, 'finish');
     const state = await run.result();
@@ -118,9 +118,9 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
       migration: { ...asked, ...back.migration },
     });
     await approve(run, 'cutover');
-    await run.until('the acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('the acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
     await run.update('rollback', { by: 'ann' });
-    await run.until('cut back, and asked again', (s) => waitsFor(s)?.step === 'cutover/2');
+    await run.until('cut back, and asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     expect(model.copies.source.open).toBe(true);
     await run.update('rollback', { by: 'ann' });
     const state = await run.result();
@@ -133,7 +133,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
   it("R-SAGA-3: applies a pause from a stage's last step before the next stage", async () => {
     const model = new MigrationModel();
     const run = await harness.pipe(model, ['17.11', 'B'], { upgrade: { approvals: { before: ['finish'] } } });
-    const waiting = await run.until('the upgrade waits', (s) => waitsFor(s)?.step === 'finish');
+    const waiting = await run.until('the upgrade waits', (s) => awaitedApproval(s)?.step === 'finish');
     await run.update('pause', { by: 'ann' });
     await run.update('approve', { step: 'finish', planHash: waiting.plan?.hash, by: 'ann' });
     await run.until('it holds', (s) => s.status.kind === 'paused');
@@ -149,7 +149,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     const run = await harness.pipe(model, ['17.11', 'B'], {
       upgrade: { approvals: { before: ['finish'] } },
     });
-    const waiting = await run.until('the upgrade waits', (s) => waitsFor(s)?.step === 'finish');
+    const waiting = await run.until('the upgrade waits', (s) => awaitedApproval(s)?.step === 'finish');
     // Both signals enter the history before the workflow continues.
     await Promise.all([
       run.handle.signal('approve', { step: 'finish', planHash: waiting.plan?.hash, by: 'ann' }),

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
@@ -16,7 +16,7 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
   it('creates a separate plan and report for each stage', async () => {
     const model = new Model();
     const state = await (await harness.pipe(model, ['1.1', '1.2'])).result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(versions(model)).toEqual(['1.2', '1.2', '1.2']);
     expect(installs(model)).toHaveLength(6);
@@ -62,9 +62,9 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
   it('applies controls to the current stage, and ends the pipeline on abort', async () => {
     const model = new Model();
     const run = await harness.pipe(model, ['1.1', '1.2'], { upgrade: { approvals: { before: ['start'] } } });
-    const first = await run.until('the first stage waits', (s) => waitsFor(s)?.step === 'prepare');
+    const first = await run.until('the first stage waits', (s) => awaitedApproval(s)?.step === 'prepare');
     await run.update('approve', { step: 'prepare', planHash: first.plan?.hash, by: 'ann' });
-    await run.until('the second stage waits', (s) => s.pipeline?.stage === 1 && waitsFor(s) !== undefined);
+    await run.until('the second stage waits', (s) => s.pipeline?.stage === 1 && awaitedApproval(s) !== undefined);
     await run.update('abort', { by: 'ann' });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('aborted');
@@ -75,7 +75,7 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
     const model = new Model();
     const state = await (await harness.pipe(model, ['1.1', '1.2'], { expectPlan: 'somethingelse' })).result();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.code).toBe('PLAN_CHANGED');
+    expect(currentFailure(state)?.code).toBe('PLAN_CHANGED');
     expect(model.effects).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { failedWith, outcomeOf, RollgateError, type RunState, waitsFor } from '../../../core/index.js';
-import { viewOf } from '../../../core/run/view.js';
+import { currentFailure, outcomeOf, RollgateError, type RunState, awaitedApproval } from '../../../core/index.js';
+import { buildRunView } from '../../../core/run/view.js';
 import { summarize } from '../../../report/summarize.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterAll(() => harness.close());
 
 const since = '2026-01-01T00:00:00.000Z';
-const statusOf = (state: RunState): string => JSON.stringify(viewOf(state, since));
+const statusOf = (state: RunState): string => JSON.stringify(buildRunView(state, since));
 
 /**
  * Returns a model that loses its quorum when `b` is added.
@@ -42,7 +42,7 @@ describe.concurrent('R-SAGA-7: stalled writes that only the probe detects', () =
     await run.update('rollback', { by: 'me' });
     await run.until(
       'the rollback fails',
-      (s) => s.status.kind === 'blocked' && failedWith(s)?.step === 'remove/b',
+      (s) => s.status.kind === 'blocked' && currentFailure(s)?.step === 'remove/b',
     );
     await run.update('abort', { by: 'me' });
     const ended = await run.result();
@@ -61,7 +61,7 @@ describe.concurrent('R-SAGA-7: stalled writes that only the probe detects', () =
     const model = new MigrationModel();
     const run = await observing(harness, model);
     model.clusters.source.unwritable = [{ since }];
-    expect(waitsFor(await run.until('a stall', (s) => s.probeStall !== undefined))?.step).toBe('accept');
+    expect(awaitedApproval(await run.until('a stall', (s) => s.probeStall !== undefined))?.step).toBe('accept');
     model.clusters.source.unwritable = [];
     await run.until('writes resume', (s) => s.probeStall === undefined);
     await approve(run, 'accept');
@@ -73,7 +73,7 @@ describe.concurrent('R-SAGA-7: stalled writes that only the probe detects', () =
     model.unwritable = [{ since, reason: 'NOREPLICAS' }];
     const ended = await (await harness.start(model, { probe: { enabled } })).result();
     expect(outcomeOf(ended)).toBe('failed');
-    expect(failedWith(ended)?.code).toBe('WRITES_WAIT');
+    expect(currentFailure(ended)?.code).toBe('WRITES_WAIT');
     expect(summarize(ended).stall?.what).toContain('NOREPLICAS');
   });
 });

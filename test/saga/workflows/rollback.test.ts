@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollgateError } from '../../../core/index.js';
@@ -59,7 +59,7 @@ describe.concurrent('R-SAGA-5: rolling back an upgrade', () => {
     model.dyingVersions.add('1.1');
     const run = await harness.start(model);
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)).toMatchObject({ code: 'HOST_START_FAILED', node: 'b' });
+    expect(currentFailure(blocked)).toMatchObject({ code: 'HOST_START_FAILED', node: 'b' });
     // The failed node stays drained, which the ledger records.
     expect(blocked.borrowed.map((l) => l.id)).toContain('routing/b');
     model.dyingVersions.clear();
@@ -148,7 +148,7 @@ describe.concurrent('R-SAGA-5: rolling back an upgrade', () => {
     model.stuckCandidates = true;
     const run = await harness.start(model, { timeouts: { gate: '2s', switchover: '500ms' } });
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)?.code).toBe('CANDIDATE_BEHIND');
+    expect(currentFailure(blocked)?.code).toBe('CANDIDATE_BEHIND');
     expect(blocked.switchovers).toMatchObject([{ result: 'restored' }]);
     expect(model.primary?.id).toBe('a');
     expect(model.epoch).toBe(1);
@@ -165,7 +165,7 @@ describe.concurrent('R-SAGA-5: rolling back an upgrade', () => {
     };
     const run = await harness.start(model, { timeouts: { gate: '2s', switchover: '1s' } });
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)?.code).toBe('SWITCHOVER_TIMED_OUT');
+    expect(currentFailure(blocked)?.code).toBe('SWITCHOVER_TIMED_OUT');
     expect(model.primary?.id).toBe('a');
     expect(model.effects).not.toContain('promote b');
     expect(blocked.switchovers[0]?.result).toBe('restored');
@@ -181,7 +181,7 @@ describe.concurrent('R-SAGA-5: rolling back an upgrade', () => {
       if (e === 'resume a') model.node('a').silent = true;
     };
     const run = await harness.start(model, { timeouts: { gate: '2s', switchover: '1s' } });
-    await run.until('no primary', (s) => failedWith(s)?.code === 'NO_PRIMARY');
+    await run.until('no primary', (s) => currentFailure(s)?.code === 'NO_PRIMARY');
     model.stuckCandidates = false;
     model.node('a').silent = false;
     const state = await run.until('decided', (s) => s.switchovers[0]?.result !== 'in-progress');
@@ -201,7 +201,7 @@ describe.concurrent('R-SAGA-5: rolling back an upgrade', () => {
         throw new RollgateError('HOST_START_FAILED', 'its disk is full', 'Look.');
     };
     const run = await harness.start(model, { timeouts: { gate: '1s', switchover: '1s' } });
-    const without = await run.until('no primary', (s) => failedWith(s)?.code === 'NO_PRIMARY');
+    const without = await run.until('no primary', (s) => currentFailure(s)?.code === 'NO_PRIMARY');
     expect(without.status).toMatchObject({ kind: 'blocked', failure: { message: 'its disk is full' } });
     broken = false;
     const blocked = await run.until('blocked', (s) => blockedBy(s)?.code === 'CANDIDATE_BEHIND');
@@ -229,12 +229,12 @@ describe.concurrent('R-SAGA-5: rolling back an upgrade', () => {
         [model.node('a').running, model.node('a').killed] = [false, true];
       };
       const run = await harness.start(model);
-      await run.until('no primary', (s) => failedWith(s)?.code === 'NO_PRIMARY');
+      await run.until('no primary', (s) => currentFailure(s)?.code === 'NO_PRIMARY');
       [model.node('a').running, model.node('a').killed] = [true, false];
       if (how === 'rolled back') await run.update('rollback', { by: 'ann' });
       const ended = await run.result();
       expect(outcomeOf(ended)).toBe(how === 'rolled back' ? 'rolled-back' : 'completed');
-      expect(failedWith(ended)).toBeUndefined();
+      expect(currentFailure(ended)).toBeUndefined();
     },
   );
 

@@ -1,6 +1,6 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type RehearsalObstacle, RollgateError } from '../../../core/index.js';
+import { type PreflightObstacle, RollgateError } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
 
@@ -18,7 +18,7 @@ describe.concurrent('a rolling upgrade', () => {
     const model = new Model();
     const run = await harness.start(model);
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     expect(onNodes(model)).toEqual([
       'drain b',
@@ -61,7 +61,7 @@ describe.concurrent('a rolling upgrade', () => {
     });
     const run = await harness.start(model);
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     const taken = onNodes(model).filter((e) => /^(drain|promote|rejoin)/.test(e));
     expect(taken).toEqual(['drain c', 'drain b', 'drain d', 'promote c', 'rejoin a c', 'drain a']);
     expect(model.nodes.map((n) => n.version)).toEqual(['1.1', '1.1', '1.1', '1.1']);
@@ -84,14 +84,14 @@ describe.concurrent('a rolling upgrade', () => {
 
   it('R-PLAN-2, R-ROLL-7: runs switchover preflight checks when planning and before fencing', async () => {
     const model = new Model();
-    const refusal: RehearsalObstacle = {
+    const refusal: PreflightObstacle = {
       code: 'REPLICATION_LOGIN',
       message: 'a cannot log in on b',
       remedy: 'Let it in.',
     };
     model.rehearsal = () => [refusal];
     const refused = await (await harness.start(model)).result();
-    expect(failedWith(refused)?.message).toContain('a cannot log in on b');
+    expect(currentFailure(refused)?.message).toContain('a cannot log in on b');
     expect(model.effects).toEqual([]);
 
     // The blocker now appears during the run. A risk that can be acknowledged does not stop a started run.
@@ -103,7 +103,7 @@ describe.concurrent('a rolling upgrade', () => {
     };
     const run = await harness.start(model);
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)).toMatchObject({ code: 'REPLICATION_LOGIN' });
+    expect(currentFailure(blocked)).toMatchObject({ code: 'REPLICATION_LOGIN' });
     expect(onNodes(model).filter((e) => e.startsWith('fence'))).toEqual([]);
     expect(model.node('a')).toMatchObject({ role: 'primary', running: true });
     isBroken = false;
@@ -118,14 +118,14 @@ describe.concurrent('a rolling upgrade', () => {
     const refusal = { code: 'NO_START', message: 'c would not start again', remedy: 'Mend its settings.' };
     model.nodeRehearsal = () => [refusal];
     const refused = await (await harness.start(model)).result();
-    expect(failedWith(refused)?.message).toContain('c would not start again');
+    expect(currentFailure(refused)?.message).toContain('c would not start again');
     expect(model.effects).toEqual([]);
 
     let isBroken = true;
     model.nodeRehearsal = (nodes) => (isBroken && nodes.join() === 'c' ? [refusal] : []);
     const run = await harness.start(model);
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)).toMatchObject({ code: 'REHEARSAL_FAILED', message: refusal.message });
+    expect(currentFailure(blocked)).toMatchObject({ code: 'REHEARSAL_FAILED', message: refusal.message });
     expect(model.node('c')).toMatchObject({ running: true, routed: true });
     isBroken = false;
     await run.update('retry');
@@ -152,12 +152,12 @@ describe.concurrent('a rolling upgrade', () => {
     const model = new Model();
     const state = await (await harness.start(model, {}, { expectPlan: 'somethingelse' })).result();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.code).toBe('PLAN_CHANGED');
+    expect(currentFailure(state)?.code).toBe('PLAN_CHANGED');
     expect(model.effects).toEqual([]);
     model.obstacles = [{ code: 'NOSPACE', message: 'no space on b', remedy: 'Make some.' }];
     const refused = await (await harness.start(model, {}, { expectPlan: 'somethingelse' })).result();
-    expect(failedWith(refused)?.message).toMatch(/somethingelse; NOSPACE: no space on b/);
-    expect(failedWith(refused)?.remedy).toMatch(/^Make some\./);
+    expect(currentFailure(refused)?.message).toMatch(/somethingelse; NOSPACE: no space on b/);
+    expect(currentFailure(refused)?.remedy).toMatch(/^Make some\./);
   });
 
   it('R-SAGA-1: first repairs a switchover that a terminated run left unfinished', async () => {
@@ -192,12 +192,12 @@ describe.concurrent('a rolling upgrade', () => {
     const stopped = new Model();
     stopped.node('a').running = false;
     const refused = await (await harness.start(stopped)).result();
-    expect(failedWith(refused)?.message).toContain('NODE_UNREACHABLE');
+    expect(currentFailure(refused)?.message).toContain('NODE_UNREACHABLE');
     const cutOff = new Model();
     cutOff.node('a').running = false;
     cutOff.node('a').guard = { runId: 'terminated', was: 'primary', at: new Date().toISOString() };
     const wrong = await (await harness.start(cutOff, { to: '9.9' })).result();
-    expect(failedWith(wrong)?.message).toContain('MAJOR_NEEDS_MIGRATION');
+    expect(currentFailure(wrong)?.message).toContain('MAJOR_NEEDS_MIGRATION');
     expect([...stopped.effects, ...cutOff.effects]).toEqual([]);
   });
 
@@ -205,14 +205,14 @@ describe.concurrent('a rolling upgrade', () => {
     const model = new Model('1.0', ['a']);
     const state = await (await harness.start(model)).result();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.message).toContain('SINGLE_NODE');
+    expect(currentFailure(state)?.message).toContain('SINGLE_NODE');
     expect(model.effects).toEqual([]);
   });
 
   it('R-ROLL-8: detects an external switchover and does not perform another', async () => {
     const model = new Model();
     const run = await harness.start(model, { approvals: { before: ['switchover'] } });
-    await run.until('waits', (s) => waitsFor(s) !== undefined);
+    await run.until('waits', (s) => awaitedApproval(s) !== undefined);
     // An operator switches over to b while the run waits.
     model.node('a').role = 'replica';
     model.node('a').upstream = model.node('c').upstream = 'b';
@@ -284,7 +284,7 @@ describe.concurrent('a rolling upgrade', () => {
     };
     const run = await harness.start(model);
     const state = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(state)?.code).toBe('NO_PRIMARY');
+    expect(currentFailure(state)?.code).toBe('NO_PRIMARY');
     await run.update('abort', { reason: 'by hand from here' });
     const ended = await run.result();
     expect(outcomeOf(ended)).toBe('aborted');
@@ -299,7 +299,7 @@ describe.concurrent('a rolling upgrade', () => {
     };
     const run = await harness.start(model, { timeouts: { stop: '300ms' } });
     const state = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(state)).toMatchObject({
+    expect(currentFailure(state)).toMatchObject({
       code: 'GATE_HELD',
       message: expect.stringContaining('a commit needs it') as string,
     });
@@ -331,7 +331,7 @@ describe.concurrent('a rolling upgrade', () => {
     };
     const run = await harness.start(model);
     const blocked = await run.until('blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)?.code).toBe('IDENTITY_CHANGED');
+    expect(currentFailure(blocked)?.code).toBe('IDENTITY_CHANGED');
     expect(model.effects).not.toContain('stop b');
     await run.update('abort');
     expect(outcomeOf(await run.result())).toBe('aborted');
@@ -342,7 +342,7 @@ describe.concurrent('a rolling upgrade', () => {
     model.lost = 3;
     const state = await (await harness.start(model)).result();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.code).toBe('WRITES_LOST');
+    expect(currentFailure(state)?.code).toBe('WRITES_LOST');
   });
 
   it('R-SAGA-2: Temporal rejects a second run on the same cluster', async () => {

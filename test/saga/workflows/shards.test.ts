@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
-  drainedIn,
-  failedWith,
+  drainedNode,
+  currentFailure,
   outcomeOf,
   RollgateError,
   type RunState,
-  waitsFor,
+  awaitedApproval,
 } from '../../../core/index.js';
 import { storageAt, withoutData } from '../../fakes/model-disks.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
@@ -30,7 +30,7 @@ const blocked = (state: RunState): boolean => state.status.kind === 'blocked';
 const refusals = (state: RunState): string[] => state.plan?.refusals.map((r) => r.code) ?? [];
 
 function expectEnd(state: RunState, outcome = 'completed'): void {
-  expect(outcomeOf(state), failedWith(state)?.message).toBe(outcome);
+  expect(outcomeOf(state), currentFailure(state)?.message).toBe(outcome);
   expect(state).toMatchObject({ borrowed: [], leftUndone: [] });
 }
 
@@ -100,10 +100,10 @@ describe.concurrent('R-OWN-3, R-SWITCH-1: a version switch of several groups', (
   it('switches no group while a gate blocks any group', async () => {
     const model = commanded();
     const run = await harness.switch(model, { timeouts: { gate: '200ms' } });
-    const { plan } = await run.until('the approval', (s) => waitsFor(s) !== undefined);
+    const { plan } = await run.until('the approval', (s) => awaitedApproval(s) !== undefined);
     model.commanded.mute.add('f');
     await run.update('approve', { planHash: plan?.hash });
-    expect(failedWith(await run.until('blocked', blocked))?.message).toMatch(
+    expect(currentFailure(await run.until('blocked', blocked))?.message).toMatch(
       /feature-level-understood .* f .*mute/,
     );
     expect(levels(model)).toBe('111111');
@@ -153,7 +153,7 @@ describe.concurrent('R-OWN-3: other kinds of run on several groups', () => {
   it("a drain switches over only the node's own group", async () => {
     const model = sharded();
     const run = await harness.drain(model, 'd');
-    await run.until('drained', (s) => drainedIn(s) === 'd');
+    await run.until('drained', (s) => drainedNode(s) === 'd');
     await run.update('rejoin');
     expectEnd(await run.result());
     expect(did(model, / [a-f]/)).toEqual(['transfer d e', 'drain d', 'restore d']);

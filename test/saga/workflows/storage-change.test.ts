@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
-  failedWith,
+  currentFailure,
   outcomeOf,
   type RunState,
   type StorageComparison,
-  waitsFor,
+  awaitedApproval,
 } from '../../../core/index.js';
 import { storageChange } from '../../../core/kinds/storage-change/kind.js';
 import type { StorageRunState } from '../../../core/run/state.js';
@@ -28,7 +28,7 @@ const changed = async (model: Model, fields = {}) => (await harness.changeStorag
 
 async function untilAcceptance(model: Model): Promise<TestRun> {
   const run = await harness.changeStorage(model, { acceptance: true });
-  await run.until('it asks', (s) => waitsFor(s)?.step === 'accept');
+  await run.until('it asks', (s) => awaitedApproval(s)?.step === 'accept');
   return run;
 }
 
@@ -108,11 +108,11 @@ describe.concurrent('R-MIG-6: a rolling storage change', () => {
     const model = new Model();
     model.disks.compared = (node, nth) => (node === 'c' && nth === at ? said : {});
     const run = await harness.changeStorage(model);
-    expect(failedWith(await run.until('it is found', blocked))).toMatchObject({ code, node: 'c' });
+    expect(currentFailure(await run.until('it is found', blocked))).toMatchObject({ code, node: 'c' });
     expect(storages(model)).toEqual(['old', 'new+fed', 'old']);
     expect(model.node('c')).toMatchObject({ running: true, routed: true });
     await run.update('skip');
-    expect(failedWith(await run.result())?.message).toMatch(/skipped c$/);
+    expect(currentFailure(await run.result())?.message).toMatch(/skipped c$/);
     expect(storages(model)).toEqual(['new', 'new', 'old']);
   });
 
@@ -158,8 +158,8 @@ describe.concurrent('R-MIG-6: a rolling storage change', () => {
   it('finishes an aborted removal in the next run, after approval', async () => {
     const model = await abortedWhileRemoving();
     const run = await harness.changeStorage(model, { acceptance: true });
-    const asked = await run.until('it asks', (s) => blocked(s) || waitsFor(s) !== undefined);
-    expect(failedWith(asked)).toBeUndefined();
+    const asked = await run.until('it asks', (s) => blocked(s) || awaitedApproval(s) !== undefined);
+    expect(currentFailure(asked)).toBeUndefined();
     expect(storages(model)).toEqual(['new+fed', 'new', 'new+half-removed']);
     expect(asked.plan?.steps.find((s) => s.id === 'change/c')?.effects.join()).toMatch(/cannot .*rollback/);
     expect(renderText(summarize(asked))).toMatch(/ c\b.*(half removed|partially)/);
@@ -197,7 +197,7 @@ describe.concurrent('R-MIG-6: a rolling storage change', () => {
 
   it('rejects a rollback after the old storage is removed', async () => {
     const run = await harness.changeStorage(new Model(), { approvals: { before: ['finish'] } });
-    const { plan } = await run.until('it is accepted', (s) => waitsFor(s)?.step === 'finish');
+    const { plan } = await run.until('it is accepted', (s) => awaitedApproval(s)?.step === 'finish');
     await expect(run.update('rollback')).rejects.toThrow();
     await run.update('approve', { planHash: plan?.hash });
     expect(outcomeOf(await run.result())).toBe('completed');

@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollgateError, type RunState } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
@@ -28,7 +28,7 @@ const replaced = (id: string, version: string): string[] => [
 ];
 
 const untilApproval = (run: TestRun, step: string): Promise<RunState> =>
-  run.until(`waits for ${step}`, (s) => waitsFor(s)?.step === step);
+  run.until(`waits for ${step}`, (s) => awaitedApproval(s)?.step === step);
 
 async function approve(run: TestRun, step: string): Promise<RunState> {
   const state = await untilApproval(run, step);
@@ -70,7 +70,7 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
     expect(waits.switches[0]?.clearedAt).toBeUndefined();
     await approve(run, 'switch/default');
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('completed');
     // The backup follows the approval, because the approval can take a day.
     expect(effects(model)).toEqual([...before, 'backup before-level-3.6', ...replaced('a', high)]);
@@ -113,7 +113,7 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
     await untilApproval(run, 'switch/default');
     await expect(run.update('approve', { by: 'ann' })).rejects.toThrow();
     await expect(run.update('approve', { by: 'ann', planHash: 'stale' })).rejects.toThrow();
-    expect(waitsFor(await run.status())?.step).toBe('switch/default');
+    expect(awaitedApproval(await run.status())?.step).toBe('switch/default');
     expect(model.node('a').routed).toBe(true);
     await approve(run, 'switch/default');
     expect((await run.result()).decisions).toMatchObject([{ action: 'approve', step: 'switch/default' }]);
@@ -140,7 +140,7 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
     const run = await harness.start(model, up);
     const first = await untilApproval(run, 'switch/default');
     await run.update('reject', { by: 'ann', reason: 'not today' });
-    expect(failedWith(await blocked(run))).toMatchObject({
+    expect(currentFailure(await blocked(run))).toMatchObject({
       code: 'APPROVAL_REJECTED',
       step: 'switch/default',
     });
@@ -161,8 +161,8 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
     };
     const run = await harness.start(model, { ...up, timeouts: { gate: '500ms' } });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'GATE_HELD', step: 'switch/default' });
-    expect(failedWith(held)?.message).toMatch(/no-obstacles .*NOSPACE/);
+    expect(currentFailure(held)).toMatchObject({ code: 'GATE_HELD', step: 'switch/default' });
+    expect(currentFailure(held)?.message).toMatch(/no-obstacles .*NOSPACE/);
     expect(held.switches).toMatchObject([{ predicates: [] }]);
     model.obstacles = [];
     await run.update('retry');
@@ -181,7 +181,7 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
       timeouts: { gate: '300ms' },
     });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({
+    expect(currentFailure(held)).toMatchObject({
       code: 'GATE_HELD',
       step: 'switch/default',
       message: /soak-held/,
@@ -201,7 +201,7 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
     model.level.held = true;
     const run = await harness.start(model, { ...up, ...noApproval, timeouts: { gate: '500ms' } });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({
+    expect(currentFailure(held)).toMatchObject({
       code: 'GATE_HELD',
       step: 'replace/a',
       message: /feature-level-active .*: group default .*level 3\.5/,
@@ -210,9 +210,9 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
     await run.update('retry');
     const again = await run.until(
       'blocked',
-      (s) => s.status.kind === 'blocked' && failedWith(s)?.step === 'finish',
+      (s) => s.status.kind === 'blocked' && currentFailure(s)?.step === 'finish',
     );
-    expect(failedWith(again)?.message).toContain('feature-level-active');
+    expect(currentFailure(again)?.message).toContain('feature-level-active');
     await run.update('abort');
     const state = await run.result();
     expect(outcomeOf(state)).toBe('aborted');
@@ -224,10 +224,10 @@ describe.concurrent('R-SWITCH: a feature level that rises when the last node is 
     const model = leveled();
     model.level.stuck.add('c');
     const run = await harness.start(model, { ...up, ...noApproval, timeouts: { gate: '500ms' } });
-    expect(failedWith(await blocked(run))?.message).toMatch(/feature-level-active .*: c .*level 3\.5/);
+    expect(currentFailure(await blocked(run))?.message).toMatch(/feature-level-active .*: c .*level 3\.5/);
     await run.update('rollback', { by: 'ann' });
     const back = await run.until('blocked', (s) => s.status.kind === 'blocked' && s.direction === 'back');
-    expect(failedWith(back)).toMatchObject({ code: 'GATE_HELD', step: 'switch/default' });
+    expect(currentFailure(back)).toMatchObject({ code: 'GATE_HELD', step: 'switch/default' });
     expect(versions(model)).toEqual([high, high, high]);
     model.level.stuck.clear();
     await run.update('retry');
@@ -294,7 +294,7 @@ describe.concurrent('R-SWITCH-3: rollback', () => {
     expect(effects(model).slice(before)).toEqual(['backup before-level-3.5', 'lower 3.5']);
     model.level.stuck.clear();
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(effects(model).slice(before)).toEqual([
       'backup before-level-3.5',
@@ -370,7 +370,7 @@ describe.concurrent('R-SWITCH-3: rollback', () => {
     };
     const run = await harness.start(model, { ...down, ...noApproval });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'switch/default' });
+    expect(currentFailure(held)).toMatchObject({ code: 'SYSTEM_REFUSED', step: 'switch/default' });
     expect(held.compensations.map((c) => c.id)).not.toContain('feature-level/default');
     expect(effects(model)).toEqual(['backup before-start', 'backup before-level-3.5']);
     await run.update('retry');
@@ -495,7 +495,7 @@ describe.concurrent('R-SWITCH-3: a downgrade to the previous series', () => {
     await untilApproval(run, 'finish');
     await run.update('rollback', { by: 'ann' });
     const state = await run.result();
-    expect(failedWith(state)).toBeUndefined();
+    expect(currentFailure(state)).toBeUndefined();
     expect(outcomeOf(state)).toBe('rolled-back');
     expect(versions(model)).toEqual([high, low, low]);
     expect(model.level.downgrade).toBe('3.5');
@@ -511,8 +511,8 @@ describe.concurrent('R-SWITCH: backups and data comparison', () => {
     model.level.copies = { verdict, observed };
     const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'COPIES_DIFFER', step: 'prepare' });
-    expect(failedWith(held)?.message).toContain(observed);
+    expect(currentFailure(held)).toMatchObject({ code: 'COPIES_DIFFER', step: 'prepare' });
+    expect(currentFailure(held)?.message).toContain(observed);
     expect(held.gates.findLast((g) => g.name === 'copies-identical')).toMatchObject({ verdict, observed });
     expect(model.effects).toEqual([]);
     await run.update('abort');
@@ -525,7 +525,7 @@ describe.concurrent('R-SWITCH: backups and data comparison', () => {
     model.level.brokenBackup = 'what was restored has another hash';
     const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'BACKUP_UNVERIFIED', step: 'prepare' });
+    expect(currentFailure(held)).toMatchObject({ code: 'BACKUP_UNVERIFIED', step: 'prepare' });
     expect(held.backups).toEqual([]);
     expect(model.effects).toEqual([]);
     model.level.brokenBackup = undefined;
@@ -546,7 +546,7 @@ describe.concurrent('R-SWITCH: backups and data comparison', () => {
     };
     const run = await harness.start(model, up);
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'COPIES_DIFFER', step: 'switch/default' });
+    expect(currentFailure(held)).toMatchObject({ code: 'COPIES_DIFFER', step: 'switch/default' });
     expect(effects(model)).not.toContain('backup before-level-3.6');
     expect(effects(model)).not.toContain('drain a');
     await run.update('rollback', { by: 'ann' });
@@ -563,7 +563,7 @@ describe.concurrent('R-ROLL-7: leadership transfer', () => {
     model.level.transferFailure = new RollgateError('CANDIDATE_BEHIND', 'b lacks entries', 'Wait.');
     const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
-    expect(failedWith(held)).toMatchObject({ code: 'CANDIDATE_BEHIND', step: 'switchover/default' });
+    expect(currentFailure(held)).toMatchObject({ code: 'CANDIDATE_BEHIND', step: 'switchover/default' });
     expect([model.primary?.id, model.epoch]).toEqual(['a', 1]);
     expect(held.leftUndone).toEqual([]);
     expect(model.nodes.every((n) => n.running && n.routed)).toBe(true);
@@ -597,7 +597,7 @@ describe.concurrent('R-ROLL-7: leadership transfer', () => {
     };
     const run = await harness.start(model, { ...up, ...noApproval });
     const held = await blocked(run);
-    expect(failedWith(held)?.code).toBe('PROMOTION_UNVERIFIED');
+    expect(currentFailure(held)?.code).toBe('PROMOTION_UNVERIFIED');
     expect(held.switchovers).toMatchObject([{ result: 'failed' }]);
     await run.update('retry');
     const state = await run.result();
@@ -614,16 +614,16 @@ describe.concurrent('R-ROLL-7: leadership transfer', () => {
       if (e === 'transfer a b') model.deaf.add('c');
     };
     const run = await harness.start(model, { ...up, ...noApproval });
-    expect(failedWith(await blocked(run))).toMatchObject({
+    expect(currentFailure(await blocked(run))).toMatchObject({
       code: 'CANARY_MISSING',
       step: 'switchover/default',
     });
     await run.update('retry');
     const again = await run.until(
       'blocked again',
-      (s) => s.status.kind === 'blocked' && failedWith(s)?.step === 'observe',
+      (s) => s.status.kind === 'blocked' && currentFailure(s)?.step === 'observe',
     );
-    expect(failedWith(again)?.code).toBe('CANARY_MISSING');
+    expect(currentFailure(again)?.code).toBe('CANARY_MISSING');
     expect(effects(model)).not.toContain('drain a');
     model.deaf.clear();
     await run.update('retry');
@@ -640,8 +640,8 @@ describe.concurrent("R-PROOF-2: the probe's operation history", () => {
     model.linearizability = { verdict: 'violated', operations: 812, registers: 4, reason: 'register 2' };
     const state = await (await harness.start(model, { ...up, ...noApproval })).result();
     expect(outcomeOf(state)).toBe('failed');
-    expect(failedWith(state)?.code).toBe('NOT_LINEARIZABLE');
-    expect(failedWith(state)?.message).toMatch(/812 .*: register 2$/);
+    expect(currentFailure(state)?.code).toBe('NOT_LINEARIZABLE');
+    expect(currentFailure(state)?.message).toMatch(/812 .*: register 2$/);
   });
 
   it('reports lost writes in preference to a linearizability violation', async () => {
@@ -649,7 +649,7 @@ describe.concurrent("R-PROOF-2: the probe's operation history", () => {
     model.lost = 1;
     model.linearizability = { verdict: 'violated', operations: 812, registers: 4 };
     const state = await (await harness.start(model, { ...up, ...noApproval })).result();
-    expect(failedWith(state)?.code).toBe('WRITES_LOST');
+    expect(currentFailure(state)?.code).toBe('WRITES_LOST');
   });
 
   it.each(['linearizable', 'unchecked'] as const)('passes with the verdict %s', async (verdict) => {

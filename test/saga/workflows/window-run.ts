@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { type RunState, windowAwaited } from '../../../core/index.js';
+import { type RunState, awaitedWindow } from '../../../core/index.js';
 import type { Calendar } from '../../../core/schedule/calendar.js';
 import type { Model } from '../../fakes/model.js';
 import type { TestRun } from './harness.js';
@@ -22,7 +22,7 @@ export const reschedule = (run: TestRun, calendar: Calendar, cluster: Calendar =
   run.update('reschedule', { by: 'ann', calendars: { run: calendar, cluster } });
 
 export const waiting = (run: TestRun, step: string): Promise<RunState> =>
-  run.until(`${step} waits for a window`, (s) => windowAwaited(s)?.step === step);
+  run.until(`${step} waits for a window`, (s) => awaitedWindow(s)?.step === step);
 
 export const proceed = (run: TestRun): Promise<unknown> =>
   run.update('proceed', { by: 'ann', reason: 'urgent' });

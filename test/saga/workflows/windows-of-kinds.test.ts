@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { migrationIn, outcomeOf, waitsFor, windowAwaited } from '../../../core/index.js';
+import { migrationIn, outcomeOf, awaitedApproval, awaitedWindow } from '../../../core/index.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
@@ -103,9 +103,9 @@ async function stepByStep(run: TestRun): Promise<string[]> {
   for (;;) {
     const state = await run.until(
       'the next step waits',
-      (s) => outcomeOf(s) !== 'running' || (windowAwaited(s) !== undefined && s.proceeding === undefined),
+      (s) => outcomeOf(s) !== 'running' || (awaitedWindow(s) !== undefined && s.proceeding === undefined),
     );
-    const { step } = windowAwaited(state) ?? {};
+    const { step } = awaitedWindow(state) ?? {};
     if (step === undefined) return steps;
     steps.push(step);
     await proceed(run);
@@ -172,10 +172,10 @@ describe.concurrent('R-TRAIN-2: maintenance windows and long operations', () => 
   it('applies new windows to later pipeline stages', async () => {
     const model = new Model();
     const run = await harness.pipe(model, ['1.1', '1.2'], { upgrade: { approvals: { before: ['finish'] } } });
-    await run.until('the first stage is done', (s) => waitsFor(s) !== undefined);
+    await run.until('the first stage is done', (s) => awaitedApproval(s) !== undefined);
     await reschedule(run, closed);
     await run.handle.signal('approve');
-    const state = await run.until('it waits', (s) => windowAwaited(s) !== undefined);
+    const state = await run.until('it waits', (s) => awaitedWindow(s) !== undefined);
     expect([state.pipeline?.stage, ...model.nodes.map((n) => n.version)]).toEqual([1, '1.1', '1.1', '1.1']);
     await run.update('abort');
     await run.result();
@@ -208,7 +208,7 @@ describe.concurrent('R-TRAIN-2: maintenance windows in a migration', () => {
   it('fails back immediately, but waits for a window before the next cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
-    await run.until('acceptance waits', (s) => waitsFor(s)?.step === 'accept');
+    await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
     await reschedule(run, closed);
     await run.update('rollback');
     await approve(run, 'cutover/2');

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { wayBack } from '../../../client/way-back.js';
-import { outcomeOf, phaseOf, waitsFor, windowAwaited } from '../../../core/index.js';
+import { buildDowngrade } from '../../../client/way-back.js';
+import { outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from '../../../core/index.js';
 import { renderHtml } from '../../../report/html/run.js';
 import { summarize } from '../../../report/summarize.js';
 import { Summary } from '../../../report/summary-schema.js';
 import { renderText } from '../../../report/text.js';
-import { describe as markdown } from '../../../workflows/engine/publish.js';
+import { renderRunMarkdown as markdown } from '../../../workflows/engine/publish.js';
 import { Model } from '../../fakes/model.js';
 import { createForgetfulHarness, createHarness, type Harness, type TestRun } from './harness.js';
 import { refusalOf } from './migration-run.js';
@@ -51,7 +51,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     const run = await harness.start(model, closed);
     const state = await waiting(run, 'replace/b');
     expect([disruptions(model), model.probing, [...model.timersStopped]]).toEqual([[], false, []]);
-    expect(windowAwaited(state)).toMatchObject({
+    expect(awaitedWindow(state)).toMatchObject({
       why: expect.stringContaining('"year end"') as string,
       opensAt: new Date(turn).toISOString(),
     });
@@ -79,7 +79,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     const run = await harness.start(new Model(), closed);
     await waiting(run, 'replace/b');
     await reschedule(run, { freezes: [{ from: '2020-01-01', to: wall(turn), reason: 'audit' }] });
-    await run.until('the other freeze', (s) => windowAwaited(s)?.why.includes('audit') === true);
+    await run.until('the other freeze', (s) => awaitedWindow(s)?.why.includes('audit') === true);
     await reopened(run);
     const text = renderText(Summary.parse(summarize(await run.result())));
     expect(text.match(/(?<=replace\/b waited .*)"[a-z ]+"/g)).toEqual(['"year end"', '"audit"']);
@@ -88,7 +88,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
   it('checks the window after the approval', async () => {
     const model = new Model();
     const run = await harness.start(model, { ...open, approvals: { before: ['switchover'] } });
-    await run.until('the approval', (s) => waitsFor(s) !== undefined);
+    await run.until('the approval', (s) => awaitedApproval(s) !== undefined);
     await reschedule(run, {}, closed);
     await run.handle.signal('approve');
     await waiting(run, 'switchover/default');
@@ -104,7 +104,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     await waiting(run, 'replace/c');
     expect([model.probing, model.timersStopped.size]).toEqual([true, 3]);
     await reschedule(run, closed);
-    await run.until('it rests', (s) => windowAwaited(s)?.why.includes('year end') === true);
+    await run.until('it rests', (s) => awaitedWindow(s)?.why.includes('year end') === true);
     expect([model.probing, model.timersStopped.size]).toEqual([false, 0]);
     await reopened(run);
   });
@@ -139,7 +139,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     await reschedule(run, closed);
     model.afterEffect = () => undefined;
     model.node('b').inSync = true;
-    await run.until('it waits', (s) => windowAwaited(s) !== undefined);
+    await run.until('it waits', (s) => awaitedWindow(s) !== undefined);
     expect(disruptions(model)).toEqual([]);
     await reopened(run);
   });
@@ -279,14 +279,14 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
   it('failure 5: applies new windows immediately, ignores identical ones and waits on invalid ones', async () => {
     const model = new Model();
     const run = await halfWay(model);
-    const { since } = windowAwaited(await run.status()) ?? {};
+    const { since } = awaitedWindow(await run.status()) ?? {};
     expect(await reschedule(run, closed)).toEqual({ accepted: true, effect: 'already' });
     await reschedule(run, { windows: [{ from: '00:00', to: '24:00', timezone: 'Mars/Olympus' }] });
     const state = await run.until(
       'it says so',
-      (s) => windowAwaited(s)?.why.includes('Mars/Olympus') === true,
+      (s) => awaitedWindow(s)?.why.includes('Mars/Olympus') === true,
     );
-    expect([windowAwaited(state)?.since, state.decisions.length, disruptions(model).length]).toEqual([
+    expect([awaitedWindow(state)?.since, state.decisions.length, disruptions(model).length]).toEqual([
       since,
       2,
       2,
@@ -317,9 +317,9 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     expect(outcomeOf(await drain.result())).toBe('completed');
 
     const run = await harness.start(model, closed);
-    await run.until('it waits', (s) => windowAwaited(s) !== undefined);
+    await run.until('it waits', (s) => awaitedWindow(s) !== undefined);
     await reschedule(run, {});
-    const back = await harness.start(model, {}, wayBack(await run.result()));
+    const back = await harness.start(model, {}, buildDowngrade(await run.result()));
     expectSmooth(await back.result());
     expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
   });

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RollgateError, type WaitingWriter } from '../../../core/index.js';
-import { failedWith, outcomeOf } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { Model } from '../../fakes/model.js';
 import { createHarness, type Harness } from './harness.js';
 
@@ -59,7 +59,7 @@ describe.concurrent('R-SAGA-7: blocked writers', () => {
       [model.node('a').running, model.node('a').killed] = [false, true];
     };
     const run = await harness.start(model);
-    await run.until('no primary', (s) => failedWith(s)?.code === 'NO_PRIMARY');
+    await run.until('no primary', (s) => currentFailure(s)?.code === 'NO_PRIMARY');
     // An operator promotes b manually, and no replica can stream from it.
     [model.node('b').role, model.epoch, model.waiting] = ['primary', 2, [commits]];
     await run.until('writers wait', (s) => s.stall !== undefined);
@@ -69,7 +69,7 @@ describe.concurrent('R-SAGA-7: blocked writers', () => {
     Object.assign(model.node('a'), { running: true, killed: false, role: 'replica', upstream: 'a' });
     const ended = await run.result();
     expect(outcomeOf(ended)).toBe('rolled-back');
-    expect(failedWith(ended)).toBeUndefined();
+    expect(currentFailure(ended)).toBeUndefined();
   });
 
   it('unblocks them on abort, and reports the command for an override that cannot be restored', async () => {
@@ -92,7 +92,7 @@ describe.concurrent('R-SAGA-7: blocked writers', () => {
     model.clients = { at: 'a', wait: false, only: 'a' };
     const run = await harness.start(model);
     const blocked = await run.until('it is blocked', (s) => s.status.kind === 'blocked');
-    expect(failedWith(blocked)).toMatchObject({
+    expect(currentFailure(blocked)).toMatchObject({
       code: 'ROUTER_REFUSED',
       message: expect.stringMatching(/^the entry app cannot be sent to b;.* a is the primary/) as string,
     });

@@ -2,18 +2,18 @@ import { createHash } from 'node:crypto';
 import { ClusterSpec, ReleaseTrainSpec } from '../../../core/index.js';
 import {
   recordRequest,
-  takeControl,
+  applyTrainControl,
   type TrainControl,
   type TrainControlInput,
 } from '../../../core/train/controls.js';
-import { asksOf } from '../../../core/train/decide/learn.js';
+import { runQueries } from '../../../core/train/decide/learn.js';
 import { decide } from '../../../core/train/decide/next.js';
 import {
   type ActionOutcome,
   newTrain,
-  type SeenRun,
-  takeDecision,
-  takeOutcome,
+  type RunObservation,
+  applyDecision,
+  recordOutcome,
   type Train,
   type TrainAction,
 } from '../../../core/train/state.js';
@@ -54,9 +54,9 @@ export function trainStates(count = 6): Train[] {
   const train = newTrain(packTrain(spec, clusters), '7f3c1c1e-0000-4000-8000-000000000002', at());
   const ask = (action: TrainControl, input: TrainControlInput): void => {
     const said = { by: 'ada', reason: hostile, ...input };
-    recordRequest(train, action, said, at(), true, takeControl(train, action, said, at()));
+    recordRequest(train, action, said, at(), true, applyTrainControl(train, action, said, at()));
   };
-  const seen = (cluster: string, runId: string | undefined, attempt: number): SeenRun => {
+  const seen = (cluster: string, runId: string | undefined, attempt: number): RunObservation => {
     const { startedAt = '' } = train.progress.clusters[cluster] ?? {};
     if (runId === undefined) return { kind: 'none' };
     if (now < Date.parse(startedAt) + 20 * minuteMs) return { kind: 'open', runId, startedAt };
@@ -85,12 +85,12 @@ export function trainStates(count = 6): Train[] {
   const states: Train[] = [];
   while (!train.progress.isOver) {
     const runs = Object.fromEntries(
-      asksOf(train).map((a) => [a.cluster, seen(a.cluster, a.runId, a.attempt)]),
+      runQueries(train).map((a) => [a.cluster, seen(a.cluster, a.runId, a.attempt)]),
     );
     const decision = decide(train, { runs, metrics: {} }, now, digest);
     if (decision) {
-      takeDecision(train, decision);
-      for (const action of decision.actions) takeOutcome(train, action, outcomeOf(action));
+      applyDecision(train, decision);
+      for (const action of decision.actions) recordOutcome(train, action, outcomeOf(action));
       states.push(structuredClone(train));
       continue;
     }

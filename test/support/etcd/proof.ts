@@ -1,4 +1,4 @@
-import { failedWith, outcomeOf, waitsFor } from '../../../core/run/status.js';
+import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { expect } from 'vitest';
 import { valueOf, type NodeId, type Outcome, type RunState } from '../../../core/index.js';
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
@@ -9,7 +9,7 @@ import { layoutOf } from '../../../hosts/local/layout.js';
 
 /** Clients were served, nothing that they were told was untrue, and nothing of theirs is still held. */
 export function expectProof(state: RunState, outcome: Outcome): void {
-  expect(outcomeOf(state), failedWith(state)?.message).toBe(outcome);
+  expect(outcomeOf(state), currentFailure(state)?.message).toBe(outcome);
   expect(state.writes?.acknowledged).toBeGreaterThan(0);
   expect(state.writes).toMatchObject({ lost: 0, lostKeys: [], linearizability: { verdict: 'linearizable' } });
   expect(state).toMatchObject({ borrowed: [], leftUndone: [], compensations: [] });
@@ -65,9 +65,9 @@ export async function approveUntil(
   for (;;) {
     const state = await until(
       'it waits for an approval, or is over',
-      (s) => waitsFor(s) !== undefined || s.status.kind === 'ended' || s.status.kind === 'blocked',
+      (s) => awaitedApproval(s) !== undefined || s.status.kind === 'ended' || s.status.kind === 'blocked',
     );
-    const waiting = waitsFor(state);
+    const waiting = awaitedApproval(state);
     if (!waiting || stop(waiting.step)) return waiting?.step;
     await handle.approve({ by: 'the test', step: waiting.step, planHash: state.plan?.hash });
   }

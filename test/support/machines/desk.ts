@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import type { Reach } from '../../../shell/settings.js';
+import type { HostConnection } from '../../../shell/settings.js';
 
 /**
  * A machine for programs of ours that needs no root and no server: other programs stand in for what they call, first on its PATH.
@@ -19,7 +19,7 @@ import type { Reach } from '../../../shell/settings.js';
 export interface Desk {
   readonly directory: string;
   /** As settings of a host or router have it. */
-  readonly machine: Reach;
+  readonly machine: HostConnection;
   /** A program in its directory, which is `$desk` there; `script` is of a POSIX shell. */
   stand(name: string, script?: string): void;
   /** Whoever logs in is called so, and is root where `uid` is 0; others he is by stand-ins of sudo and runuser. */

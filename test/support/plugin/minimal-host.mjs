@@ -5,7 +5,7 @@ import { readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { describeHolder, isAnothers, RollgateError } from 'rollgate/core';
+import { describeHolder, isLockConflict, RollgateError } from 'rollgate/core';
 import { z } from 'zod';
 
 const Settings = z.strictObject({
@@ -124,7 +124,7 @@ function portsOf(node) {
       holder: async () => (await readState()).holder,
       acquire: (wanted) =>
         updateState(({ holder }) => {
-          if (!holder || !isAnothers(holder, wanted)) return { holder: wanted };
+          if (!holder || !isLockConflict(holder, wanted)) return { holder: wanted };
           const { message, remedy } = describeHolder(node.id, holder, wanted);
           throw new RollgateError('DATA_HELD', message, remedy);
         }),

@@ -32,7 +32,7 @@ export async function cutOff(
     await meanwhile();
     await over;
   } finally {
-    for (const link of links) link.mend({ reset: forgotten });
+    for (const link of links) link.heal({ reset: forgotten });
   }
 }
 

@@ -11,7 +11,7 @@ import { type ClusterSpec, type RunState, statusQuery, workflowIdOf } from '../.
 import type { TrainControl, TrainControlInput } from '../../../core/train/controls.js';
 import { ReleaseTrainSpec } from '../../../core/train/spec.js';
 import {
-  progressIn,
+  storedProgress,
   type Train,
   type TrainAction,
   trainIdOf,
@@ -135,7 +135,7 @@ async function historyOf(client: Client, workflowId: string, runId: string): Pro
 }
 
 export const statusesOf = (train: Train): string[] =>
-  train.fleet.clusters.map(({ name }) => progressIn(train, name).status);
+  train.fleet.clusters.map(({ name }) => storedProgress(train, name).status);
 
 export const runOf = (client: Client, { name }: { readonly name: string }): WorkflowHandle =>
   client.workflow.getHandle(workflowIdOf(name));

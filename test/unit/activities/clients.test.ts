@@ -8,7 +8,7 @@ import {
   type Handover,
   RollgateError,
   type Router,
-  type SettledPrimary,
+  type ReconcileResult,
 } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
@@ -43,7 +43,7 @@ function routed(
       await model.effect(`release to ${id}`, () => Object.assign(clients, { at: id, wait: false }));
     },
   };
-  const settle = (move?: { timeoutMs: number }, spentMs = 0): Promise<SettledPrimary> =>
+  const settle = (move?: { timeoutMs: number }, spentMs = 0): Promise<ReconcileResult> =>
     settlePrimary(
       { system: () => systemOf(model, differs), router: () => router },
       {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { onHost } from '../../../activities/rehearsals.js';
+import { checkHost } from '../../../activities/rehearsals.js';
 import type { DataSystem, EffectContext, NodeHost } from '../../../core/index.js';
 import { ClusterSpec } from '../../../core/spec.js';
 import { fakeHost } from '../../support/hosts/overrides.js';
@@ -18,7 +18,7 @@ const preflight = (lifecycle: Partial<NodeHost['lifecycle']>) => {
   const [node] = cluster.nodes;
   if (!node) throw new Error('the cluster has no node');
   const system = { launch: () => ({}) } as unknown as DataSystem;
-  return onHost({ host: fakeHost(() => ({ lifecycle })), system: () => system }, cluster, node, ctx);
+  return checkHost({ host: fakeHost(() => ({ lifecycle })), system: () => system }, cluster, node, ctx);
 };
 
 it("R-PLAN-2: reports a blocker if a host's preflight check cannot run", async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { outliveStart } from '../../../activities/outlive-start.js';
+import { verifyStartup } from '../../../activities/outlive-start.js';
 import {
   type DataSystem,
   type EffectContext,
@@ -34,7 +34,7 @@ function started(...statuses: HostStatus[]): Promise<void> {
       return Promise.resolve({ groups: [{ nodes: [{ id: 'n-1', reachable }] }] });
     },
   } as unknown as DataSystem;
-  return outliveStart({ host, system: () => system }, cluster, 'n-1', ctx);
+  return verifyStartup({ host, system: () => system }, cluster, 'n-1', ctx);
 }
 
 it('R-ROLL-5: fails the start if the process exits before responding, even if it is restarted', async () => {

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import {
-  rehearseAll,
-  type Rehearsals,
-  requireRehearsed,
-  withoutEchoes,
+  runPreflight,
+  type PreflightChecks,
+  requirePreflight,
+  withoutRedundant,
 } from '../../../activities/rehearsals.js';
 import { type ClusterSpec, type ClusterView, type EffectContext, notTried } from '../../../core/index.js';
 
@@ -13,11 +13,11 @@ interface Added {
 
 it('R-PLAN-4: requires a preflight check or an exemption for each activity at compile time', () => {
   // @ts-expect-error: it has neither
-  const without: Rehearsals<Added> = {};
+  const without: PreflightChecks<Added> = {};
   // @ts-expect-error: no way to try anything
-  const empty: Rehearsals<Added> = { rebootNode: [] };
-  const rehearsed: Rehearsals<Added> = { rebootNode: ['host'] };
-  const needless: Rehearsals<Added> = { rebootNode: { none: 'it is a test' } };
+  const empty: PreflightChecks<Added> = { rebootNode: [] };
+  const rehearsed: PreflightChecks<Added> = { rebootNode: ['host'] };
+  const needless: PreflightChecks<Added> = { rebootNode: { none: 'it is a test' } };
   expect([without, empty, rehearsed, needless]).toHaveLength(4);
 });
 
@@ -26,11 +26,11 @@ it('R-PLAN-4: runs the backup preflight check only if the run takes a backup', a
   const deps = {
     system: () => ({ backup: { rehearse: () => Promise.resolve([missing]) } }),
     router: () => ({}),
-  } as unknown as Parameters<typeof rehearseAll>[0];
+  } as unknown as Parameters<typeof runPreflight>[0];
   const cluster = { nodes: [] } as unknown as ClusterSpec;
   const view = { groups: [] } as unknown as ClusterView;
   const ctx = { signal: new AbortController().signal } as EffectContext;
-  const found = (saves?: boolean) => rehearseAll(deps, cluster, view, [], ctx, saves);
+  const found = (saves?: boolean) => runPreflight(deps, cluster, view, [], ctx, saves);
   expect(await found()).toEqual({ moving: [], others: [missing] });
   expect(await found(false)).toEqual({ moving: [], others: [] });
 });
@@ -44,12 +44,12 @@ it('R-ROLL-7: waits out package upgrades and restarts, but fails on any other bl
   const deps = {
     system: () => ({ launch: () => ({}) }),
     host: () => ({ has: () => false, lifecycle: { preflight: () => Promise.resolve(seen.shift()) } }),
-  } as unknown as Parameters<typeof requireRehearsed>[0];
+  } as unknown as Parameters<typeof requirePreflight>[0];
   const cluster = { nodes: [node] } as unknown as ClusterSpec;
   const beats: unknown[] = [];
   const ctx = { signal: new AbortController().signal, heartbeat: (it: unknown) => beats.push(it) };
   const step = () =>
-    requireRehearsed(
+    requirePreflight(
       deps,
       cluster,
       ['stopNode'],
@@ -73,5 +73,5 @@ it('R-PLAN-4: reports a skipped check once for a busy node, and not for an unrea
   ];
   const view = { groups: [{ nodes }] } as unknown as ClusterView;
   const [busy, gone] = [notTried('n-1', 'late'), notTried('n-2', 'refused')];
-  expect(withoutEchoes(view, [busy, gone, busy])).toEqual([busy]);
+  expect(withoutRedundant(view, [busy, gone, busy])).toEqual([busy]);
 });

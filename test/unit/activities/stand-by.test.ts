@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type Ahead, standBy } from '../../../activities/switchover/stand-by.js';
-import type { DataSystem, EffectContext, FencedSwitchover, Router, Settling } from '../../../core/index.js';
+import { type AttemptStatus, standBy } from '../../../activities/switchover/stand-by.js';
+import type { DataSystem, EffectContext, FencedSwitchover, Router, ReconcileInput } from '../../../core/index.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';
@@ -24,7 +24,7 @@ function setup(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = (
     state: () => Promise.resolve('routed'),
     release: (_cluster, { id }) => Promise.resolve(void released.push(id)),
   };
-  const input: Settling = {
+  const input: ReconcileInput = {
     cluster,
     runId: 'r',
     group: 'default',
@@ -39,7 +39,7 @@ function setup(differs: (own: FencedSwitchover) => Partial<FencedSwitchover> = (
     released,
     fence: () => own.fence(cluster, 'a', { timeoutMs: 100, pollMs: 1, epoch: 1, heir: 'b' }, ctx),
     /** Runs the backup worker. `answer` supplies Temporal's response to the nth poll. */
-    stand: (answer: (nth: number) => Ahead, move?: Partial<Settling['move']>) => {
+    stand: (answer: (nth: number) => AttemptStatus, move?: Partial<ReconcileInput['move']>) => {
       let asked = 0;
       const wanted = input.move && { ...input.move, ...move };
       return standBy(deps, { ...input, move: wanted }, () => Promise.resolve(answer(++asked)), ctx, 60_000);
@@ -64,7 +64,7 @@ describe.concurrent('R-SAGA-1: a backup worker', () => {
     expect(Object.keys(done ?? {})).toEqual(['did', 'fenced', 'promotedAt', 'silent', 'by']);
   });
 
-  it.each<[string, (nth: number) => Ahead]>([
+  it.each<[string, (nth: number) => AttemptStatus]>([
     ['sends heartbeats', (nth) => (nth < 3 ? { ...silent, heardAt: Date.now() } : 'over')],
     [
       'sends a heartbeat again after the cluster is observed',
@@ -91,7 +91,7 @@ describe.concurrent('R-SAGA-1: a backup worker', () => {
     expect(model.effects).toEqual(['fence a']);
   });
 
-  it.each<[string, () => Ahead, string | undefined]>([
+  it.each<[string, () => AttemptStatus, string | undefined]>([
     ['the next attempt has started', () => 'over', undefined],
     [
       'Temporal is unavailable',

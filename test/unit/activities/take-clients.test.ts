@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { bothSides, fenceSide, takeClients } from '../../../activities/take-clients.js';
+import { combinedCluster, fenceSide, redirectClients } from '../../../activities/take-clients.js';
 import {
   type EffectContext,
   known,
@@ -43,7 +43,7 @@ const deps = (release: NonNullable<Router['release']>) => ({
 afterEach(() => void vi.restoreAllMocks());
 
 test("R-ROUTE-2: passes both clusters' nodes to the source routers that can pause clients", () => {
-  const known = bothSides(
+  const known = combinedCluster(
     deps(() => Promise.resolve()),
     pair,
   );
@@ -51,7 +51,7 @@ test("R-ROUTE-2: passes both clusters' nodes to the source routers that can paus
   expect(known?.nodes.map((n) => n.id)).toEqual(['old-1', 'new-1']);
   const sends = { ...pair, source: clusterOf('old', { kind: 'sends' }) };
   expect(
-    bothSides(
+    combinedCluster(
       deps(() => Promise.resolve()),
       sends,
     ),
@@ -66,7 +66,7 @@ test('R-ROUTE-2: reports a persistent router error without blocking the run', as
     calls++;
     return Promise.reject(new RollgateError('ROUTER_REFUSED', 'the file is not ours', 'Give it.'));
   };
-  const sent = await takeClients(deps(refuses), pair, 'new-1', ctx);
+  const sent = await redirectClients(deps(refuses), pair, 'new-1', ctx);
   expect([calls, sent]).toEqual([2, { clients: { error: 'the file is not ours. Give it.' } }]);
 });
 

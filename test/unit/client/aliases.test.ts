@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { followRun } from '../../../client/follow-run.js';
+import { createRunHandle } from '../../../client/follow-run.js';
 import type { RollgateClient } from '../../../client/index.js';
 import type { Session } from '../../../client/session.js';
 import { known } from '../../../core/index.js';
@@ -136,7 +136,7 @@ it.each(['approve', 'reject', 'skip', 'proceed'] as const)(
       },
     } as unknown as Session;
     const sessions = { open: () => Promise.resolve(session), close: () => Promise.resolve() };
-    const run = followRun(sessions, { cluster: 'orders', workflowId: 'rollgate/orders', runId: 'r' });
+    const run = createRunHandle(sessions, { cluster: 'orders', workflowId: 'rollgate/orders', runId: 'r' });
     for (const step of ['finalize', 'accept']) await run[action]({ step });
     const sent = [action, { args: [{ step: 'accept' }] }];
     expect(executeUpdate.mock.calls).toMatchObject([sent, sent]);

@@ -8,7 +8,7 @@ import {
   type Validation,
 } from '../../../core/index.js';
 import type { StartMigrationInput } from '../../../client/index.js';
-import { requireNoRun, validationOf } from '../../../client/validation.js';
+import { requireNoRun, validationInput } from '../../../client/validation.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { plan, rolling } from '../../support/client/run-states.js';
@@ -109,17 +109,17 @@ describe('R-MIG-3: validate', () => {
     ['cut-back', 'forward'],
     ['awaiting-approval', 'forward'],
   ] as const)('validates phase %s in the %s direction', (phase, direction) => {
-    expect(validationOf(inPhase(phase), { sample: 7 })).toMatchObject({
+    expect(validationInput(inPhase(phase), { sample: 7 })).toMatchObject({
       direction,
       migration: { validation: { mismatches: 7 } },
     });
   });
 
   it('is rejected without active replication and for other kinds of run', () => {
-    expect(codeOf(() => validationOf(inPhase('bootstrapping')))).toBe('CONTROL_REFUSED');
-    expect(codeOf(() => validationOf(inPhase('cutting-over')))).toBe('CONTROL_REFUSED');
-    expect(codeOf(() => validationOf(rolling()))).toBe('CONTROL_REFUSED');
-    expect(codeOf(() => validationOf(over(inPhase('observing'), 'completed')))).toBe('CONTROL_REFUSED');
+    expect(codeOf(() => validationInput(inPhase('bootstrapping')))).toBe('CONTROL_REFUSED');
+    expect(codeOf(() => validationInput(inPhase('cutting-over')))).toBe('CONTROL_REFUSED');
+    expect(codeOf(() => validationInput(rolling()))).toBe('CONTROL_REFUSED');
+    expect(codeOf(() => validationInput(over(inPhase('observing'), 'completed')))).toBe('CONTROL_REFUSED');
   });
 });
 

@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, it } from 'vitest';
 import { RollgateError, type RunState } from '../../../core/index.js';
-import { createEventTeller } from '../../../client/cli/run-lines.js';
+import { createEventTracker } from '../../../client/cli/run-lines.js';
 import { copyingRun, migratedRun, waitingRun } from '../report/migration-fixture.js';
 import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
@@ -196,7 +196,7 @@ describe.concurrent('start --wait', () => {
 
 describe('event deduplication', () => {
   it('returns only new events, even after the timeline was pruned', () => {
-    const tell = createEventTeller();
+    const tell = createEventTracker();
     const event = (text: string) => ({ at: '2026-01-01T00:00:00.000Z', kind: 'step', text }) as const;
     expect(tell([event('a'), event('b'), event('b'), event('c')]).map((e) => e.text)).toEqual([
       'a',

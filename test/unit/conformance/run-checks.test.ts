@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { known, type NodeView } from '../../../core/index.js';
-import { runChecks, type Tried } from '../../../conformance/run-checks.js';
+import { runChecks, type CheckResult } from '../../../conformance/run-checks.js';
 import { type Flaws, SmallService } from '../../fakes/small-service.js';
 
 const run = async (
@@ -12,7 +12,7 @@ const run = async (
     signal?: AbortSignal;
     announce?: (line: string) => void;
   } = {},
-): Promise<readonly Tried[]> =>
+): Promise<readonly CheckResult[]> =>
   runChecks({
     cluster: service.cluster,
     system: service.system,
@@ -25,7 +25,7 @@ const run = async (
     ...options,
   });
 
-const namesWith = (tried: readonly Tried[], kind: Tried['kind']): string[] =>
+const namesWith = (tried: readonly CheckResult[], kind: CheckResult['kind']): string[] =>
   tried.filter((t) => t.kind === kind).map((t) => t.name);
 
 const nondisruptive = ['answers', 'steady', 'one-cluster', 'same-process', 'writes', 'ledger'];

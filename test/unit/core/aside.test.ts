@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { declaredAside, stillAside } from '../../../core/aside.js';
+import { declaredSpecialReplicas, markSpecialReplicas } from '../../../core/aside.js';
 import { allPass, evaluateGates } from '../../../core/gates/evaluate.js';
 import type { Gate } from '../../../core/gates/gate.js';
 import { type NodeState, selectStep } from '../../../core/switchover/next-step.js';
-import { successorsOf } from '../../../core/kinds/node-drain/plan.js';
+import { drainCandidates } from '../../../core/kinds/node-drain/plan.js';
 import { nextStep } from '../../../core/kinds/rolling-upgrade/next-step.js';
 import { planRollingUpgrade } from '../../../core/kinds/rolling-upgrade/plan.js';
-import { type Aside, known, type NodeView } from '../../../core/view.js';
+import { type SpecialReplica, known, type NodeView } from '../../../core/view.js';
 import { at, dark, sampleCluster, samplePlanInput, sampleView } from './sample.js';
 
-const cascade: Aside = { reason: 'follows pg-2', follows: 'pg-2' };
-const late: Aside = { reason: 'applies with a delay of 1h', follows: 'pg-1', late: true };
+const cascade: SpecialReplica = { reason: 'follows pg-2', follows: 'pg-2' };
+const late: SpecialReplica = { reason: 'applies with a delay of 1h', follows: 'pg-1', late: true };
 /** The observed state of each kind of non-promotable replica. */
 const following: Partial<NodeView> = { upstream: known('pg-2'), inSync: known(false), aside: cascade };
 const delayed: Partial<NodeView> = {
@@ -45,7 +45,7 @@ describe('R-ROLL-1: non-promotable replicas', () => {
     const view = sampleView({ 'pg-2': { version }, 'pg-3': { ...change, version } });
     const rest = { targets, progress: [], skipped: [], preferredPrimaries: ['pg-3'] };
     expect(nextStep({ view, ...rest })).toMatchObject({ kind: 'switchover', candidates: ['pg-2'] });
-    expect(successorsOf(sampleView({ 'pg-3': change }).groups[0] as never, 'pg-1').candidates).toEqual([
+    expect(drainCandidates(sampleView({ 'pg-3': change }).groups[0] as never, 'pg-1').candidates).toEqual([
       'pg-2',
     ]);
   });
@@ -79,13 +79,13 @@ describe('R-ROLL-1: non-promotable replicas', () => {
   it('marks a node with promote: never as non-promotable', () => {
     const cluster = sampleCluster();
     const nodes = cluster.nodes.map((n) => (n.id === 'pg-3' ? { ...n, promote: 'never' as const } : n));
-    const view = stillAside(sampleView(), declaredAside({ nodes }));
+    const view = markSpecialReplicas(sampleView(), declaredSpecialReplicas({ nodes }));
     expect(view.groups[0]?.nodes.map((n) => n.aside?.reason)).toEqual([
       undefined,
       undefined,
       /promote: never/,
     ]);
-    expect(stillAside(sampleView(), {})).toEqual(sampleView());
+    expect(markSpecialReplicas(sampleView(), {})).toEqual(sampleView());
   });
 });
 

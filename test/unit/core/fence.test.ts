@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { fenceFrom, type FenceEvidence } from '../../../core/index.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
-import { switchoverBy } from '../../../activities/effect.js';
+import { requireSwitchover } from '../../../activities/effect.js';
 
 it('R-ROLL-7: a promotion compiles only with a fence', async () => {
   const model = new Model();
   const cluster = model.cluster('orders');
-  const switchover = switchoverBy('fence', modelDependencies(model).system(cluster));
+  const switchover = requireSwitchover('fence', modelDependencies(model).system(cluster));
   const evidence: FenceEvidence = {
     group: 'default',
     node: 'a',

@@ -299,7 +299,7 @@ describe('R-PLAN-2: a refused formation plan has a code, a remedy and no steps',
     [
       'FORMATION_UNSUPPORTED',
       {
-        change: { startsAsBefore: 'n-1' },
+        change: { serviceManagedNode: 'n-1' },
         node: 'n-1',
         says: /"local".*n-1/,
         remedy: 'rollgate grow',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Soak, soakAfter } from '../../../core/gates/soak.js';
+import { type Soak, updateSoak } from '../../../core/gates/soak.js';
 import { known } from '../../../core/view.js';
 import { at, dark, sampleView } from './sample.js';
 
@@ -7,7 +7,7 @@ const maxGapMs = 5000;
 
 /** Applies an observation taken `ms` after the start. All nodes are healthy by default. */
 const observe = (before: Soak | undefined, ms: number, view = sampleView()): Soak | undefined =>
-  soakAfter(before, { ...view, observedAt: at(ms) }, maxGapMs);
+  updateSoak(before, { ...view, observedAt: at(ms) }, maxGapMs);
 
 describe('R-ROLL-6: the soak period of each node', () => {
   it('starts at the first of a continuous series of observations', () => {
@@ -43,7 +43,7 @@ describe('R-ROLL-6: the soak period of each node', () => {
 
   it('is reset for all nodes by a failed observation', () => {
     const held = observe(undefined, 0);
-    expect(soakAfter(held, undefined, maxGapMs)).toBeUndefined();
+    expect(updateSoak(held, undefined, maxGapMs)).toBeUndefined();
   });
 
   it('restarts if the previous timestamp is invalid', () => {

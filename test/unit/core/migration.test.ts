@@ -10,26 +10,26 @@ import {
 } from '../../../core/kinds/major-upgrade/migration.js';
 import {
   cutoverCut,
-  cutovers,
+  countCutovers,
   fenceCut,
-  objectionToPhase,
+  whyCannotEnterPhase,
 } from '../../../core/kinds/major-upgrade/phases.js';
 import { type MigrationPlanInput, planMigration } from '../../../core/kinds/major-upgrade/plan.js';
 import {
-  batchesOf,
-  bytesOf,
+  groupIntoBatches,
+  estimateBytes,
   compareSums,
-  rangesOf,
-  workOf,
+  splitIntoRanges,
+  estimateWork,
 } from '../../../core/kinds/major-upgrade/ranges.js';
 import {
-  type FromStandby,
+  type StandbyProgress,
   type MigrationPhase,
   migrationPhases,
   type MigrationState,
   type SideSwitch,
 } from '../../../core/kinds/major-upgrade/state.js';
-import { momentOfCutover, untilOpen } from '../../../core/kinds/major-upgrade/undo.js';
+import { scheduleCutover, untilOpen } from '../../../core/kinds/major-upgrade/undo.js';
 import type { TableHash } from '../../../core/run/activities.js';
 import { ClusterSpec, StorageMigrationSpec } from '../../../core/spec.js';
 
@@ -106,34 +106,34 @@ describe('R-MIG-1: phase transitions', () => {
   const transitions = migrationPhases.flatMap((from) => migrationPhases.map((to) => [from, to] as const));
 
   it.each(transitions)('%s → %s', (from, to) => {
-    const objection = objectionToPhase(readyState(from), to);
+    const objection = whyCannotEnterPhase(readyState(from), to);
     if (allowed[from].includes(to)) expect(objection).toBeUndefined();
     else expect(objection).toMatch(/cannot enter phase|accepting writes/);
   });
 
   it('the active cluster determines whether observing, cut-back or discarded is allowed', () => {
     const destination = { ...readyState('cutting-over'), authority: 'destination' as const };
-    expect(objectionToPhase(destination, 'observing')).toBeUndefined();
-    expect(objectionToPhase(destination, 'discarded')).toContain('cannot be discarded');
-    expect(objectionToPhase(readyState('observing'), 'cut-back')).toContain('source cluster is not');
-    expect(objectionToPhase({ ...readyState('observing'), authority: 'source' }, 'cut-back')).toBeUndefined();
-    expect(objectionToPhase({ ...readyState('observing'), authority: 'source' }, 'accepted')).toContain(
+    expect(whyCannotEnterPhase(destination, 'observing')).toBeUndefined();
+    expect(whyCannotEnterPhase(destination, 'discarded')).toContain('cannot be discarded');
+    expect(whyCannotEnterPhase(readyState('observing'), 'cut-back')).toContain('source cluster is not');
+    expect(whyCannotEnterPhase({ ...readyState('observing'), authority: 'source' }, 'cut-back')).toBeUndefined();
+    expect(whyCannotEnterPhase({ ...readyState('observing'), authority: 'source' }, 'accepted')).toContain(
       'target cluster is not',
     );
     expect(
-      objectionToPhase({ ...readyState('cut-back'), authority: 'destination' }, 'validating-cutover'),
+      whyCannotEnterPhase({ ...readyState('cut-back'), authority: 'destination' }, 'validating-cutover'),
     ).toContain('target cluster is already');
   });
 
   it('copying requires an export, and validation requires a complete copy', () => {
     const exporting = { ...readyState('exporting'), export: undefined };
-    expect(objectionToPhase(exporting, 'bootstrapping')).toContain('no snapshot');
+    expect(whyCannotEnterPhase(exporting, 'bootstrapping')).toContain('no snapshot');
     const { copy, ...nothing } = readyState('bootstrapping');
     if (!copy) throw new Error('no copy');
-    expect(objectionToPhase(nothing, 'validating-export')).toContain('copy is incomplete');
+    expect(whyCannotEnterPhase(nothing, 'validating-export')).toContain('copy is incomplete');
     for (const part of [{ done: 3 }, { endedAt: undefined }]) {
       const state = { ...nothing, copy: { ...copy, ...part } };
-      expect(objectionToPhase(state, 'validating-export')).toContain('copy is incomplete');
+      expect(whyCannotEnterPhase(state, 'validating-export')).toContain('copy is incomplete');
     }
   });
 
@@ -148,31 +148,31 @@ describe('R-MIG-1: phase transitions', () => {
   it.each(gated)('%s → %s requires a passed validation of the matching snapshot', (from, to, cut) => {
     const state = readyState(from);
     const others = state.validations.filter((v) => v.cut !== cut);
-    expect(objectionToPhase({ ...state, validations: others }, to)).toContain(
+    expect(whyCannotEnterPhase({ ...state, validations: others }, to)).toContain(
       `have not been compared at validation snapshot ${cut}`,
     );
     // Only the latest validation counts, whether it passed or failed.
     const [good, bad] = [validation(cut), validation(cut, 2)];
-    expect(objectionToPhase({ ...state, validations: [...others, good, bad] }, to)).toContain('mismatched');
-    expect(objectionToPhase({ ...state, validations: [...others, bad, good] }, to)).toBeUndefined();
+    expect(whyCannotEnterPhase({ ...state, validations: [...others, good, bad] }, to)).toContain('mismatched');
+    expect(whyCannotEnterPhase({ ...state, validations: [...others, bad, good] }, to)).toBeUndefined();
   });
 
   it('a validation of a superseded export does not count', () => {
     const state = readyState('validating-export');
     const stale = { ...state, validations: [validation('at-export', 0, '0/3')] };
-    expect(objectionToPhase(stale, 'dual-writing')).toContain('different snapshot');
+    expect(whyCannotEnterPhase(stale, 'dual-writing')).toContain('different snapshot');
   });
 
   it('each cutover requires a new validation, and aborted attempts are not counted', () => {
     const switches = [moved('forward'), moved('back'), moved('forward', 'undone')];
-    expect([cutovers({ switches }), cutoverCut({ switches }), fenceCut({ switches })]).toEqual([
+    expect([countCutovers({ switches }), cutoverCut({ switches }), fenceCut({ switches })]).toEqual([
       1,
       'before-cutover-2',
       'cutover-1',
     ]);
     const state = { ...readyState('awaiting-approval'), switches };
     const after = (...validations: Validation[]): string | undefined =>
-      objectionToPhase({ ...state, validations }, 'cutting-over');
+      whyCannotEnterPhase({ ...state, validations }, 'cutting-over');
     expect(after(validation('before-cutover-1'))).toContain('before-cutover-2');
     expect(after(validation('before-cutover-2'))).toBeUndefined();
     // The validation taken at the rollback also qualifies. The latest one counts.
@@ -183,14 +183,14 @@ describe('R-MIG-1: phase transitions', () => {
 });
 
 it('R-MIG-8: a standby must be upgraded before replication and validated before cutover', () => {
-  const from = (phase: MigrationPhase, reached: FromStandby['reached']): MigrationState => ({
+  const from = (phase: MigrationPhase, reached: StandbyProgress['reached']): MigrationState => ({
     ...readyState(phase),
     standby: { node: 'n', reached, indexes: { checked: 0, rebuilt: 0 } },
   });
-  expect(objectionToPhase(from('bootstrapping', 'following'), 'dual-writing')).toBeDefined();
-  expect(objectionToPhase(from('bootstrapping', 'upgraded'), 'dual-writing')).toBeUndefined();
-  expect(objectionToPhase(from('dual-writing', 'checked'), 'validating-cutover')).toBeDefined();
-  expect(objectionToPhase(from('dual-writing', 'compared'), 'validating-cutover')).toBeUndefined();
+  expect(whyCannotEnterPhase(from('bootstrapping', 'following'), 'dual-writing')).toBeDefined();
+  expect(whyCannotEnterPhase(from('bootstrapping', 'upgraded'), 'dual-writing')).toBeUndefined();
+  expect(whyCannotEnterPhase(from('dual-writing', 'checked'), 'validating-cutover')).toBeDefined();
+  expect(whyCannotEnterPhase(from('dual-writing', 'compared'), 'validating-cutover')).toBeUndefined();
 });
 
 describe('R-MIG-3: validation results', () => {
@@ -271,28 +271,28 @@ describe('R-MIG-3: ranges and batches', () => {
   const size = (table: string, pages: number): TableSize => ({ table, pages, bytes: pages * 8192 });
 
   it('splits tables, largest first, into contiguous ranges with an open-ended last one', () => {
-    expect(rangesOf([size('small', 0), size('big', 10_000)])).toEqual([
+    expect(splitIntoRanges([size('small', 0), size('big', 10_000)])).toEqual([
       { table: 'big', from: 0, below: 4096 },
       { table: 'big', from: 4096, below: 8192 },
       { table: 'big', from: 8192 },
       { table: 'small', from: 0 },
     ]);
-    expect(rangesOf([size('t', 4096)])).toEqual([{ table: 't', from: 0 }]);
-    expect(rangesOf([size('t', 4097)])).toHaveLength(2);
+    expect(splitIntoRanges([size('t', 4096)])).toEqual([{ table: 't', from: 0 }]);
+    expect(splitIntoRanges([size('t', 4097)])).toHaveLength(2);
   });
 
   it('uses larger ranges for more data to bound the workflow history', () => {
     // 32 TiB.
-    const ranges = rangesOf([size('huge', 2 ** 32), size('big', 2 ** 20)]);
+    const ranges = splitIntoRanges([size('huge', 2 ** 32), size('big', 2 ** 20)]);
     expect(ranges.length).toBeLessThan(4200);
-    expect(batchesOf(ranges).length).toBeLessThan(300);
+    expect(groupIntoBatches(ranges).length).toBeLessThan(300);
     for (const [i, { below }] of ranges.entries())
       if (below !== undefined) expect(ranges[i + 1]?.from).toBe(below);
   });
 
   it('produces deterministic ranges, so that a copy can resume after a crash', () => {
     const sizes = [size('b', 5), size('a', 5), size('c', 9000)];
-    expect(rangesOf([...sizes].reverse())).toEqual(rangesOf(sizes));
+    expect(splitIntoRanges([...sizes].reverse())).toEqual(splitIntoRanges(sizes));
   });
 
   it('batches each range once, in order, with at most 16 full ranges or 100 in total', () => {
@@ -300,31 +300,31 @@ describe('R-MIG-3: ranges and batches', () => {
       size('big', 100 * 4096),
       ...Array.from({ length: 250 }, (_, i) => size(`t${i + 1000}`, 1)),
     ];
-    const ranges = rangesOf(sizes);
-    const batches = batchesOf(ranges);
+    const ranges = splitIntoRanges(sizes);
+    const batches = groupIntoBatches(ranges);
     expect(batches.flat()).toEqual(ranges);
     expect(batches.every((b) => b.length > 0 && b.length <= 100)).toBe(true);
     expect(Math.max(...batches.map((b) => b.filter((r) => r.below !== undefined).length))).toBe(16);
-    expect(batchesOf([])).toEqual([]);
+    expect(groupIntoBatches([])).toEqual([]);
   });
 
   it('balances a few medium-sized tables across parallel lanes', () => {
     const sizes = [size('a', 10_000), size('b', 10_000), size('c', 4000), size('d', 3000), size('e', 1)];
     for (const lanes of [2, 3, 8]) {
-      const ranges = rangesOf(sizes, lanes);
-      const batches = batchesOf(ranges, sizes, lanes);
+      const ranges = splitIntoRanges(sizes, lanes);
+      const batches = groupIntoBatches(ranges, sizes, lanes);
       expect(batches.flat()).toEqual(ranges);
       const free = Array.from({ length: lanes }, () => 0);
       for (const batch of batches) {
         const next = free.indexOf(Math.min(...free));
-        free[next] = (free[next] ?? 0) + workOf(batch, sizes);
+        free[next] = (free[next] ?? 0) + estimateWork(batch, sizes);
       }
       expect(Math.min(...free) / Math.max(...free)).toBeGreaterThan(0.7);
     }
     // A single lane needs only one batch here, and tiny tables need only one for any number of lanes.
-    expect(batchesOf(rangesOf(sizes), sizes)).toHaveLength(1);
+    expect(groupIntoBatches(splitIntoRanges(sizes), sizes)).toHaveLength(1);
     expect(
-      batchesOf(rangesOf([size('x', 5), size('y', 3)], 3), [size('x', 5), size('y', 3)], 3),
+      groupIntoBatches(splitIntoRanges([size('x', 5), size('y', 3)], 3), [size('x', 5), size('y', 3)], 3),
     ).toHaveLength(1);
   });
 
@@ -333,11 +333,11 @@ describe('R-MIG-3: ranges and batches', () => {
       { table: 'odd', pages: 9001, bytes: 73_740_001 },
       { table: 'empty', pages: 0, bytes: 8192 },
     ];
-    const ranges = rangesOf(sizes, 3);
+    const ranges = splitIntoRanges(sizes, 3);
     expect(ranges.length).toBeGreaterThan(3);
-    const bytes = ranges.map((range) => bytesOf([range], sizes));
+    const bytes = ranges.map((range) => estimateBytes([range], sizes));
     expect(bytes.reduce((sum, b) => sum + b, 0)).toBe(73_740_001 + 8192);
-    expect(bytesOf(ranges, sizes)).toBe(73_740_001 + 8192);
+    expect(estimateBytes(ranges, sizes)).toBe(73_740_001 + 8192);
     expect(Math.min(...bytes)).toBeGreaterThan(0);
   });
 });
@@ -400,11 +400,11 @@ describe('R-MIG-1: scheduling an approved cutover', () => {
       { kind: 'compare' },
     ],
   ] as const)('%s', (_, window, now, moment) => {
-    expect(momentOfCutover(compared, window, now)).toEqual(moment);
+    expect(scheduleCutover(compared, window, now)).toEqual(moment);
   });
 
   it('validates first if there is no validation yet', () => {
-    expect(momentOfCutover(undefined, undefined, at)).toEqual({ kind: 'compare' });
+    expect(scheduleCutover(undefined, undefined, at)).toEqual({ kind: 'compare' });
   });
 });
 
@@ -503,8 +503,8 @@ describe('R-PLAN: planning a major upgrade', () => {
   it.each([
     [true, 'are redirected'],
     [false, 'clients must reconnect to b'],
-  ])('R-ROUTE-2: explains how clients reach the target (with a router: %s)', (takesClients, text) => {
-    expect(String(planMigration(input({ takesClients })).clientImpact)).toContain(text);
+  ])('R-ROUTE-2: explains how clients reach the target (with a router: %s)', (redirectsClients, text) => {
+    expect(String(planMigration(input({ redirectsClients })).clientImpact)).toContain(text);
   });
 
   const obstacle = { code: 'NO_KEY', message: 't has no key', remedy: 'Give it one.' };

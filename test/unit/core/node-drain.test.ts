@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { planNodeDrain, successorsOf } from '../../../core/kinds/node-drain/plan.js';
+import { planNodeDrain, drainCandidates } from '../../../core/kinds/node-drain/plan.js';
 import {
   planRollingUpgrade,
   type UpgradePlanInput as PlanInput,
@@ -54,7 +54,7 @@ describe('R-ROLL-4: planning a drain', () => {
   it('chooses a candidate that is no newer than the other replicas', () => {
     const [group] = sampleView({ 'pg-2': { version: known('17.10') } }).groups;
     if (!group) throw new Error('no group');
-    expect(successorsOf(group, 'pg-1')).toEqual({ version: '17.5', candidates: ['pg-3'] });
+    expect(drainCandidates(group, 'pg-1')).toEqual({ version: '17.5', candidates: ['pg-3'] });
   });
 });
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Plan } from '../../../core/index.js';
 import type { Calendar } from '../../../core/schedule/calendar.js';
 import { withCalendars } from '../../../core/schedule/in-plans.js';
-import { opennessAt, wallTime } from '../../../core/schedule/openings.js';
+import { opennessAt, formatLocalTime } from '../../../core/schedule/openings.js';
 import type { WindowSpec } from '../../../core/spec.js';
 
 const minute = 60_000;
@@ -91,7 +91,7 @@ describe('R-TRAIN-2, failure 4: maintenance windows and change freezes', () => {
   });
 
   it('formats times in the given time zone', () => {
-    expect(wallTime(utc('2027-01-05T09:00'), 'Europe/Berlin')).toBe('Tue 2027-01-05 10:00 Europe/Berlin');
+    expect(formatLocalTime(utc('2027-01-05T09:00'), 'Europe/Berlin')).toBe('Tue 2027-01-05 10:00 Europe/Berlin');
   });
 });
 

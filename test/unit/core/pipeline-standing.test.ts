@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { PipelineState, RunState } from '../../../core/index.js';
-import { stageText, undoAcrossStages } from '../../../core/pipeline/next-stage.js';
+import { stageText, describePipelineRollback } from '../../../core/pipeline/next-stage.js';
 import { finishedRun, runInProgress } from '../report/fixture.js';
 import { waitingRun } from '../report/migration-fixture.js';
 
@@ -59,7 +59,7 @@ describe('R-SAGA-6, R-SWITCH-5: the scope of a pipeline rollback', () => {
       /source.*second rollback.* two, .* one \(onFailure: rollback\)/,
     ],
   ])('%s', (_, state, says) => {
-    expect(undoAcrossStages(state)).toMatch(says);
+    expect(describePipelineRollback(state)).toMatch(says);
   });
 
   test('excludes a stage that made no changes', () => {
@@ -67,8 +67,8 @@ describe('R-SAGA-6, R-SWITCH-5: the scope of a pipeline rollback', () => {
       const state = done(n);
       return { ...state, plan: state.plan && { ...state.plan, kind: 'done' } };
     };
-    expect(undoAcrossStages({ ...third(), chapters: [done(1), idle(2)] })).toMatch(/back one \(/);
-    expect(undoAcrossStages({ ...third(), chapters: [idle(1), idle(2)] })).toMatch(/one, two.*no changes/);
+    expect(describePipelineRollback({ ...third(), chapters: [done(1), idle(2)] })).toMatch(/back one \(/);
+    expect(describePipelineRollback({ ...third(), chapters: [idle(1), idle(2)] })).toMatch(/one, two.*no changes/);
   });
 
   test('is absent without a pipeline, after a stage or pipeline ends, and while retiring the source', () => {
@@ -76,7 +76,7 @@ describe('R-SAGA-6, R-SWITCH-5: the scope of a pipeline rollback', () => {
     const course = { kind: 'retiring' } as const;
     const retiring = third({}, { ...asked, migration: { ...asked.migration, course } });
     for (const state of [runInProgress(), third({}, finishedRun()), third({ outcome: 'failed' }), retiring]) {
-      expect(undoAcrossStages(state)).toBeUndefined();
+      expect(describePipelineRollback(state)).toBeUndefined();
     }
   });
 });

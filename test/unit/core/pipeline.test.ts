@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { Pair } from '../../../core/kinds/major-upgrade/migration.js';
-import { planPipeline, type SeenStage } from '../../../core/pipeline/plan.js';
+import { planPipeline, type ObservedStage } from '../../../core/pipeline/plan.js';
 import { describePipelinePlan } from '../../../core/plan/describe.js';
 import { ClusterSpec, StorageMigrationSpec } from '../../../core/spec.js';
 import type { Obstacle } from '../../../core/view.js';
@@ -23,11 +23,11 @@ const input = (...versions: string[]) => {
   };
 };
 
-const upgrades = (seen: ReturnType<typeof input>, ...targets: string[]): SeenStage[] =>
+const upgrades = (seen: ReturnType<typeof input>, ...targets: string[]): ObservedStage[] =>
   targets.map((to) => ({ upgrade: sampleUpgrade({ name: `to-${to}`, to }), seen }));
 
 /** Returns a major upgrade stage from the sample cluster, which currently runs 17.5, to orders-18. */
-function migration(obstacles: readonly Obstacle[] = []): SeenStage {
+function migration(obstacles: readonly Obstacle[] = []): ObservedStage {
   const source = input().cluster;
   const destination = ClusterSpec.parse({
     name: 'orders-18',

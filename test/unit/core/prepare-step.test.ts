@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { PlanInput } from '../../../core/plan/input.js';
-import { prepare } from '../../../core/plan/steps.js';
+import { draftPrepare } from '../../../core/plan/steps.js';
 
 test.each([
   [1, undefined, '1 writer'],
@@ -9,6 +9,6 @@ test.each([
   [16, 3, '16 writers across 3 shards'],
 ])('R-OWN-3: a plan with %i writers and %s shards says "%s"', (writers, probedGroups, said) => {
   const change = { probe: { enabled: true, writers, interval: 50, timeout: 5000 } };
-  const { effects } = prepare({ change, capabilities: { backup: false, probedGroups } } as PlanInput);
+  const { effects } = draftPrepare({ change, capabilities: { backup: false, probedGroups } } as PlanInput);
   expect(effects.at(-1)).toMatch(`(${said},`);
 });

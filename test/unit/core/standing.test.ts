@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isCutOff, nextSwitchoverStep, type NodeState } from '../../../compat/core.js';
+import { isInterrupted, nextSwitchoverStep, type NodeState } from '../../../compat/core.js';
 
 const at = (offset: number) => ({ offset, text: String(offset) });
 const primary = (node: string, rest: object = {}): NodeState => ({
@@ -229,6 +229,6 @@ describe('R-SAGA-1: detecting an interrupted switchover', () => {
     ['a node that might still accept writes', [closed('a', { guard }), unreachable('b')], false],
     ['a cascading replica', [primary('a'), replica('b'), replica('c', { upstream: 'b' })], false],
   ])('%s', (_, nodes, expected) => {
-    expect(isCutOff(nodes)).toBe(expected);
+    expect(isInterrupted(nodes)).toBe(expected);
   });
 });

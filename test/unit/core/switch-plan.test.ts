@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { planRollingUpgrade } from '../../../core/kinds/rolling-upgrade/plan.js';
 import { planVersionSwitch, type SwitchPlanInput } from '../../../core/kinds/version-switch/plan.js';
-import { planPipeline, type SeenStage } from '../../../core/pipeline/plan.js';
+import { planPipeline, type ObservedStage } from '../../../core/pipeline/plan.js';
 import { describePipelinePlan, describePlan } from '../../../core/plan/describe.js';
 import type { Plan, VersionRules } from '../../../core/plan/plan.js';
 import { VersionSwitchSpec } from '../../../core/spec.js';
@@ -190,7 +190,7 @@ describe('R-PLAN-2: a rolling upgrade requires support for the active feature le
 });
 
 describe('R-SWITCH-5: an expand, switch and contract pipeline', () => {
-  const of = (cluster: Cluster): SeenStage[] => {
+  const of = (cluster: Cluster): ObservedStage[] => {
     const found = baseInput(cluster);
     return [
       { upgrade: sampleUpgrade({ name: 'expand', to: '1.1.0' }), seen: found },
@@ -211,7 +211,7 @@ describe('R-SWITCH-5: an expand, switch and contract pipeline', () => {
   it('is refused if the switch is missing or comes first', () => {
     const [expand, change, contract] = of({ version: '1.0.0' });
     if (!expand || !change || !contract) throw new Error('three stages');
-    const codes = (stages: SeenStage[]): string[][] =>
+    const codes = (stages: ObservedStage[]): string[][] =>
       planPipeline(stages, sha256).stages.map((s) => s.plan.refusals.map((r) => r.code));
     expect(codes([expand, contract])).toEqual([[], ['LEVEL_NOT_UNDERSTOOD']]);
     expect(codes([change])).toEqual([ids.map(() => 'LEVEL_NOT_UNDERSTOOD')]);

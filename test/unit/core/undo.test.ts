@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { undoOutlook } from '../../../core/kinds/rolling-upgrade/undo.js';
+import { previewRollback } from '../../../core/kinds/rolling-upgrade/undo.js';
 import type { NodeProgress } from '../../../core/run/state.js';
 import { describeUndo } from '../../../core/run/undo.js';
 import { plan, rolling } from '../../support/client/run-states.js';
@@ -29,12 +29,12 @@ const switchover = {
 describe('R-SAGA-6: the rollback preview', () => {
   it('is empty before any change', () => {
     const state = { nodes: [node('pg-1'), node('pg-2', { status: 'draining' })], switchovers: [], plan };
-    expect(undoOutlook(state)).toEqual({ steps: [] });
+    expect(previewRollback(state)).toEqual({ steps: [] });
   });
 
   it('lists each changed replica', () => {
     const nodes = [node('pg-1'), node('pg-2', done), node('pg-3', { status: 'upgrading' })];
-    expect(undoOutlook({ nodes, switchovers: [], plan })).toEqual({
+    expect(previewRollback({ nodes, switchovers: [], plan })).toEqual({
       steps: [/pg-2 .*17\.5/, /pg-3 .*17\.5/],
     });
   });
@@ -45,7 +45,7 @@ describe('R-SAGA-6: the rollback preview', () => {
       node('pg-2', { ...done, roleAfter: 'primary' }),
       node('pg-3', done),
     ];
-    expect(undoOutlook({ nodes, switchovers: [switchover], plan }).steps).toEqual([
+    expect(previewRollback({ nodes, switchovers: [switchover], plan }).steps).toEqual([
       /pg-1 .*17\.5/,
       /pg-3 .*17\.5/,
       /from pg-2.*250 ms/,
@@ -63,26 +63,26 @@ describe('R-SAGA-6: the rollback preview', () => {
         node('pg-1', { ...there, roleAfter: 'replica' }),
         node('pg-2', { ...there, roleAfter: 'primary' }),
       ];
-      expect(undoOutlook({ nodes, switchovers: [], plan: leveled })).toEqual({
+      expect(previewRollback({ nodes, switchovers: [], plan: leveled })).toEqual({
         steps: [/3\.6 to 3\.5/, /pg-1 .*3\.5\.9/, /from pg-2\D*$/, /pg-2 .*3\.5\.9/],
       });
     });
 
     it('is not lowered as long as one node has not changed', () => {
       const nodes = [node('pg-1', { ...up, version: '3.5.9' }), node('pg-2', there)];
-      expect(undoOutlook({ nodes, switchovers: [], plan: leveled }).steps).toEqual([/pg-2 .*3\.5\.9/]);
+      expect(previewRollback({ nodes, switchovers: [], plan: leveled }).steps).toEqual([/pg-2 .*3\.5\.9/]);
     });
 
     it('is omitted if both versions have the same level', () => {
       const same = { ...plan, levels: { from: '3.6', to: '3.6' } };
       const nodes = [node('pg-2', { ...there, from: '3.6.0' })];
-      expect(undoOutlook({ nodes, switchovers: [], plan: same }).steps).toEqual([/pg-2 .*3\.6\.0/]);
+      expect(previewRollback({ nodes, switchovers: [], plan: same }).steps).toEqual([/pg-2 .*3\.6\.0/]);
     });
   });
 
   it('names the point of no return, if the plan has one', () => {
     const final = { ...plan, pointOfNoReturn: 'switch/default' };
-    expect(undoOutlook({ nodes: [], switchovers: [], plan: final }).pointOfNoReturn).toBe('switch/default');
+    expect(previewRollback({ nodes: [], switchovers: [], plan: final }).pointOfNoReturn).toBe('switch/default');
     const nodes = [node('pg-1'), node('pg-2', done)];
     expect(describeUndo(rolling({ nodes, plan: final }))).toBe(
       'Rollback: reverts pg-2 to 17.5; point of no return: switch/default',

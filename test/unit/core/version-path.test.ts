@@ -4,7 +4,7 @@ import {
   compareVersions,
   isOfSeries,
   knownBad,
-  runsLater,
+  mayBeLaterSeries,
   versionPath,
 } from '../../../core/plan/version-path.js';
 import { sampleRules } from './sample.js';
@@ -204,7 +204,7 @@ describe('R-PLAN-2: version rules determine the upgrade path', () => {
   ])('R-SWITCH-3: version %s and feature level %s: same series %s, newer %s', (version, level, of, later) => {
     if (version !== undefined) expect(isOfSeries(version, level)).toBe(of);
     // An unknown version counts as newer.
-    expect(runsLater(version, level)).toBe(later);
+    expect(mayBeLaterSeries(version, level)).toBe(later);
   });
 
   it('gives a reason, remedy and source for every rejected path', () => {

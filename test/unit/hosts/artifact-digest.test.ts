@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { digestDirectory } from '../../../hosts/artifact-digest.js';
-import { createKeptDigest } from '../../../hosts/local/artifact.js';
+import { createCachedDigest } from '../../../hosts/local/artifact.js';
 
 let directory: string;
 let artifact: string;
@@ -74,13 +74,13 @@ test('unsupported entries cause an error instead of being skipped', async () => 
 });
 
 test('R-SAFE-3: any change invalidates a cached digest, even with the same mtime and size', async () => {
-  const digest = createKeptDigest();
+  const digest = createCachedDigest();
   let read = 0;
   const kept = (): Promise<string> => digest(artifact, () => read++);
   const before = await kept();
   const once = read;
   expect(once).toBeGreaterThan(0);
-  const [other, files] = [createKeptDigest(), { read: 0 }];
+  const [other, files] = [createCachedDigest(), { read: 0 }];
   await Promise.all([1, 2, 3].map(() => other(artifact, () => files.read++)));
   expect(files.read, 'those who ask at once share a look').toBe(once);
   expect(await kept()).toBe(before);

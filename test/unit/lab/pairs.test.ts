@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { type Change, pairsOf } from '../../../lab/pairs/generate.js';
-import { grounds } from '../../../lab/pairs/grounds.js';
+import { type Change, generatePairs } from '../../../lab/pairs/generate.js';
+import { testbeds } from '../../../lab/pairs/grounds.js';
 
 const namesOf = (changes: readonly Change[]): string[] => changes.map((c) => c.name);
 const pairs = (on: string, seed: number, count: number): string[][] =>
-  pairsOf(grounds[on]?.changes ?? [], seed, count).map((pair) => namesOf(pair.changes));
+  generatePairs(testbeds[on]?.changes ?? [], seed, count).map((pair) => namesOf(pair.changes));
 
-it.each(Object.entries(grounds))(
+it.each(Object.entries(testbeds))(
   '%s: pairs are deterministic for a seed and cover every change',
   (on, ground) => {
     const all = namesOf(ground.changes);
@@ -24,6 +24,6 @@ it.each(Object.entries(grounds))(
 it('never pairs conflicting changes', () => {
   const change = (name: string, ...of: string[]): Change => ({ name, of, expects: 'possible' });
   const all = [change('a', 'x'), change('b', 'x', 'y'), change('c', 'y'), change('d')];
-  const made = pairsOf(all, 1, 50).map((pair) => namesOf(pair.changes).sort().join(''));
+  const made = generatePairs(all, 1, 50).map((pair) => namesOf(pair.changes).sort().join(''));
   expect([...new Set(made)].sort()).toEqual(['ac', 'ad', 'bd', 'cd']);
 });

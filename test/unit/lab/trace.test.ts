@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { asPicture, asText, rowsOf, type Span } from '../../../lab/bench/trace/spans.js';
+import { renderSvg, asText, rowsOf, type Span } from '../../../lab/bench/trace/spans.js';
 
 const asked = (what: string, from: number, to: number): Span => ({
   kind: 'request',
@@ -28,5 +28,5 @@ it('groups identical requests in one row, clipped to the time range', () => {
 
 it('draws to scale and escapes statements', () => {
   expect(asText(rows, 70)).toMatch(/^pg-1 other +│ {20}█{10} {40}│ 9 ms$/m);
-  expect(asPicture('title', rows, 70)).toContain('>pg-1 a &#60; b</text>');
+  expect(renderSvg('title', rows, 70)).toContain('>pg-1 a &#60; b</text>');
 });

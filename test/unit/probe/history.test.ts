@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { createSessionClock, historyOf, type Operation } from '../../../probe/history.js';
+import { createSessionClock, buildProbeHistory, type Operation } from '../../../probe/history.js';
 import type { Step } from '../../../probe/journal.js';
 import { batchesOf } from '../../support/probe/simulated-probe.js';
 
@@ -13,7 +13,7 @@ const step = (kind: Step['kind'], seq: number, at: number, rest: Partial<Step> =
 
 async function operations(writers: Step[][], reading: Step[] = [], registers = 3): Promise<Operation[]> {
   const journals = { writers: writers.map((w) => batchesOf(w, 2)), readers: [batchesOf(reading, 3)] };
-  const history = historyOf(journals, registers, (s) => s.at);
+  const history = buildProbeHistory(journals, registers, (s) => s.at);
   const found: Operation[] = [];
   for await (const operation of history.operations) found.push(operation);
   let again = 0;

@@ -12,7 +12,7 @@ import {
   RollgateError,
   type WriteLedger,
 } from '../../../core/index.js';
-import { processFacts } from '../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../hosts/local/process-facts.js';
 import { probeLayout, type ProbeLayout, writeLease } from '../../../probe/files.js';
 import type { Operation } from '../../../probe/history.js';
 import { createProbeRunner, type ProbeRunnerDependencies } from '../../../probe/runner.js';
@@ -71,7 +71,7 @@ async function liveSession() {
 
 async function waitForExit(pid: number): Promise<void> {
   for (let i = 0; i < 4000; i++) {
-    if (!(await processFacts(pid))) return;
+    if (!(await inspectProcess(pid))) return;
     await sleep(25);
   }
   throw new Error(`process ${pid} still lives`);
@@ -101,7 +101,7 @@ describe('R-PROOF-2: the probe process', () => {
     expect(pid).not.toBe(process.pid);
     await waitForLedger((l) => l.acknowledged > 30 && l.reads > 10);
     await stop();
-    expect(await processFacts(pid)).toBeUndefined();
+    expect(await inspectProcess(pid)).toBeUndefined();
     const result = await ledger();
     const stored = (await readFile(join(directory, 'store'), 'utf8')).trimEnd().split('\n').length;
     expect(result).toMatchObject({ acknowledged: stored, lost: 0, unknown: 0, resurrected: 0, writers: 3 });
@@ -278,7 +278,7 @@ describe('R-SAGA-1: adopting, restarting and stopping the probe', () => {
     expect(await other.start(cluster, runId, options, { ...ctx, resumed: { place } })).toEqual(place);
     expect((await liveSession()).pid).toBe(pid);
     await other.stop(runId, ctx, place);
-    expect(await processFacts(pid)).toBeUndefined();
+    expect(await inspectProcess(pid)).toBeUndefined();
     expect(await other.ledger(cluster, runId, ctx, place)).toMatchObject({ lost: 0 });
     const far = { ...place, host: 'another-host' };
     await expect(other.stop(runId, ctx, far)).rejects.toMatchObject({ code: 'PROBE_FAILED' });
@@ -347,7 +347,7 @@ describe('R-SAGA-1: adopting, restarting and stopping the probe', () => {
     await sleep(200);
     process.kill(pid, 'SIGSTOP');
     await stop();
-    expect(await processFacts(pid)).toBeUndefined();
+    expect(await inspectProcess(pid)).toBeUndefined();
     expect((await ledger()).lost).toBe(0);
   });
 

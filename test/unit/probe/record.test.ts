@@ -3,9 +3,9 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
-import { openBeat } from '../../../probe/client.js';
+import { openHeartbeat } from '../../../probe/client.js';
 import { probeLayout, writeConfig } from '../../../probe/files.js';
-import { historyOf } from '../../../probe/history.js';
+import { buildProbeHistory } from '../../../probe/history.js';
 import { type Journal, openJournal } from '../../../probe/journal.js';
 import { readRecord } from '../../../probe/record.js';
 import { cluster, runId } from '../../support/probe/simulated-probe.js';
@@ -40,7 +40,7 @@ test('R-PROOF-1: a snapshot of a running probe never contains a read without its
   await writeConfig(layout, { cluster, runId, writers: 2, interval: 1, timeout: 1 });
   const claim = { session: 1, pid: process.pid, token: 'of none', host: hostname(), timeout: 1 };
   await writeFile(join(layout.sessions, '1.json'), JSON.stringify(claim));
-  const beat = openBeat(layout, 1);
+  const beat = openHeartbeat(layout, 1);
   beat.write('works', 1000);
   beat.close();
   const [writer, other, reader] = [
@@ -61,7 +61,7 @@ test('R-PROOF-1: a snapshot of a running probe never contains a read without its
   const record = await readRecord(layout, 2000);
   const read: string[] = [];
   const written: string[] = [];
-  for await (const { kind, value } of historyOf(record, 1, (step) => step.at).operations) {
+  for await (const { kind, value } of buildProbeHistory(record, 1, (step) => step.at).operations) {
     (kind === 'read' ? read : written).push(value);
   }
   expect(names).toHaveLength(4);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { endedAtOf, type RunState } from '../../../core/index.js';
 import { renderHtml } from '../../../report/html/run.js';
-import { placed } from '../../../report/html/timeline/milestones.js';
+import { placeMilestones } from '../../../report/html/timeline/milestones.js';
 import { summarize } from '../../../report/summarize.js';
 import { renderText } from '../../../report/text.js';
 import { formedRun, seededRun } from './etcd-fixture.js';
@@ -152,7 +152,7 @@ describe('R-FORM-3: milestone labels', () => {
   const spot = (iso: string): number => Number(iso);
 
   test('places labels without overlap', () => {
-    const rows = placed(
+    const rows = placeMilestones(
       [mark('100', 'mode-preparing-written'), mark('110', 'snapshot-saved'), mark('500', 'serving')],
       spot,
     ).map((p) => p.row);
@@ -160,12 +160,12 @@ describe('R-FORM-3: milestone labels', () => {
   });
 
   test('places a label to the left of its marker at the right edge', () => {
-    const [last] = placed([mark('1060', 'member-removed/etcd-1')], spot);
+    const [last] = placeMilestones([mark('1060', 'member-removed/etcd-1')], spot);
     expect(last?.side).toBe('left');
   });
 
   test('keeps the marker but omits a label that does not fit', () => {
-    const all = placed(
+    const all = placeMilestones(
       Array.from({ length: 9 }, (_, i) => mark(String(100 + i), 'member-added/etcd-2')),
       spot,
     );

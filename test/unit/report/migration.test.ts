@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { MigrationState, MigrationRunState, RunState, SideSwitch } from '../../../core/index.js';
 import { renderHtml } from '../../../report/html/run.js';
-import { authoritySpans } from '../../../report/html/timeline/writes.js';
+import { activeClusterSpans } from '../../../report/html/timeline/writes.js';
 import { summarize } from '../../../report/summarize.js';
 import { Summary } from '../../../report/summary-schema.js';
 import { renderText } from '../../../report/text.js';
@@ -307,7 +307,7 @@ describe('R-MIG-1: report.html of a major upgrade', () => {
 });
 
 test('R-MIG-1: the active cluster changes at each cutover and rollback', () => {
-  expect(authoritySpans(migrationOf(migratedRun()), at(0), at(99))).toEqual([
+  expect(activeClusterSpans(migrationOf(migratedRun()), at(0), at(99))).toEqual([
     { side: 'source', from: at(0), to: at(28.61) },
     { side: 'destination', from: at(28.61), to: at(51.72) },
     { side: 'source', from: at(51.72), to: at(61.33) },

@@ -1,6 +1,6 @@
 import {
   type Outcome,
-  failedWith,
+  currentFailure,
   endedAtOf,
   type PipelineState,
   type RunState,
@@ -69,7 +69,7 @@ function discardedMigration(): RunState {
   const run = differingRun();
   const { writes } = migratedRun();
   const { migration } = run;
-  const failure = failedWith(run);
+  const failure = currentFailure(run);
   return secondStage({
     ...run,
     ...(failure && { cause: failure }),

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { RunState, WriteLedger } from '../../../core/index.js';
-import { viewOf, writesText } from '../../../core/run/view.js';
+import { buildRunView, writesText } from '../../../core/run/view.js';
 import { renderHtml } from '../../../report/html/run.js';
 import { PipelineSummary } from '../../../report/pipeline-schema.js';
 import { formatLongestGap } from '../../../report/pipeline-text.js';
@@ -93,7 +93,7 @@ describe('R-OWN-3: reports of sharded clusters', () => {
     expect(run.writes && writesText(run.writes)).toMatch(
       /48213 acknowledged, 14 lost \(14 in shard b\), 3 .* 5000 ms \(shard b\)$/,
     );
-    const table = viewOf(run, at(50)).find((block) => block.kind === 'table');
+    const table = buildRunView(run, at(50)).find((block) => block.kind === 'table');
     expect(table?.head.slice(0, 2)).toEqual(['Shard', 'Node']);
     expect(table?.rows.map((r) => r.cells.slice(0, 2).join(' ')).join()).toBe(
       'a a1,a a2,b b1,b b2,c c1,c c2',
@@ -113,7 +113,7 @@ describe('R-OWN-3: reports of sharded clusters', () => {
     const run = finishedRun();
     const summary = summarize(run);
     const body = pageOf(run).split('</style>')[1];
-    expect(JSON.stringify([renderText(summary), body, viewOf(run, at(50))])).not.toMatch(/shard/i);
+    expect(JSON.stringify([renderText(summary), body, buildRunView(run, at(50))])).not.toMatch(/shard/i);
     expect(JSON.stringify(summary.writes)).not.toMatch(/group/i);
   });
 });

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Train } from '../../../core/train/state.js';
-import { briefOf, viewOfTrain } from '../../../core/train/view.js';
+import { summarizeTrain, viewOfTrain } from '../../../core/train/view.js';
 import { renderTrainHtml } from '../../../report/html/train/page.js';
-import { markdownOf } from '../../../workflows/engine/publish.js';
+import { toMarkdown } from '../../../workflows/engine/publish.js';
 import { trains, trainStates } from '../../support/client/train-states.js';
 
 const pageOf = (train: Train): string => renderTrainHtml(train, '2027-01-12T13:00:00.000Z');
@@ -45,7 +45,7 @@ describe('R-PROOF-1: the report of a release train', () => {
   test("escapes text from operators and servers in HTML and in the Temporal UI's Markdown", () => {
     for (const train of trains.all) expect(pageOf(train)).not.toMatch(/<script|NaN|undefined/);
     expect(pageOf(trains.completed)).toContain('&lt;script&gt;');
-    const markdown = viewOfTrain(trains.halted).map(markdownOf).join('\n\n');
+    const markdown = viewOfTrain(trains.halted).map(toMarkdown).join('\n\n');
     expect(markdown).toContain(
       '\\<script>alert(1)\\</script> \\[a\\](http://b.example) \\*c\\* \\`d\\` \\| \\_e\\_',
     );
@@ -53,7 +53,7 @@ describe('R-PROOF-1: the report of a release train', () => {
   });
 
   test('gives the Temporal UI a one-line summary without external text', () => {
-    expect([trains.closed, trains.halted, trains.asking].map(briefOf)).toEqual([
+    expect([trains.closed, trains.halted, trains.asking].map(summarizeTrain)).toEqual([
       'Waiting in wave 1 of 3, 0 of 6 clusters upgraded (waiting for a maintenance window)',
       'Halted in wave 2 of 3, 2 of 6 clusters upgraded (waiting for an operator)',
       'Waiting in wave 3 of 3, 3 of 6 clusters upgraded (waiting for approval)',

@@ -4,7 +4,7 @@ import { existsSync, symlinkSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../core/index.js';
-import { routersBeside } from '../../../routers/discover.js';
+import { detectRouters } from '../../../routers/discover.js';
 import { createRouters } from '../../../registry/routers.js';
 import { installedNode } from '../../support/machines/installed-node.js';
 import { createDesk, type Desk } from '../../support/machines/desk.js';
@@ -38,7 +38,7 @@ async function runs(program: string, ...args: string[]): Promise<void> {
   await once(child.stdout, 'data');
 }
 const writeConfig = (databases: string) => stub.write('pgbouncer.ini', `[databases]\n${databases}\n`);
-const found = async () => (await routersBeside(stub.machine, 'db-1', ctx)).map(({ router }) => router);
+const found = async () => (await detectRouters(stub.machine, 'db-1', ctx)).map(({ router }) => router);
 
 test('R-HOST-2: discovers a colocated PgBouncer and its database entries', async () => {
   const file = writeConfig(
@@ -53,7 +53,7 @@ test('R-HOST-2: discovers a colocated PgBouncer and its database entries', async
 
 test('R-HOST-2: marks PgBouncer entries as guessed if the configuration is unreadable', async () => {
   await runs('pgbouncer', join(stub.directory, 'nowhere.ini'));
-  expect(await routersBeside(stub.machine, 'db-1', ctx)).toMatchObject([
+  expect(await detectRouters(stub.machine, 'db-1', ctx)).toMatchObject([
     { router: { writes: ['*'] }, isRead: false },
   ]);
 });

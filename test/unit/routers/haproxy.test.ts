@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../core/spec.js';
-import { obstaclesIn, unnamedProcesses } from '../../../routers/haproxy/obstacles.js';
-import { type NodeServer, ofNodes } from '../../../routers/haproxy/of-nodes.js';
-import { serversIn } from '../../../routers/haproxy/servers.js';
+import { haproxyObstacles, checkProcessSockets } from '../../../routers/haproxy/obstacles.js';
+import { type NodeServer, matchServers } from '../../../routers/haproxy/of-nodes.js';
+import { parseServers } from '../../../routers/haproxy/servers.js';
 import { HaproxySettings } from '../../../routers/haproxy/settings.js';
 
 /**
@@ -24,20 +24,20 @@ const clusterOf = (...addresses: readonly string[]): ClusterSpec =>
   });
 
 test("R-ROUTE-1: parses HAProxy's server states", () => {
-  expect(serversIn(answer)).toMatchObject([
+  expect(parseServers(answer)).toMatchObject([
     { backend: 'read', name: 'n1', admin: 'ready', up: true, checked: true },
     { backend: 'read', name: 'n2', admin: 'drained', up: true, checked: true },
     { backend: 'read', name: 'n3', admin: 'drained', up: false, checked: true },
     { backend: 'plain', name: 'n1', admin: 'ready', up: true, checked: false, health: 'plain/n1' },
   ]);
   // A server in slow start also receives connections.
-  expect(serversIn(answer.replace('n1 127.0.0.1 2 ', 'n1 127.0.0.1 1 '))).toMatchObject([
+  expect(parseServers(answer.replace('n1 127.0.0.1 2 ', 'n1 127.0.0.1 1 '))).toMatchObject([
     { up: true },
     {},
     {},
     {},
   ]);
-  expect(() => serversIn('Permission denied\n')).toThrow('Permission denied');
+  expect(() => parseServers('Permission denied\n')).toThrow('Permission denied');
 });
 
 test.each([
@@ -51,7 +51,7 @@ test.each([
   [32, 'drained'],
   [72, 'drained'],
 ])('R-ROUTE-1: a server whose admin state is %i is %s', (state, admin) => {
-  const [server] = serversIn(answer.replace('n1 127.0.0.1 2 0 ', `n1 127.0.0.1 2 ${state} `));
+  const [server] = parseServers(answer.replace('n1 127.0.0.1 2 0 ', `n1 127.0.0.1 2 ${state} `));
   expect(server?.admin).toBe(admin);
 });
 
@@ -61,13 +61,13 @@ test("R-ROUTE-1: a tracking server inherits the tracked server's health check", 
 read,n1,,2
 plain,n1,read/n1,2
 `;
-  expect(serversIn(tracks)).toMatchObject([{}, {}, {}, { name: 'n1', checked: true, health: 'read/n1' }]);
+  expect(parseServers(tracks)).toMatchObject([{}, {}, {}, { name: 'n1', checked: true, health: 'read/n1' }]);
 });
 
 test('R-ROUTE-1: matches servers to nodes by address if no name matches', async () => {
   const line = (backend: string, name: string, address: string): string =>
     `3 ${backend} 1 ${name} ${address} 2 0 1 1 2 6 3 4 6 0 0 0 db 5432 - 0 0 - - 0`;
-  const servers = serversIn(
+  const servers = parseServers(
     [
       ...answer.split('\n').slice(0, 2),
       line('all', 'pg1', '10.0.0.2'),
@@ -79,13 +79,13 @@ test('R-ROUTE-1: matches servers to nodes by address if no name matches', async 
   );
   const { nodes } = clusterOf('db-1:5432', '[fd00::2]:5432');
   const asked: string[] = [];
-  const found = await ofNodes(servers, nodes, {}, (hosts) => {
+  const found = await matchServers(servers, nodes, {}, (hosts) => {
     asked.push(...hosts);
     return Promise.resolve(new Set(['db-1 10.0.0.1', 'fd00::2 10.0.0.2']));
   });
   expect(asked).toEqual(['db-1', 'fd00::2']);
   expect(found.map((s) => s.node)).toEqual(['n2', 'n1', undefined, undefined]);
-  const [, strict] = await ofNodes(servers, nodes, { n1: 'db1' }, () =>
+  const [, strict] = await matchServers(servers, nodes, { n1: 'db1' }, () =>
     Promise.resolve(new Set(['db-1 10.0.0.1'])),
   );
   expect(strict?.node).toBeUndefined();
@@ -94,8 +94,8 @@ test('R-ROUTE-1: matches servers to nodes by address if no name matches', async 
 test('R-ROUTE-1: reports unknown names and missing socket permissions', () => {
   const cluster = clusterOf('localhost:1', 'localhost:2', 'x:3');
   const found = (settings: object, servers: readonly NodeServer[], denied: readonly string[] = []) =>
-    obstaclesIn('HAProxy', HaproxySettings.parse({ kind: 'haproxy', ...settings }), cluster, servers, denied);
-  const servers = serversIn(answer).map((s) => ({ ...s, node: s.name }));
+    haproxyObstacles('HAProxy', HaproxySettings.parse({ kind: 'haproxy', ...settings }), cluster, servers, denied);
+  const servers = parseServers(answer).map((s) => ({ ...s, node: s.name }));
   expect(found({}, servers, ['Permission denied'])).toMatchObject([
     { code: 'ROUTER_RIGHTS', message: /Permission denied$/ },
   ]);
@@ -115,24 +115,24 @@ test('R-ROUTE-1: reports unknown names and missing socket permissions', () => {
 test('R-ROUTE-1: rejects a write backend whose health check also passes on a replica', () => {
   const cluster = clusterOf('localhost:1', 'localhost:2');
   const since = (seconds: number) =>
-    serversIn(answer.replaceAll(/(n[12] 127.0.0.1 2) [08] 1 1 2/g, `$1 0 1 1 ${seconds}`))
+    parseServers(answer.replaceAll(/(n[12] 127.0.0.1 2) [08] 1 1 2/g, `$1 0 1 1 ${seconds}`))
       .slice(0, 2)
       .map((s) => ({ ...s, node: s.name }));
   const settings = HaproxySettings.parse({ kind: 'haproxy', writes: ['read'] });
-  expect(obstaclesIn('HAProxy', settings, cluster, since(61), [])).toMatchObject([
+  expect(haproxyObstacles('HAProxy', settings, cluster, since(61), [])).toMatchObject([
     {
       code: 'ROUTER_UNCHECKED',
       message: /passes .*\(read\/n1, read\/n2\)/,
     },
   ]);
   // Both servers can be up briefly after a failover.
-  expect(obstaclesIn('HAProxy', settings, cluster, since(2), [])).toEqual([]);
+  expect(haproxyObstacles('HAProxy', settings, cluster, since(2), [])).toEqual([]);
 });
 
 test('R-ROUTE-1: requires one socket per HAProxy process', () => {
   const socket = (path: string) => ({ kind: 'haproxy', socket: path });
   const found = (processes: number, ...routing: readonly object[]) =>
-    unnamedProcesses(
+    checkProcessSockets(
       'HAProxy',
       HaproxySettings.parse(socket('/run/1')),
       ClusterSpec.parse({ ...clusterOf('x:1'), routing }),

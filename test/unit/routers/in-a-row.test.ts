@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { EffectContext, Router, RoutingState } from '../../../core/index.js';
 import { ClusterSpec } from '../../../core/spec.js';
-import { inARow } from '../../../routers/in-a-row.js';
+import { chainRouters } from '../../../routers/in-a-row.js';
 
 const cluster = ClusterSpec.parse({
   name: 'c',
@@ -31,7 +31,7 @@ function chain(states: readonly RoutingState[], holds: readonly boolean[], refus
   }));
   const [node] = cluster.nodes;
   if (!node) throw new Error('no node');
-  return { calls, node, router: inARow(routers) };
+  return { calls, node, router: chainRouters(routers) };
 }
 
 test('R-ROUTE-1: drains the router closest to the node first', async () => {

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
-import { program } from '../../../shell/load-script.js';
+import { loadScript } from '../../../shell/load-script.js';
 import { createScripts } from '../../../shell/scripts.js';
 import { createDesk, type Desk } from '../../support/machines/desk.js';
 
-const functions = program(import.meta.url, '../../../shell/flush.sh');
+const functions = loadScript(import.meta.url, '../../../shell/flush.sh');
 let stub: Desk;
 beforeEach(() => {
   stub = createDesk();

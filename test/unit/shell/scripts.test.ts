@@ -1,7 +1,7 @@
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { setErrand } from '../../../shell/watchdog.js';
+import { armWatchdog } from '../../../shell/watchdog.js';
 import { createScripts } from '../../../shell/scripts.js';
 import { createDesk, type Desk } from '../../support/machines/desk.js';
 
@@ -56,7 +56,7 @@ test.each([
     stub.stand('busctl', `echo 'b ${String(login.killed)}'`);
     const run = createScripts()(stub.machine).asLogin();
     const watchdog = { name: 'e', afterMs: 60_000, script: 'true', args: [] };
-    const taken = setErrand(run, watchdog, ctx);
+    const taken = armWatchdog(run, watchdog, ctx);
     if (login.lasts) expect(await taken).toBe(true);
     else await expect(taken).rejects.toThrow('KillUserProcesses=no');
   },

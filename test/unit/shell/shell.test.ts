@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { quoted, reach } from '../../../shell/reach.js';
+import { quoted, buildInvocation } from '../../../shell/reach.js';
 import { openShell } from '../../../shell/shell.js';
 
 const odd = ['', ' ', "it's", '"', '$HOME', '`id`', '\\', 'a\nb', '*', '; exit 3', '-n', 'ü€😀', "'\\''"];
 const options = { timeoutMs: 10_000, signal: new AbortController().signal };
 
 test('R-HOST-1: passes arguments unchanged through ssh and the login shell', () => {
-  const { program, args } = reach({ kind: 'ssh', destination: 'db-1' }, ['printf', '%s\\0', ...odd]);
+  const { program, args } = buildInvocation({ kind: 'ssh', destination: 'db-1' }, ['printf', '%s\\0', ...odd]);
   expect(program).toBe('ssh');
   expect(args.at(-2)).toBe('db-1');
   // Run the command line as sshd would.
@@ -17,12 +17,12 @@ test('R-HOST-1: passes arguments unchanged through ssh and the login shell', () 
 
 test('appends the remote command to a custom transport command', () => {
   const at = { kind: 'command' as const, command: ['docker', 'exec', '-i', 'db-1'] };
-  const { program, args } = reach(at, ['/bin/sh', '-c', 'true']);
+  const { program, args } = buildInvocation(at, ['/bin/sh', '-c', 'true']);
   expect([program, ...args]).toEqual(['docker', 'exec', '-i', 'db-1', '/bin/sh', '-c', 'true']);
 });
 
 test('a persistent shell runs scripts in sequence regardless of output and exit code', async () => {
-  const shell = openShell(reach({ kind: 'local' }, ['/bin/sh']));
+  const shell = openShell(buildInvocation({ kind: 'local' }, ['/bin/sh']));
   try {
     const told = await shell.run('printf "%s\\0" "$@"', odd, options);
     expect(told.stdout.toString().split('\0').slice(0, -1)).toEqual(odd);
@@ -40,7 +40,7 @@ test('a persistent shell runs scripts in sequence regardless of output and exit 
 
 test('excludes login banners from the output', async () => {
   const greeting = 'echo Welcome; echo "Authorized use only." >&2; exec /bin/sh';
-  const shell = openShell(reach({ kind: 'local' }, ['/bin/sh', '-c', greeting]));
+  const shell = openShell(buildInvocation({ kind: 'local' }, ['/bin/sh', '-c', greeting]));
   try {
     const told = await shell.run('printf content; echo oops >&2', [], options);
     expect([told.stdout.toString(), told.stderr]).toEqual(['content', 'oops']);
@@ -49,7 +49,7 @@ test('excludes login banners from the output', async () => {
   }
   // Output on stdout and stderr can arrive out of order.
   const late = 'echo Welcome; /bin/sh | { read -r first; echo "$first"; sleep 0.3; cat; }';
-  const slow = openShell(reach({ kind: 'local' }, ['/bin/sh', '-c', late]));
+  const slow = openShell(buildInvocation({ kind: 'local' }, ['/bin/sh', '-c', late]));
   try {
     expect((await slow.run('printf content', [], options)).stdout.toString()).toBe('content');
   } finally {
@@ -59,10 +59,10 @@ test('excludes login banners from the output', async () => {
 
 test('reports a closed connection with its stderr, and a timeout', async () => {
   const dying = openShell(
-    reach({ kind: 'local' }, ['/bin/sh', '-c', 'echo "host key changed" >&2; exit 255']),
+    buildInvocation({ kind: 'local' }, ['/bin/sh', '-c', 'echo "host key changed" >&2; exit 255']),
   );
   await expect(dying.run('true', [], options)).rejects.toThrow(/host key changed.*code 255/s);
-  const slow = openShell(reach({ kind: 'local' }, ['/bin/sh']));
+  const slow = openShell(buildInvocation({ kind: 'local' }, ['/bin/sh']));
   await expect(slow.run('sleep 60', [], { ...options, timeoutMs: 50 })).rejects.toThrow(
     /timed out after 50 ms/,
   );
@@ -70,7 +70,7 @@ test('reports a closed connection with its stderr, and a timeout', async () => {
 });
 
 test('canceling a script keeps the connection open', async () => {
-  const shell = openShell(reach({ kind: 'local' }, ['/bin/sh']));
+  const shell = openShell(buildInvocation({ kind: 'local' }, ['/bin/sh']));
   try {
     const leaves = new AbortController();
     const left = shell.run('sleep 0.1; echo late', [], { ...options, signal: leaves.signal });

@@ -3,7 +3,7 @@ import { homedir, tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { callOffErrand, setErrand } from '../../../shell/watchdog.js';
+import { cancelWatchdog, armWatchdog } from '../../../shell/watchdog.js';
 import { createScripts } from '../../../shell/scripts.js';
 
 const ctx = { signal: new AbortController().signal };
@@ -30,33 +30,33 @@ const watchdog = (afterMs: number, script = 'echo "$2" >>"$1"', word = 'once') =
 });
 
 test('runs once on the host when its deadline expires', async () => {
-  expect(await setErrand(run, watchdog(50, 'echo "$2" >>"$1"', `it's "two" words`), ctx)).toBe(true);
+  expect(await armWatchdog(run, watchdog(50, 'echo "$2" >>"$1"', `it's "two" words`), ctx)).toBe(true);
   await until('it is done', async () => (await done()) !== '');
   expect(await done()).toBe(`it's "two" words\n`);
   await until('nothing of it is left', isGone);
 });
 
 test('is postponed by rearming and does not run after cancellation', async () => {
-  await setErrand(run, watchdog(300), ctx);
-  await setErrand(run, watchdog(600_000), ctx);
+  await armWatchdog(run, watchdog(300), ctx);
+  await armWatchdog(run, watchdog(600_000), ctx);
   // If the first watchdog had not been postponed, it would fire before this one.
   const other = { ...watchdog(700, 'echo other >>"$1"'), name: `${name}-other` };
-  await setErrand(run, other, ctx);
+  await armWatchdog(run, other, ctx);
   await until('the other one is done', async () => (await done()) !== '');
   expect(await done()).toBe('other\n');
-  expect(await callOffErrand(run, name, ctx)).toBe(true);
-  expect(await callOffErrand(run, name, ctx)).toBe(true);
+  expect(await cancelWatchdog(run, name, ctx)).toBe(true);
+  expect(await cancelWatchdog(run, name, ctx)).toBe(true);
   await until('nothing of it is left', isGone);
 });
 
 test('cannot be canceled or rearmed while it is running', async () => {
   const slow = watchdog(0, 'echo "$2" >>"$1"; while [ ! -e "$1.end" ]; do sleep 0.05; done');
-  await setErrand(run, slow, ctx);
+  await armWatchdog(run, slow, ctx);
   await until('it has begun', async () => (await done()) !== '');
-  expect(await callOffErrand(run, name, ctx)).toBe(false);
-  expect(await setErrand(run, slow, ctx)).toBe(false);
+  expect(await cancelWatchdog(run, name, ctx)).toBe(false);
+  expect(await armWatchdog(run, slow, ctx)).toBe(false);
   await run('touch "$1.end"', slow.args, ctx);
-  await until('it has ended', () => callOffErrand(run, name, ctx));
+  await until('it has ended', () => cancelWatchdog(run, name, ctx));
   expect(await done()).toBe('once\n');
 });
 
@@ -68,8 +68,8 @@ test('can be armed while exiting watchdogs remove the shared directory', async (
   );
   try {
     for (let round = 0; round < 40; round++) {
-      expect(await setErrand(run, watchdog(600_000), ctx)).toBe(true);
-      expect(await callOffErrand(run, name, ctx)).toBe(true);
+      expect(await armWatchdog(run, watchdog(600_000), ctx)).toBe(true);
+      expect(await cancelWatchdog(run, name, ctx)).toBe(true);
     }
   } finally {
     await writeFile(join(directory, 'end'), '');

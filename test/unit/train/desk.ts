@@ -1,24 +1,24 @@
 import { createHash } from 'node:crypto';
 import { ClusterSpec } from '../../../core/spec.js';
 import {
-  objectionToTrain,
+  whyTrainRejects,
   recordRequest,
-  takeControl,
+  applyTrainControl,
   type TrainControl,
   type TrainControlInput,
 } from '../../../core/train/controls.js';
 import type { MetricVerdict } from '../../../core/train/decide/halt.js';
-import { asksOf } from '../../../core/train/decide/learn.js';
+import { runQueries } from '../../../core/train/decide/learn.js';
 import { decide } from '../../../core/train/decide/next.js';
 import { ReleaseTrainSpec } from '../../../core/train/spec.js';
 import {
   type ActionOutcome,
   newTrain,
-  progressIn,
-  type SeenRun,
+  storedProgress,
+  type RunObservation,
   statusOf,
-  takeDecision,
-  takeOutcome,
+  applyDecision,
+  recordOutcome,
   type TrainAction,
   type TrainMessage,
 } from '../../../core/train/state.js';
@@ -67,7 +67,7 @@ export const documentsOf = (spec: object, given: Clusters) =>
     ),
   );
 
-export type Ended = Partial<Extract<SeenRun, { kind: 'ended' }>>;
+export type Ended = Partial<Extract<RunObservation, { kind: 'ended' }>>;
 type Planned = Partial<Extract<ActionOutcome, { kind: 'planned' }>>;
 
 /** Creates a simulated train. Every action succeeds unless the test overrides its outcome. */
@@ -98,7 +98,7 @@ export function trainOf(spec: object, given: Clusters) {
   const train = {
     now: tuesday,
     state: newTrain(documentsOf(spec, given), crypto.randomUUID(), new Date(tuesday).toISOString()),
-    runs: new Map<string, SeenRun>(),
+    runs: new Map<string, RunObservation>(),
     metrics: {} as Record<string, MetricVerdict>,
     plans: (() => ({})) as (cluster: string) => Planned,
     /** Overrides an action's outcome. Returning `undefined` selects the default. */
@@ -110,7 +110,7 @@ export function trainOf(spec: object, given: Clusters) {
 
     /** Observes once and applies the decision, leaving its actions pending. Returns `undefined` if idle. */
     decide(began?: number): readonly TrainAction[] | undefined {
-      const runs = asksOf(train.state).map(
+      const runs = runQueries(train.state).map(
         ({ cluster: name }) => [name, train.runs.get(name) ?? { kind: 'none' }] as const,
       );
       train.onTurn();
@@ -121,7 +121,7 @@ export function trainOf(spec: object, given: Clusters) {
         digest,
       );
       const taken = decision && throughJson(decision);
-      if (taken) takeDecision(train.state, taken);
+      if (taken) applyDecision(train.state, taken);
       train.onTurn();
       return taken?.actions;
     },
@@ -131,7 +131,7 @@ export function trainOf(spec: object, given: Clusters) {
       const taken: string[] = [];
       for (let turns = 0; turns < 500; turns++) {
         for (const action of train.state.underway)
-          takeOutcome(train.state, action, train.answer(action) ?? defaultOutcome(action));
+          recordOutcome(train.state, action, train.answer(action) ?? defaultOutcome(action));
         const actions = train.decide();
         if (!actions) return taken;
         taken.push(...actions.flatMap((a) => (a.kind === 'notify' ? [] : [`${a.kind} ${a.cluster}`])));
@@ -161,7 +161,7 @@ export function trainOf(spec: object, given: Clusters) {
     /** Sends an operator request. Returns the reason for rejection, or `undefined` if it is accepted. */
     ask(action: TrainControl, input: TrainControlInput = {}): string | undefined {
       const whole = { by: 'ann', reason: 'as agreed', ...input };
-      const objection = objectionToTrain(train.state, action, whole);
+      const objection = whyTrainRejects(train.state, action, whole);
       if (objection === undefined)
         recordRequest(
           train.state,
@@ -169,7 +169,7 @@ export function trainOf(spec: object, given: Clusters) {
           whole,
           iso(),
           true,
-          takeControl(train.state, action, whole, iso()),
+          applyTrainControl(train.state, action, whole, iso()),
         );
       return objection;
     },
@@ -177,7 +177,7 @@ export function trainOf(spec: object, given: Clusters) {
       train.ask('approve', { planHash: train.state.progress.approval?.hash }),
     update: (changes: object, clusters = given): string | undefined =>
       train.ask('update', { documents: documentsOf({ ...spec, ...changes }, clusters) }),
-    statusOf: (name: string) => statusOf(train.state, name, progressIn(train.state, name)),
+    statusOf: (name: string) => statusOf(train.state, name, storedProgress(train.state, name)),
     status: () => train.state.progress.status,
     waitsFor: (): string[] => train.state.progress.waits.map((w) => `${w.kind}: ${w.text}`),
     toldOf: (kind: TrainMessage['kind']): TrainMessage[] => train.told.filter((m) => m.kind === kind),

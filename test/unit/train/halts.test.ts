@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { clustersOf, standingOf, writesOf } from '../../../core/train/view.js';
+import { clustersOf, clusterStatusLine, sumProbeResults } from '../../../core/train/view.js';
 import { day, hour, minute, numbered, trainOf } from './desk.js';
 
 const three = { waves: [{ clusters: 'others', atOnce: 3 }] };
@@ -14,12 +14,12 @@ describe('run outcomes', () => {
     train.settle();
     for (const name of numbered(39)) train.end(name, { ...failed, acknowledged: 10 });
     train.settle();
-    const shown = (): string[] => clustersOf(train.state).map((c) => standingOf(train.state, c).text);
+    const shown = (): string[] => clustersOf(train.state).map((c) => clusterStatusLine(train.state, c).text);
     expect(shown().slice(29, 31)).toEqual([
       'failed: the run failed: a node is gone',
       expect.stringMatching(/^failed: .*rollgate status db-30$/),
     ]);
-    expect(writesOf(train.state)?.acknowledged).toBe(390);
+    expect(sumProbeResults(train.state)?.acknowledged).toBe(390);
     train.ask('skip', { cluster: 'db-0' });
     train.finish('db-39', failed);
     expect(shown().at(-1)).toBe('failed: the run failed: a node is gone');

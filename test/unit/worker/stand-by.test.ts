@@ -1,9 +1,9 @@
 import proto from '@temporalio/proto';
 import { MockActivityEnvironment } from '@temporalio/testing';
 import { describe, expect, it } from 'vitest';
-import { aheadOf, lookAhead } from '../../../temporal/backup-workers.js';
+import { attemptStatusOf, attemptStatusReader } from '../../../temporal/backup-workers.js';
 
-type Pending = Parameters<typeof aheadOf>[1][number];
+type Pending = Parameters<typeof attemptStatusOf>[1][number];
 
 const is = proto.temporal.api.enums.v1.PendingActivityState;
 const at = (ms: number) => ({ seconds: Math.floor(ms / 1000), nanos: (ms % 1000) * 1e6 }) as never;
@@ -27,17 +27,17 @@ describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
   ];
 
   it('a second backup also monitors the first and has a higher fencing token', () => {
-    expect(aheadOf(10, line, 'me')).toEqual({
+    expect(attemptStatusOf(10, line, 'me')).toEqual({
       heardAt: 10_600,
       token: 10_051,
       workers: { silent: 'other', by: 'me' },
     });
-    expect(aheadOf(11, line, 'me')).toMatchObject({ heardAt: 11_100, token: 10_052 });
+    expect(attemptStatusOf(11, line, 'me')).toMatchObject({ heardAt: 11_100, token: 10_052 });
   });
 
   it('ignores a backup in the same process as the attempt', () => {
     const beside = [pending(9, 'settlePrimary', 10_600), pending(10, 'standBy', 11_100)];
-    expect(aheadOf(11, beside, 'me')).toMatchObject({ heardAt: 10_600 });
+    expect(attemptStatusOf(11, beside, 'me')).toMatchObject({ heardAt: 10_600 });
   });
 
   it('stops monitoring a terminated run whose activities Temporal still lists', async () => {
@@ -48,7 +48,7 @@ describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
           describeWorkflowExecution: () => ({ pendingActivities: line, workflowExecutionInfo }),
         },
       };
-      return new MockActivityEnvironment({ activityId: '10' }).run(lookAhead(connection as never, 'default'));
+      return new MockActivityEnvironment({ activityId: '10' }).run(attemptStatusReader(connection as never, 'default'));
     };
     expect(await look({})).toMatchObject({ heardAt: 10_600 });
     expect(await look({ closeTime: at(11_000) })).toBe('over');
@@ -56,7 +56,7 @@ describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
 
   it('uses the start time until the first heartbeat', () => {
     const mute = pending(9, 'settlePrimary', 0, { lastHeartbeatTime: null });
-    expect(aheadOf(10, [mute], 'me')).toMatchObject({ heardAt: 10_050 });
+    expect(attemptStatusOf(10, [mute], 'me')).toMatchObject({ heardAt: 10_050 });
   });
 
   it.each<[string, number, Pending, string]>([
@@ -66,6 +66,6 @@ describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
     ['an attempt of its own process', 9, { lastWorkerIdentity: 'me' }, 'over'],
     ['a later call', 12, {}, 'over'],
   ])('does not take over %s', (_, id, differs, seen) => {
-    expect(aheadOf(10, [watch, pending(id, 'settlePrimary', 0, differs)], 'me')).toBe(seen);
+    expect(attemptStatusOf(10, [watch, pending(id, 'settlePrimary', 0, differs)], 'me')).toBe(seen);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { markdownOf, describe as page } from '../../../workflows/engine/publish.js';
+import { toMarkdown, renderRunMarkdown as page } from '../../../workflows/engine/publish.js';
 import { forming } from '../../support/client/formation-states.js';
 import { rolling, waiting } from '../../support/client/run-states.js';
 import { at } from '../report/fixture.js';
@@ -95,7 +95,7 @@ it('R-SAGA-6: shows the cause of an automatic rollback', () => {
 
 it('R-SAGA-6: pads and left-aligns table columns, because the Temporal UI does neither', () => {
   const rows = [{ cells: ['complete', 'replica'], tone: 'good' }] as const;
-  expect(markdownOf({ kind: 'table', head: ['Status', 'Role'], rows }).split('\n')).toEqual([
+  expect(toMarkdown({ kind: 'table', head: ['Status', 'Role'], rows }).split('\n')).toEqual([
     '| Status\u2003 | Role\u2003 |',
     '| :-- | :-- |',
     '| complete\u2003 | replica\u2003 |',

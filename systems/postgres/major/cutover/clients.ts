@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { columnOf, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '../../server/query.js';
+import { queryValues, currentDatabaseOid, hasSqlState, pollUntilEmpty } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import type { FenceFact } from './side-state.js';
 
@@ -15,7 +15,7 @@ import type { FenceFact } from './side-state.js';
  * An SQL condition that matches Patroni's sessions (`a`), as named in `patroni/postgresql/connection.py`.
  * Without these sessions, Patroni would restart the server or fail over.
  */
-export const ofPatroni = "a.application_name IN ('Patroni', 'Patroni heartbeat', 'Patroni restapi')";
+export const isPatroniSession = "a.application_name IN ('Patroni', 'Patroni heartbeat', 'Patroni restapi')";
 
 /**
  * An SQL condition that matches client sessions in `pg_stat_activity a`. The write probe and logical WAL
@@ -27,7 +27,7 @@ export const isClientSession = `
   a.pid <> pg_backend_pid() AND a.usesysid IS NOT NULL
   AND (a.backend_type = 'client backend' OR (a.backend_type = 'walsender' AND a.datid IS NOT NULL))
   AND NOT (a.usename IS NOT DISTINCT FROM current_user
-           AND (a.application_name LIKE 'rollgate%' AND a.application_name NOT LIKE 'rollgate probe%' OR ${ofPatroni}))
+           AND (a.application_name LIKE 'rollgate%' AND a.application_name NOT LIKE 'rollgate probe%' OR ${isPatroniSession}))
   AND NOT EXISTS (SELECT FROM pg_replication_slots s
                    WHERE s.active_pid = a.pid AND s.slot_name IN ('rollgate_forward', 'rollgate_back'))`;
 
@@ -61,7 +61,7 @@ export async function endEarlierClients(
     SELECT format('a login in progress (pid %s)', l.pid), false FROM (${loggingIn}) l
      WHERE l.pid = ANY ($2) AND NOT EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = l.pid AND a.usesysid IS NOT NULL)`;
   const remaining = (): Promise<string[]> =>
-    columnOf(client, terminate, [rows[0]?.at, rows[0]?.pids, scope === 'server']);
+    queryValues(client, terminate, [rows[0]?.at, rows[0]?.pids, scope === 'server']);
   // Query twice: a login that completes between the reads of the two views appears in neither.
   const confirmed = async (): Promise<string[]> => {
     const survivors = await remaining();
@@ -92,7 +92,7 @@ export async function endDatabaseClients(
  * Lists up to ten sessions of roles without `LOGIN`. The database fence and its audit cover the other roles.
  */
 export const sessionsWithoutLogin = (client: ClientBase): Promise<string[]> =>
-  columnOf(
+  queryValues(
     client,
     `SELECT ${describeSession} FROM pg_stat_activity a LEFT JOIN pg_roles r ON r.oid = a.usesysid
       WHERE ${isClientSession} AND r.rolcanlogin IS NOT TRUE ORDER BY a.pid LIMIT 10`,
@@ -102,7 +102,7 @@ export const sessionsWithoutLogin = (client: ClientBase): Promise<string[]> =>
  * An SQL condition that matches roles (`r`) set up for `pg_rewind`. They are recognized by a grant on
  * `pg_read_binary_file` in any database. https://www.postgresql.org/docs/18/app-pgrewind.html
  */
-export const isForRewind = `(NOT r.rolsuper AND EXISTS (
+export const isRewindRole = `(NOT r.rolsuper AND EXISTS (
   SELECT FROM pg_shdepend d
    WHERE d.refclassid = 'pg_authid'::regclass AND d.refobjid = r.oid AND d.deptype = 'a' AND d.classid = 'pg_proc'::regclass
      AND d.objid = 'pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean)'::regprocedure))`;
@@ -114,13 +114,13 @@ export const isForRewind = `(NOT r.rolsuper AND EXISTS (
  * database, directly or through a membership, never qualifies.
  */
 export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<string[]> =>
-  columnOf(
+  queryValues(
     client,
     `SELECT r.rolname::text AS role FROM pg_roles r
       WHERE NOT r.rolsuper
         AND (EXISTS (SELECT FROM pg_stat_activity a
                       WHERE a.usesysid = r.oid AND a.backend_type = 'walsender' AND a.datid IS NULL)
-             ${isManaged(cluster) ? `OR r.rolreplication OR ${isForRewind}` : ''})
+             ${isManaged(cluster) ? `OR r.rolreplication OR ${isRewindRole}` : ''})
         AND NOT EXISTS (
           SELECT FROM pg_roles g JOIN pg_class c ON pg_has_role(r.oid, g.oid, 'MEMBER') JOIN pg_namespace n ON n.oid = c.relnamespace
            WHERE c.relkind IN ('r', 'p', 'v', 'f', 'S') AND n.nspname NOT IN ('pg_catalog', 'information_schema')
@@ -131,8 +131,8 @@ export const standbyRoles = (client: ClientBase, cluster: ClusterSpec): Promise<
   );
 
 /** Returns the roles that have `LOGIN`, other than rollgate's role and those in `except`. */
-export const mayLogIn = (client: ClientBase, except: readonly string[]): Promise<string[]> =>
-  columnOf(
+export const loginRoles = (client: ClientBase, except: readonly string[]): Promise<string[]> =>
+  queryValues(
     client,
     `SELECT rolname::text AS role FROM pg_roles
       WHERE rolcanlogin AND rolname <> current_user AND rolname <> ALL ($1) ORDER BY rolname`,
@@ -148,7 +148,7 @@ export async function setLogIn(
   roles: readonly string[],
   option: 'LOGIN' | 'NOLOGIN',
 ): Promise<void> {
-  const changing = await columnOf<string>(
+  const changing = await queryValues<string>(
     client,
     'SELECT rolname::text FROM pg_roles WHERE rolname = ANY ($1) AND rolcanlogin <> $2',
     [roles, option === 'LOGIN'],
@@ -160,7 +160,7 @@ export async function setLogIn(
 }
 
 /** The application roles that could and could not log in just before a cluster was fenced. */
-export interface Clients {
+export interface ClientRoles {
   readonly allowed: readonly string[];
   readonly refused: readonly string[];
 }
@@ -168,11 +168,11 @@ export interface Clients {
 /** An SQL condition that excludes superusers, replication roles, predefined roles and rollgate's role. */
 const isClientRole = "NOT rolsuper AND NOT rolreplication AND rolname !~ '^pg_' AND rolname <> current_user";
 
-export async function clientsOf(
+export async function readClientRoles(
   client: ClientBase,
   { logins, stay }: Pick<FenceFact, 'logins' | 'stay'>,
-): Promise<Clients> {
-  const roles = await columnOf<string>(
+): Promise<ClientRoles> {
+  const roles = await queryValues<string>(
     client,
     `SELECT rolname::text FROM pg_roles WHERE ${isClientRole} AND rolname <> ALL ($1)`,
     [stay],
@@ -187,12 +187,12 @@ export async function clientsOf(
  * Returns the roles that get `LOGIN` on the cluster being activated. Its `saved` list is updated from the
  * fenced cluster, where `LOGIN` may have been granted or revoked since the list was saved.
  */
-export async function letIn(
+export async function rolesToEnable(
   client: ClientBase,
   saved: readonly string[],
-  { allowed, refused }: Clients,
+  { allowed, refused }: ClientRoles,
 ): Promise<string[]> {
-  const existing = await columnOf<string>(
+  const existing = await queryValues<string>(
     client,
     `SELECT rolname::text FROM pg_roles WHERE ${isClientRole} AND rolname = ANY ($1)`,
     [allowed],
@@ -223,7 +223,7 @@ export const blocksShareLock = `l.mode IN ('RowExclusiveLock', 'ShareUpdateExclu
  * @returns the time at which writes were first blocked, in milliseconds since the epoch
  * @throws FENCE_LATE if the locks are not granted by `limits.deadline`
  */
-export async function lockOut(
+export async function blockWriters(
   client: ClientBase,
   tables: readonly string[],
   limits: { pauseMs: number; deadline: number },

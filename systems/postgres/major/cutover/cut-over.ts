@@ -6,7 +6,7 @@ import {
   known,
   listed,
   type Observed,
-  type Opening,
+  type CutoverResult,
   opposite,
   type Pair,
   type PassedValidation,
@@ -17,19 +17,19 @@ import {
   type SideFence,
   unknown,
 } from '../../../../core/index.js';
-import { primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
-import { finds, scalar, transaction } from '../../server/query.js';
+import { primaryOrError, locatePrimary, type Server } from '../../server/primary.js';
+import { yieldsRows, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable, hasBookkeeping, markerTable, readFact, writeFact } from '../bookkeeping.js';
 import { largeObjectsRemedy } from '../obstacles/objects.js';
-import { forceAgain, unforce } from '../row-security.js';
+import { restoreForcedRls, suspendForcedRls } from '../row-security.js';
 import { streamPrimaries } from '../servers.js';
 import { unmute } from '../stream/muting.js';
-import type { Clients } from './clients.js';
-import { clientsOf, letIn, mayLogIn, sessionsWithoutLogin, setLogIn, standbyRoles } from './clients.js';
+import type { ClientRoles } from './clients.js';
+import { readClientRoles, rolesToEnable, loginRoles, sessionsWithoutLogin, setLogIn, standbyRoles } from './clients.js';
 import {
   endReadOnlySessions,
-  fenceRepair,
+  fenceRepairSql,
   isFenced,
   recordedFenceMethod,
   unfenceDatabase,
@@ -46,8 +46,8 @@ import {
   permitFact,
   readSideState,
 } from './side-state.js';
-import { standbysBehind } from './standbys.js';
-import { openWriters, strayWrites } from './stray-writes.js';
+import { waitForStandbyFlush } from './standbys.js';
+import { openWriters, countStrayWrites } from './stray-writes.js';
 
 /*
  * The second half of a switch between the clusters of a major upgrade. After fence.ts has fenced the sender
@@ -85,9 +85,9 @@ export async function cutOver(
   validation: PassedValidation,
   ctx: EffectContext,
   { onStep = () => Promise.resolve(), decodeMs, standbysMs }: CutOverOptions = {},
-): Promise<Opening> {
+): Promise<CutoverResult> {
   const identity: FenceIdentity = { position: expected.position.text, from: expected.from };
-  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
   const side = receiverOf(direction);
   const receiverCheck = receiver.on((client) => readSideState(client, side));
   const senderCheck = sender.on(async (client) => {
@@ -95,7 +95,7 @@ export async function cutOver(
     return {
       ...verified,
       sequences: await readSequences(client),
-      clients: await clientsOf(client, verified.fence),
+      clients: await readClientRoles(client, verified.fence),
     };
   });
   await Promise.allSettled([receiverCheck, senderCheck]);
@@ -114,7 +114,7 @@ export async function cutOver(
     if (!muted) return;
     await onStep('muted');
     const timeoutMs = standbysMs ?? Math.max(5000, fence.checkMs ?? 0);
-    const lagReason = await standbysBehind(client, sender, direction, timeoutMs, ctx);
+    const lagReason = await waitForStandbyFlush(client, sender, direction, timeoutMs, ctx);
     if (lagReason !== undefined) throw fenceVoidError(lagReason);
     await requireNoStrays(client, sender.node, direction, muted, expected, decodeMs);
   });
@@ -145,7 +145,7 @@ async function requireFenced(
       `expected ${node} to be fenced at LSN ${expected.position.text} since ${expected.from}, but it ${fence ? `has a different fence (LSN ${fence.position?.text ?? 'not yet recorded'}, since ${fence.from})` : 'is not fenced'}`,
     );
   }
-  const logins = await mayLogIn(client, fence.stay);
+  const logins = await loginRoles(client, fence.stay);
   if (logins.length > 0)
     throw fenceVoidError(`roles can still log in on the fenced node ${node} (${logins.join(', ')})`);
   const connected = await sessionsWithoutLogin(client);
@@ -163,7 +163,7 @@ async function requireFenced(
   }
   // Check before muting. Writes found at this point were still replicated, so none is lost.
   const last = await requireNoStrays(client, node, direction, fence, expected, decodeMs);
-  if ((await fenceRepair(client)) !== undefined)
+  if ((await fenceRepairSql(client)) !== undefined)
     throw fenceVoidError(`the database fence on ${node} was lifted`);
   return { fence, last };
 }
@@ -184,7 +184,7 @@ async function requireNoStrays(
   const writers = await openWriters(client);
   if (writers.length > 0)
     throw fenceVoidError(`the fenced node ${node} has open write transactions: ${writers.join(', ')}`);
-  const strays = await strayWrites(client, direction, fence, { afterLsn: position.text, decodeMs });
+  const strays = await countStrayWrites(client, direction, fence, { afterLsn: position.text, decodeMs });
   // Cancel the cutover instead of throwing a retryable error, which would keep writes blocked for minutes.
   if (strays.kind === 'no-slot') {
     throw fenceVoidError(
@@ -220,7 +220,7 @@ const prepareToReceive = (
       muted = await muteSender(client, direction, fence, last);
       if (!muted) throw fenceVoidError(`the fence on ${node} was lifted or replaced during the cutover`);
     }
-    await unforce(client);
+    await suspendForcedRls(client);
     return muted;
   });
 
@@ -229,7 +229,7 @@ async function enableWrites(
   node: string,
   direction: Direction,
   opened: Omit<OpenedFact, 'at'>,
-  { sequences, clients }: { sequences: readonly SequenceValue[]; clients: Clients },
+  { sequences, clients }: { sequences: readonly SequenceValue[]; clients: ClientRoles },
   { marker }: FenceFact,
 ): Promise<void> {
   const side = receiverOf(direction);
@@ -259,8 +259,8 @@ async function enableWrites(
         'Clients were not switched to the other cluster. Roll back and start the upgrade again, so that the roles and schema are copied.',
       );
     }
-    await forceAgain(client);
-    await setLogIn(client, await letIn(client, logins, clients), 'LOGIN');
+    await restoreForcedRls(client);
+    await setLogIn(client, await rolesToEnable(client, logins, clients), 'LOGIN');
     await unfenceDatabase(client);
     await dropFacts(client, [fenceFact(side)]);
     await writeFact(client, openedFact(side), { ...opened, at: new Date().toISOString() });
@@ -272,7 +272,7 @@ async function enableWrites(
  * Returns the result of an earlier activation.
  * @throws FENCE_VOID if it belongs to a different fence
  */
-function recordedOpening({ opened }: SideState, identity: FenceIdentity, node: string): Opening {
+function recordedOpening({ opened }: SideState, identity: FenceIdentity, node: string): CutoverResult {
   if (opened?.fence.position === identity.position && opened.fence.from === identity.from)
     return toOpening(opened, node);
   throw fenceVoidError(
@@ -280,7 +280,7 @@ function recordedOpening({ opened }: SideState, identity: FenceIdentity, node: s
   );
 }
 
-const toOpening = ({ direction, sequences, at, fence }: OpenedFact, node: string): Opening => ({
+const toOpening = ({ direction, sequences, at, fence }: OpenedFact, node: string): CutoverResult => ({
   direction,
   node,
   sequences,
@@ -309,7 +309,7 @@ const fenceVoidError = (reason: string): RollgateError =>
  * Reports whether each cluster accepts clients, based on the recorded state and the actual roles. A cluster
  * without the bookkeeping schema accepts clients if its database is not fenced and a client role can log in.
  */
-export async function openSides(sessions: Sessions, pair: Pair): Promise<Record<Side, Observed<boolean>>> {
+export async function observeOpenSides(sessions: Sessions, pair: Pair): Promise<Record<Side, Observed<boolean>>> {
   const [source, destination] = await Promise.all([
     observeOpen(sessions, pair, 'source'),
     observeOpen(sessions, pair, 'destination'),
@@ -318,16 +318,16 @@ export async function openSides(sessions: Sessions, pair: Pair): Promise<Record<
 }
 
 async function observeOpen(sessions: Sessions, pair: Pair, side: Side): Promise<Observed<boolean>> {
-  const primary = await primaryIfThere(sessions, pair[side]);
+  const primary = await primaryOrError(sessions, pair[side]);
   if (primary instanceof RollgateError) return unknown(primary.message);
   return primary.on(async (client) => {
-    const logins = await mayLogIn(client, await standbyRoles(client, primary.cluster));
+    const logins = await loginRoles(client, await standbyRoles(client, primary.cluster));
     if (!(await hasBookkeeping(client)))
-      return known(logins.length > 0 && !(await finds(client, `SELECT WHERE ${isFenced}`)));
+      return known(logins.length > 0 && !(await yieldsRows(client, `SELECT WHERE ${isFenced}`)));
     const { fence, open } = await readSideState(client, side);
     if (open) return known(true);
     // The database fence also stops a role to which configuration management has granted LOGIN again.
-    if ((await recordedFenceMethod(client)) !== undefined && (await fenceRepair(client)) === undefined)
+    if ((await recordedFenceMethod(client)) !== undefined && (await fenceRepairSql(client)) === undefined)
       return known(false);
     const saved = fence?.logins ?? (await readFact<readonly string[]>(client, loginsFact)) ?? [];
     const leaking = fence

@@ -1,10 +1,10 @@
 import type { ClientBase } from 'pg';
 import type { ClusterSpec } from '../../../../core/index.js';
 import { fencedSetting } from '../../server/objects.js';
-import { currentDatabaseOid, finds, scalar } from '../../server/query.js';
+import { currentDatabaseOid, yieldsRows, scalar } from '../../server/query.js';
 import { isManaged } from '../../server/sessions.js';
 import { factTable, hasBookkeeping, readFact } from '../bookkeeping.js';
-import { isClientSession, ofPatroni } from './clients.js';
+import { isClientSession, isPatroniSession } from './clients.js';
 import { createTriggersStatement, databaseSettings, unfencedTables } from './fence-triggers.js';
 
 /*
@@ -70,11 +70,11 @@ export async function chooseFenceMethod(
   const dropsOptions =
     subscriber !== undefined &&
     subscriber % 10_000 < (sendsOptionsFrom[Math.floor(subscriber / 10_000)] ?? 0);
-  const needsTriggers = await finds(
+  const needsTriggers = await yieldsRows(
     client,
     `SELECT WHERE ${hasUserLibraries} OR $1 AND current_setting('server_version_num')::int < 150000
         OR $2 AND (current_database() = 'postgres'
-                   OR EXISTS (SELECT FROM pg_stat_activity a WHERE a.datname = current_database() AND ${ofPatroni}))`,
+                   OR EXISTS (SELECT FROM pg_stat_activity a WHERE a.datname = current_database() AND ${isPatroniSession}))`,
     [dropsOptions, isManaged(cluster)],
   );
   return needsTriggers ? 'triggers' : 'login';
@@ -145,7 +145,7 @@ export async function recordedFenceMethod(client: ClientBase): Promise<FenceMeth
 }
 
 /** @returns the statements that would restore a fence that a superuser has lifted; `undefined` if the fence is intact */
-export async function fenceRepair(client: ClientBase): Promise<string | undefined> {
+export async function fenceRepairSql(client: ClientBase): Promise<string | undefined> {
   const method = await recordedFenceMethod(client);
   if (method === undefined) return undefined;
   const repairs =

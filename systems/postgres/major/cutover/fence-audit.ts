@@ -2,15 +2,15 @@ import type { ClientBase } from 'pg';
 import { type EffectContext, listed, type Pair, RollgateError, type Side } from '../../../../core/index.js';
 import type { FenceAudit } from '../../../../core/kinds/major-upgrade/fence-audit.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
-import { fenceBypass, guardPass, lookSlot } from '../../server/objects.js';
-import { ifReachable, primaryOf, type Server } from '../../server/primary.js';
+import { fenceBypass, guardBypassSetting, auditSlot } from '../../server/objects.js';
+import { ifReachable, locatePrimary, type Server } from '../../server/primary.js';
 import { pollUntilEmpty, transaction } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
 import { factTable, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
 import { otherSide } from '../servers.js';
 import { endDatabaseClients } from './clients.js';
-import { fenceIdleDatabase, fenceRepair, recordedFenceMethod } from './database-fence.js';
+import { fenceIdleDatabase, fenceRepairSql, recordedFenceMethod } from './database-fence.js';
 import { findForeignWrites, findUnpublishedData, isAudited, resolvedFact } from './foreign-writes.js';
 import { readSideState } from './side-state.js';
 import { openWriters } from './stray-writes.js';
@@ -40,8 +40,8 @@ export async function auditFence(
   ctx: EffectContext,
 ): Promise<FenceAudit | undefined> {
   const [server, peer] = await Promise.all([
-    primaryOf(sessions, pair[side]),
-    ifReachable(primaryOf(sessions, pair[otherSide(side)])),
+    locatePrimary(sessions, pair[side]),
+    ifReachable(locatePrimary(sessions, pair[otherSide(side)])),
   ]);
   // While both clusters are fenced, the cutover uses the slot.
   if (peer && !(await peer.on((client) => readSideState(client, otherSide(side)))).open) return undefined;
@@ -77,7 +77,7 @@ async function audit(
     const steps = `The listed tables or large objects were created after the cutover. Save them with pg_dump so that you can restore them on the target after finalization. As soon as they are saved, drop them on ${server.node}.`;
     return bypassed(unpublished, describeWrites(unpublished), steps);
   }
-  const repair = await fenceRepair(client);
+  const repair = await fenceRepairSql(client);
   if (repair !== undefined) {
     const steps = `Restore the fence by running ${repair} on ${server.node}, and terminate the client sessions on that node.`;
     return bypassed(
@@ -92,12 +92,12 @@ async function audit(
       kind: 'intact',
       message: `found no client writes that need repair in the WAL of ${label}`,
     };
-  const message = `could not check ${label} for client writes: the fence or the replication slot ${lookSlot} is missing or unusable`;
+  const message = `could not check ${label} for client writes: the fence or the replication slot ${auditSlot} is missing or unusable`;
   return { side, kind: 'unverified', message };
 }
 
 const howToConnect = ({ cluster, node }: Server): string =>
-  `To connect to the database ${settingsOf(cluster).database} on ${node}, log in as ${settingsOf(cluster).user} with PGOPTIONS='${fenceBypass} -c ${guardPass}=on'`;
+  `To connect to the database ${settingsOf(cluster).database} on ${node}, log in as ${settingsOf(cluster).user} with PGOPTIONS='${fenceBypass} -c ${guardBypassSetting}=on'`;
 
 const repairSteps = ({ source }: Pair, side: Side): string =>
   `Point every client at the ${sideName(otherSide(side))}. List the mismatched rows with "rollgate major validate ${source.name}" and save them. Undo the writes that bypassed the fence on the ${sideName(side)} and reapply them on the ${sideName(otherSide(side))} until the clusters match. If validation times out, check the ${sideName(side)}'s server log for a key conflict. After your last change, confirm the repair by running UPDATE ${factTable} SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = '${resolvedFact}'; on the ${sideName(side)}.`;

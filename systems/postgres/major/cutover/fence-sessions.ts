@@ -3,13 +3,13 @@ import type { Client, ClientBase } from 'pg';
 import type { Direction, EffectContext, Pair, Side } from '../../../../core/index.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { endSessions } from '../../server/end-sessions.js';
+import { terminateBackends } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
-import { primaryOf, type Server } from '../../server/primary.js';
-import { finds } from '../../server/query.js';
-import { fenceSessionName, ofEffect, type Sessions, withoutTimeouts } from '../../server/sessions.js';
-import { dropFacts, factTable, markersOf } from '../bookkeeping.js';
-import { beginSnapshot, openHolder, releaseHeld, sleepHolding } from '../held-snapshot.js';
+import { locatePrimary, type Server } from '../../server/primary.js';
+import { yieldsRows } from '../../server/query.js';
+import { fenceSessionName, nameWithToken, type Sessions, withoutTimeouts } from '../../server/sessions.js';
+import { dropFacts, factTable, findMarkerTable } from '../bookkeeping.js';
+import { beginSnapshot, openHolder, releaseSnapshot, exportAndSleep } from '../held-snapshot.js';
 import { streamPrimaries } from '../servers.js';
 import { publishedTables } from '../validation/row-hash.js';
 import { graceMs, standbyRoles } from './clients.js';
@@ -23,7 +23,7 @@ import {
 } from './database-fence.js';
 import { createFenceTriggers } from './fence-triggers.js';
 import { unmuteSender } from './mute-sender.js';
-import { type FenceFact, fenceFact, type Party, permitFact, readParty, readSideState } from './side-state.js';
+import { type FenceFact, fenceFact, type ClusterIdentity, permitFact, readClusterIdentity, readSideState } from './side-state.js';
 
 /*
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
@@ -32,7 +32,7 @@ import { type FenceFact, fenceFact, type Party, permitFact, readParty, readSideS
  */
 
 /** The sessions and catalog data of one fencing attempt. */
-export interface Ready {
+export interface FenceSessions {
   readonly sender: Server;
   readonly receiver: Server;
   /** The session on the sender that applies the fence. */
@@ -55,7 +55,7 @@ export interface Ready {
   /** The fence that an interrupted attempt has left on the sender, if any. */
   readonly priorFence: FenceFact | undefined;
   /** The identity of the receiver, which is recorded with the fence. */
-  readonly receiverIdentity: Party;
+  readonly receiverIdentity: ClusterIdentity;
   /** Closes the sessions, which releases the table locks. Idempotent. */
   close(): Promise<void>;
   /**
@@ -78,17 +78,17 @@ export async function openFenceSessions(
   direction: Direction,
   limits: { maxWritePauseMs: number; timeoutMs: number },
   ctx: EffectContext,
-): Promise<Ready> {
+): Promise<FenceSessions> {
   const statementTimeoutMs = Math.max(1000, limits.maxWritePauseMs);
-  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
   const priorFence = await requireFenceable(sender, receiver, direction);
   const cutName = `fence-${direction}`;
   const [tables, stay, markers] = await sender.on(async (client) => [
     await publishedTables(client, streamName(direction)),
     await standbyRoles(client, sender.cluster),
-    await markersOf(client, direction),
+    await findMarkerTable(client, direction),
   ]);
-  const receiverIdentity = await receiver.on(readParty);
+  const receiverIdentity = await receiver.on(readClusterIdentity);
   if (tables.length === 0) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -98,8 +98,8 @@ export async function openFenceSessions(
   }
   await Promise.all([
     receiver.on((client) => dropFacts(client, [permitFact(receiverOf(direction))])),
-    releaseHeld(sender, cutName),
-    releaseHeld(receiver, cutName),
+    releaseSnapshot(sender, cutName),
+    releaseSnapshot(receiver, cutName),
   ]);
   if (priorFence?.position) {
     // Check again, because a concurrent cutover could have used the permit until it was dropped above.
@@ -126,7 +126,7 @@ export async function openFenceSessions(
     await closing;
   };
   const config = { statement_timeout: statementTimeoutMs, query_timeout: statementTimeoutMs + 1000 };
-  const open = (server: Server) => track(server.open({ name: ofEffect(fenceSessionName, ctx), config }));
+  const open = (server: Server) => track(server.open({ name: nameWithToken(fenceSessionName, ctx), config }));
   const attempt = randomUUID();
   const opening = [
     open(sender),
@@ -188,7 +188,7 @@ export async function openFenceSessions(
  */
 async function terminate(client: ClientBase, pids: readonly number[], waitMs: number): Promise<void> {
   const condition = 'pid = ANY ($1) AND starts_with(application_name, $2) AND usename = current_user';
-  await endSessions(client, condition, [pids, fenceSessionName], waitMs);
+  await terminateBackends(client, condition, [pids, fenceSessionName], waitMs);
 }
 
 /** Verifies that the sender may be fenced, and returns its existing fence, if any. */
@@ -239,14 +239,14 @@ async function prepareHolder(
   return {
     async take() {
       await client.query(beginSnapshot);
-      const id = await sleepHolding(client, name);
+      const id = await exportAndSleep(client, name);
       holds = true;
       return id;
     },
     confirm(observer, timeoutMs, ctx) {
       const sleeping = `SELECT FROM pg_stat_activity WHERE pid = $1 AND wait_event = 'PgSleep' AND backend_xmin IS NOT NULL`;
       // On a busy server, the session may not have reached `pg_sleep` yet.
-      return waitUntil(() => finds(observer, sleeping, [pid]), { timeoutMs, pollMs: 1 }, ctx);
+      return waitUntil(() => yieldsRows(observer, sleeping, [pid]), { timeoutMs, pollMs: 1 }, ctx);
     },
     // A session that holds a snapshot is terminated later, by `releaseSnapshot`.
     end: () => (holds ? Promise.resolve() : end()),

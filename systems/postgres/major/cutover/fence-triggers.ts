@@ -1,9 +1,9 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, listed, RollgateError } from '../../../../core/index.js';
-import { fencedSetting, fenceSchema, guardPass, passGuard } from '../../server/objects.js';
+import { fencedSetting, fenceSchema, guardBypassSetting, bypassDdlGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { columnOf, isOurSchema, pollUntilEmpty } from '../../server/query.js';
-import { isOfExtension, isUserSchema, mark, relationName } from '../bookkeeping.js';
+import { queryValues, hasRollgateSchema, pollUntilEmpty } from '../../server/query.js';
+import { isExtensionMember, isUserSchema, ownerComment, relationName } from '../bookkeeping.js';
 import { longSession } from '../long-session.js';
 
 /*
@@ -30,7 +30,7 @@ export const isFenceTrigger = `t.tgfoid IS NOT DISTINCT FROM (SELECT to_regproce
 const createFunction = `
   IF to_regprocedure('${routine}') IS NULL THEN
     CREATE SCHEMA ${fenceSchema};
-    COMMENT ON SCHEMA ${fenceSchema} IS '${mark}';
+    COMMENT ON SCHEMA ${fenceSchema} IS '${ownerComment}';
     CREATE FUNCTION ${routine} RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $body$
       BEGIN
         IF current_setting('${fencedSetting}', true) IS DISTINCT FROM 'off'
@@ -52,7 +52,7 @@ export const unfencedTables = `
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     LEFT JOIN pg_trigger t ON t.tgrelid = c.oid AND t.tgname = '${trigger}' AND ${isFenceTrigger}
    WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')}
-     AND NOT ${isOfExtension('pg_class', 'c.oid')} AND t.tgenabled IS DISTINCT FROM 'A'`;
+     AND NOT ${isExtensionMember('pg_class', 'c.oid')} AND t.tgenabled IS DISTINCT FROM 'A'`;
 
 const fencedTables = `
   SELECT t.tgrelid::regclass::text AS name, format('DROP TRIGGER IF EXISTS %I ON %s', t.tgname, t.tgrelid::regclass) AS statement
@@ -62,7 +62,7 @@ const fencedTables = `
 export const createTriggersStatement = `DO $$
   DECLARE pending record;
   BEGIN
-    ${passGuard}; SET LOCAL session_replication_role = replica;
+    ${bypassDdlGuard}; SET LOCAL session_replication_role = replica;
     ${createFunction}
     FOR pending IN ${unfencedTables} LOOP EXECUTE pending.statement; END LOOP;
   END $$`;
@@ -100,7 +100,7 @@ function alterEachTable(
           COMMIT;
         END LOOP;
       END $$`);
-    return columnOf(client, pending);
+    return queryValues(client, pending);
   };
   return pollUntilEmpty(alter, { timeoutMs, pollMs: 500 }, ctx);
 }
@@ -109,7 +109,7 @@ function alterEachTable(
 export const createFenceTriggers = (server: Server, timeoutMs: number, ctx: EffectContext): Promise<void> =>
   longSession(server, ctx, session, async (client) => {
     await hasFenceSchema(client);
-    await client.query(`SET ${guardPass} = on; DO $$ BEGIN ${createFunction} END $$`);
+    await client.query(`SET ${guardBypassSetting} = on; DO $$ BEGIN ${createFunction} END $$`);
     const locked = await alterEachTable(client, unfencedTables, timeoutMs, ctx);
     if (locked.length === 0) return;
     throw new RollgateError(
@@ -123,7 +123,7 @@ export const createFenceTriggers = (server: Server, timeoutMs: number, ctx: Effe
 export async function dropFenceTriggers(server: Server, ctx: EffectContext): Promise<void> {
   if (!(await server.on(hasFenceSchema))) return;
   await longSession(server, ctx, session, async (client) => {
-    await client.query(`SET ${guardPass} = on`);
+    await client.query(`SET ${guardBypassSetting} = on`);
     const locked = await alterEachTable(client, fencedTables, 60_000, ctx);
     if (locked.length > 0) {
       throw new RollgateError(
@@ -138,9 +138,9 @@ export async function dropFenceTriggers(server: Server, ctx: EffectContext): Pro
 
 /** @throws SYSTEM_REFUSED if the user has a schema of that name */
 const hasFenceSchema = (client: ClientBase): Promise<boolean> =>
-  isOurSchema(
+  hasRollgateSchema(
     client,
     fenceSchema,
-    mark,
+    ownerComment,
     `Rename the schema ${fenceSchema}. rollgate needs this name for its fence triggers.`,
   );

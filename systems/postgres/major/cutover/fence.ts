@@ -6,17 +6,17 @@ import { streamName } from '../../server/objects.js';
 import { isUnreachable, type Server } from '../../server/primary.js';
 import { scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { factTable, formerMarkerTable, writeFact } from '../bookkeeping.js';
-import { isReplaced } from '../stream/subscription.js';
-import { endEarlierClients, graceMs, lockOut, mayLogIn, setLogIn, waitForOldWriters } from './clients.js';
+import { factTable, legacyMarkerTable, writeFact } from '../bookkeeping.js';
+import { hasFailedOver } from '../stream/subscription.js';
+import { endEarlierClients, graceMs, blockWriters, loginRoles, setLogIn, waitForOldWriters } from './clients.js';
 import { fenceDatabase } from './database-fence.js';
-import { openFenceSessions, type Ready, requireHeld } from './fence-sessions.js';
+import { openFenceSessions, type FenceSessions, requireHeld } from './fence-sessions.js';
 import { shortestWritePauseMs } from './fence-time.js';
 import { lostChangesRemedy, requireAllSent } from './mute-sender.js';
 import type { FenceFact, FenceIdentity } from './side-state.js';
-import { fenceFact, newMarker, permitFact, seesMarker, writeMarker } from './side-state.js';
-import { standbysBehind } from './standbys.js';
-import { idIfLast, keepForLook } from './stray-writes.js';
+import { fenceFact, newMarker, permitFact, waitForMarker, writeMarker } from './side-state.js';
+import { waitForStandbyFlush } from './standbys.js';
+import { idIfLast, prepareAuditSlot } from './stray-writes.js';
 import { unfence } from './unfence.js';
 
 /*
@@ -101,10 +101,10 @@ export async function fence(
  * later waits for the last write, so a subsequent failover also fails the fence.
  * @throws GATE_HELD
  */
-async function requireSameReceiver({ peer, receiver }: Ready, direction: Direction): Promise<void> {
+async function requireSameReceiver({ peer, receiver }: FenceSessions, direction: Direction): Promise<void> {
   const { cluster, node } = receiver;
   const name = streamName(direction);
-  if (!(await isReplaced(peer, node, name))) return;
+  if (!(await hasFailedOver(peer, node, name))) return;
   throw new RollgateError(
     'GATE_HELD',
     `${cluster.name} failed over to ${node} after subscription ${name} was created, so ${node} may be missing changes that the previous primary acknowledged`,
@@ -118,7 +118,7 @@ async function requireSameReceiver({ peer, receiver }: Ready, direction: Directi
  * @throws FENCE_LATE
  */
 async function prepare(
-  prepared: Ready,
+  prepared: FenceSessions,
   direction: Direction,
   pauseMs: number,
   deadline: number,
@@ -132,8 +132,8 @@ async function prepare(
       await waitForLowLag(prepared, direction, pauseMs, deadline, ctx);
       await requireStandbys(prepared, direction, Math.max(0, deadline - Date.now()), ctx);
     }
-    if (markers === formerMarkerTable) return pauseMs;
-    const decodeMs = await sender.on((client) => keepForLook(client, sender.node, direction, trialMs), {
+    if (markers === legacyMarkerTable) return pauseMs;
+    const decodeMs = await sender.on((client) => prepareAuditSlot(client, sender.node, direction, trialMs), {
       statementTimeoutMs: Math.max(10_000, trialMs),
     });
     if (decodeMs < trialMs || priorFence) return Math.ceil(Math.max(pauseMs, 4 * decodeMs));
@@ -147,7 +147,7 @@ async function prepare(
 }
 
 /** @throws FENCE_LATE before any client waits */
-async function requireFastEnough({ control, peer }: Ready, pauseMs: number): Promise<void> {
+async function requireFastEnough({ control, peer }: FenceSessions, pauseMs: number): Promise<void> {
   const neededMs = await shortestWritePauseMs(control, peer);
   if (neededMs > pauseMs)
     throw lateError(
@@ -160,7 +160,7 @@ async function requireFastEnough({ control, peer }: Ready, pauseMs: number): Pro
  * the pause.
  */
 async function waitForLowLag(
-  { control, peer, sender, receiver, markers }: Ready,
+  { control, peer, sender, receiver, markers }: FenceSessions,
   direction: Direction,
   pauseMs: number,
   deadline: number,
@@ -170,7 +170,7 @@ async function waitForLowLag(
     const name = newMarker(`near-${direction}`);
     const startedAt = Date.now();
     await writeMarker(control, markers, name);
-    const arrived = await seesMarker(peer, markers, name, Math.max(0, deadline - Date.now()), ctx);
+    const arrived = await waitForMarker(peer, markers, name, Math.max(0, deadline - Date.now()), ctx);
     if (arrived && Date.now() - startedAt <= pauseMs / 4) return;
     if (Date.now() < deadline) continue;
     throw lateError(
@@ -185,7 +185,7 @@ async function waitForLowLag(
  * writers
  */
 async function pauseClients(
-  { locker, tables, sender }: Ready,
+  { locker, tables, sender }: FenceSessions,
   { maxWritePauseMs, hold }: FenceOptions,
   deadline: number,
   ctx: EffectContext,
@@ -198,7 +198,7 @@ async function pauseClients(
 
 /** Runs the steps of {@link fence} during which writes are blocked. */
 async function applyFence(
-  prepared: Ready,
+  prepared: FenceSessions,
   direction: Direction,
   { maxWritePauseMs: pauseMs, onStep, checkMs }: FenceOptions & Pick<FenceFact, 'checkMs'>,
   deadline: number,
@@ -207,7 +207,7 @@ async function applyFence(
   const { control, peer, holders, sender, receiver, markers, cutName } = prepared;
   const startedAt = prepared.priorFence
     ? Date.now()
-    : await lockOut(prepared.locker, prepared.tables, { pauseMs, deadline }, ctx);
+    : await blockWriters(prepared.locker, prepared.tables, { pauseMs, deadline }, ctx);
   const remainingMs = (): number => {
     if (Date.now() > startedAt + pauseMs)
       throw lateError(`writes were paused for ${Date.now() - startedAt} ms, but the limit is ${pauseMs} ms`);
@@ -230,14 +230,14 @@ async function applyFence(
   const [position, senderId] = await step(sender, () =>
     Promise.all([writeMarker(control, markers, marker), holders.sender.take()]),
   );
-  if (!(await step(receiver, () => seesMarker(peer, markers, marker, remainingMs(), ctx))))
+  if (!(await step(receiver, () => waitForMarker(peer, markers, marker, remainingMs(), ctx))))
     throw lateError(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
   const receiverId = await step(receiver, () => holders.receiver.take());
   await onStep?.('applied');
 
   // Until the LSN is recorded, the receiver cannot be activated. Afterward, `unfence` must consult the
   // receiver.
-  const reached = { position, checkMs, ...(markers !== formerMarkerTable && { marker }) };
+  const reached = { position, checkMs, ...(markers !== legacyMarkerTable && { marker }) };
   await step(sender, () => recordPosition(control, direction, fact, reached));
   await step(sender, () => requireStandbys(prepared, direction, remainingMs(), ctx));
   const [senderHeld, receiverHeld] = await Promise.all([
@@ -281,13 +281,13 @@ async function applyFence(
  * @throws FENCE_VOID if another attempt has changed the fence, and may rely on it
  */
 async function disableLogins(
-  { control, priorFence, stay, attempt, receiverIdentity, method }: Ready,
+  { control, priorFence, stay, attempt, receiverIdentity, method }: FenceSessions,
   direction: Direction,
   from: string,
   leftMs: number,
 ): Promise<FenceFact> {
   return transaction(control, async () => {
-    const logins = await mayLogIn(control, stay);
+    const logins = await loginRoles(control, stay);
     const deadlineQuery = 'SELECT extract(epoch FROM clock_timestamp())::float8 + $1 / 1000.0';
     const until = (await scalar<number>(control, deadlineQuery, [leftMs + graceMs])) ?? 0;
     const fact: FenceFact = {
@@ -320,12 +320,12 @@ async function disableLogins(
  * @throws FENCE_LATE
  */
 async function requireStandbys(
-  { control, sender }: Ready,
+  { control, sender }: FenceSessions,
   direction: Direction,
   timeoutMs: number,
   ctx: EffectContext,
 ): Promise<void> {
-  const lagReason = await standbysBehind(control, sender, direction, timeoutMs, ctx);
+  const lagReason = await waitForStandbyFlush(control, sender, direction, timeoutMs, ctx);
   if (lagReason !== undefined) throw lateError(lagReason);
 }
 

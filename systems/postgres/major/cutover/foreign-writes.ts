@@ -1,14 +1,14 @@
 import type { ClientBase } from 'pg';
 import { type Direction, type EffectContext, opposite, type Side } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
+import { auditPublication, auditSlot, streamName } from '../../server/objects.js';
 import { formatLsn, queryLsn } from '../../server/primary.js';
-import { columnOf, hasSqlState, queryRows } from '../../server/query.js';
-import { factTable, isOfExtension, relationName, userTables } from '../bookkeeping.js';
+import { queryValues, hasSqlState, queryRows } from '../../server/query.js';
+import { factTable, isExtensionMember, relationName, userTables } from '../bookkeeping.js';
 import { readSlot } from '../stream/publication.js';
 import { readSubscription } from '../stream/subscription.js';
 import { readSideState } from './side-state.js';
-import { changedRelations, flush } from './stray-writes.js';
+import { changedRelations, flushForDecoding } from './stray-writes.js';
 
 /*
  * A write on a fenced cluster is never replicated. To detect one without relying on the fence, the slot `rollgate_look` stays on the
@@ -51,14 +51,14 @@ export async function findForeignWrites(
   const since = await fencedSince(client, side);
   // A failover to a lagging standby can lose the fence itself.
   if (since === undefined) return { tables: [], isComplete: false };
-  const isComplete = (await isAudited(client, side)) && (await readSlot(client, lookSlot))?.lost === false;
+  const isComplete = (await isAudited(client, side)) && (await readSlot(client, auditSlot))?.lost === false;
   if (isComplete) {
-    await flush(client);
+    await flushForDecoding(client);
     const { offset: end } = await queryLsn(client, 'SELECT pg_current_wal_flush_lsn()::text');
     // The activity's timeout limits this loop. Progress is kept in the slot.
     await waitUntil(() => auditBatch(client, side, since, end), { pollMs: 50 }, ctx);
   }
-  const tables = await columnOf<string>(
+  const tables = await queryValues<string>(
     client,
     `SELECT substr(name, length($1) + 1) FROM ${factTable}
       WHERE CASE WHEN starts_with(name, $1) THEN ${jsonToLsn('value')} END
@@ -74,21 +74,21 @@ export async function findForeignWrites(
  * requires that there are none, so they bypassed the fence.
  */
 export const findUnpublishedData = (source: ClientBase): Promise<string[]> =>
-  columnOf(
+  queryValues(
     source,
     `SELECT 'pg_largeobject' WHERE EXISTS (SELECT FROM pg_largeobject_metadata)
      UNION ALL
-     SELECT ${relationName} FROM ${userTables} AND c.relpersistence = 'p' AND NOT ${isOfExtension('pg_class', 'c.oid')}
+     SELECT ${relationName} FROM ${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}
       WHERE c.oid NOT IN (SELECT r.prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE p.pubname = $1)
         AND EXISTS (SELECT FROM pg_publication WHERE pubname = $1) AND pg_relation_size(c.oid) > 0`,
-    [lookPublication('forward')],
+    [auditPublication('forward')],
   );
 
 const jsonToLsn = (jsonb: string): string => `(${jsonb} #>> '{}')::pg_lsn`;
 
 /** @returns whether the slot has reached the WAL offset `end` */
 async function auditBatch(client: ClientBase, side: Side, since: string, end: number): Promise<boolean> {
-  const slot = `FROM pg_replication_slots WHERE slot_name = '${lookSlot}'`;
+  const slot = `FROM pg_replication_slots WHERE slot_name = '${auditSlot}'`;
   const confirmed = await queryLsn(client, `SELECT confirmed_flush_lsn::text ${slot}`);
   const { offset, text: lsn } = formatLsn(BigInt(Math.min(end, confirmed.offset + batchBytes)));
   try {
@@ -122,8 +122,8 @@ const locallyChangedTables = (stream: Direction): string => `
   WITH message AS (
     SELECT lsn, xid::text, chr(get_byte(data, 0)) AS kind,
            CASE WHEN chr(get_byte(data, 0)) IN ('O', 'T') THEN data ELSE substr(data, 1, 5) END AS data
-      FROM pg_logical_slot_peek_binary_changes('${lookSlot}', $2, NULL,
-             'proto_version', '1', 'publication_names', '${lookPublication(opposite(stream))}')
+      FROM pg_logical_slot_peek_binary_changes('${auditSlot}', $2, NULL,
+             'proto_version', '1', 'publication_names', '${auditPublication(opposite(stream))}')
   ), change AS (
     SELECT *, bool_or(kind = 'O' AND substr(data, 10) IN (
              SELECT convert_to('pg_' || oid, 'UTF8') || decode('00', 'hex') FROM pg_subscription WHERE subname = '${streamName(stream)}'

@@ -3,9 +3,9 @@ import { type Direction, RollgateError, senderOf } from '../../../../core/index.
 import { counted } from '../../../../core/format.js';
 import { scalar, transaction } from '../../server/query.js';
 import { factTable, readFact, writeFact } from '../bookkeeping.js';
-import { endTransactions, isOpenAndMute, mute, openAndMute, unmute } from '../stream/muting.js';
+import { endTransactions, isMutedWhileOpen, mute, mutedWhileOpenMessage, unmute } from '../stream/muting.js';
 import { fenceFact, type FenceFact, readSideState } from './side-state.js';
-import { strayWrites } from './stray-writes.js';
+import { countStrayWrites } from './stray-writes.js';
 
 /*
  * Mutes and unmutes the publication of a fenced cluster (the sender) during a cutover. A muted publication
@@ -97,7 +97,7 @@ async function countUnsentChanges(
   if (fence.muted === undefined) return 0;
   // Changes that open transactions have already made would not be sent either.
   await endTransactions(client);
-  const strays = await strayWrites(client, direction, fence, { afterLsn: fence.muted, decodeMs });
+  const strays = await countStrayWrites(client, direction, fence, { afterLsn: fence.muted, decodeMs });
   return strays.kind === 'counted' ? strays.changes : null;
 }
 
@@ -107,8 +107,8 @@ async function countUnsentChanges(
  * @throws GATE_HELD
  */
 export async function requireAllSent(client: ClientBase, node: string, direction: Direction): Promise<void> {
-  if (await isOpenAndMute(client, direction)) {
-    throw new RollgateError('GATE_HELD', openAndMute(node, direction), lostChangesRemedy(direction));
+  if (await isMutedWhileOpen(client, direction)) {
+    throw new RollgateError('GATE_HELD', mutedWhileOpenMessage(node, direction), lostChangesRemedy(direction));
   }
   const unsent = await readFact<UnsentChanges>(client, unsentFact(direction));
   if (unsent === undefined) return;

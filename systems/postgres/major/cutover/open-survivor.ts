@@ -1,14 +1,14 @@
 import type { ClientBase } from 'pg';
-import { type EffectContext, type Pair, RollgateError, type Survival } from '../../../../core/index.js';
-import { primaryOf } from '../../server/primary.js';
+import { type EffectContext, type Pair, RollgateError, type SourceRecovery } from '../../../../core/index.js';
+import { locatePrimary } from '../../server/primary.js';
 import { queryRows, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { hasBookkeeping, isUserSchema } from '../bookkeeping.js';
-import { readResidue, removeOurs, requireLost } from '../closing-down.js';
+import { readResidue, removeUpgradeObjects, requireLost } from '../closing-down.js';
 import { unmute } from '../stream/muting.js';
 import { stopStream } from '../stream/stream.js';
 import {
-  ahead,
+  withHeadroom,
   readSequences,
   type SequenceBounds,
   type SequenceValue,
@@ -30,13 +30,13 @@ import { liftFence } from './unfence.js';
  * @throws SYSTEM_REFUSED if a target node is reachable, because a regular failback loses no data
  * @throws SYSTEM_UNREACHABLE
  */
-export async function openSurvivor(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<Survival> {
+export async function openSurvivor(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<SourceRecovery> {
   await requireLost(
     sessions,
     pair.destination,
     'Then retry the rollback, which replicates all remaining changes to the source.',
   );
-  const source = await primaryOf(sessions, pair.source);
+  const source = await locatePrimary(sessions, pair.source);
   const owned = await source.on(readOwnedSequences);
   const sequences = await source.on(readSequences);
   const ownedNames = new Set(owned.map((entry) => entry.sequence));
@@ -49,7 +49,7 @@ export async function openSurvivor(sessions: Sessions, pair: Pair, ctx: EffectCo
     await stopStream(sessions, pair, 'back', ctx);
     await source.on((client) => reopen(client, owned, sequences), { statementTimeoutMs: 600_000 });
     await stopStream(sessions, pair, 'forward', ctx);
-    await removeOurs(sessions, source, ctx);
+    await removeUpgradeObjects(sessions, source, ctx);
   }
   const residue = await readResidue(sessions, pair.source);
   if (residue.length === 0) return survival;
@@ -126,7 +126,7 @@ function advancePast(
   lastUsed: bigint,
   current: SequenceValue | undefined,
 ): SequenceValue {
-  const advanced = { name: entry.sequence, value: ahead(entry, lastUsed), called: true };
+  const advanced = { name: entry.sequence, value: withHeadroom(entry, lastUsed), called: true };
   if (!current?.called) return advanced;
   const isFurther =
     BigInt(entry.increment) > 0n

@@ -1,6 +1,6 @@
 import type { ClientBase } from 'pg';
 import { RollgateError } from '../../../../core/index.js';
-import { isOfExtension, isUserSchema } from '../bookkeeping.js';
+import { isExtensionMember, isUserSchema } from '../bookkeeping.js';
 
 /*
  * Logical replication does not replicate sequences, so the cutover copies their values while writes are
@@ -35,7 +35,7 @@ export async function readSequences(client: ClientBase): Promise<SequenceValue[]
     `SELECT format('%I.%I', n.nspname, c.relname) AS name, s.seqincrement::text AS increment,
             s.seqmin::text AS min, s.seqmax::text AS max, pg_sequence_last_value(c.oid)::text AS last
        FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid JOIN pg_namespace n ON n.oid = c.relnamespace
-      WHERE c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_class', 'c.oid')}
+      WHERE c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_class', 'c.oid')}
       ORDER BY 1`,
   );
   const uncalled = await readUncalled(
@@ -45,7 +45,7 @@ export async function readSequences(client: ClientBase): Promise<SequenceValue[]
   return rows.map((row) =>
     row.last === null
       ? { name: row.name, value: uncalled.get(row.name) ?? row.min, called: false }
-      : { name: row.name, value: ahead(row, BigInt(row.last)), called: true },
+      : { name: row.name, value: withHeadroom(row, BigInt(row.last)), called: true },
   );
 }
 
@@ -68,7 +68,7 @@ async function readUncalled(client: ClientBase, names: readonly string[]): Promi
 }
 
 /** Adds the headroom, unless the result would be outside the range of the sequence. */
-export function ahead({ increment, min, max }: SequenceBounds, last: bigint): string {
+export function withHeadroom({ increment, min, max }: SequenceBounds, last: bigint): string {
   const value = last + BigInt(increment) * headroom;
   return (value >= BigInt(min) && value <= BigInt(max) ? value : last).toString();
 }

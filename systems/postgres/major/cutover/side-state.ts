@@ -6,7 +6,7 @@ import { counted } from '../../../../core/format.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { bookkeeping, streamName } from '../../server/objects.js';
 import { queryLsn } from '../../server/primary.js';
-import { finds, queryRow } from '../../server/query.js';
+import { yieldsRows, queryRow } from '../../server/query.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
 import { factTable, hasBookkeeping } from '../bookkeeping.js';
 
@@ -18,7 +18,7 @@ import { factTable, hasBookkeeping } from '../bookkeeping.js';
  */
 
 /** Identifies a cluster and the upgrade in which it takes part. */
-export interface Party {
+export interface ClusterIdentity {
   /** The system identifier, which all nodes of a cluster share. */
   readonly server: string;
   /** The OID of the bookkeeping schema, which each upgrade recreates, or `null` outside an upgrade. */
@@ -34,7 +34,7 @@ export interface FenceFact {
   /** The time at which writes were first blocked, in ISO 8601 format. */
   readonly from: string;
   /** The cluster that may be accepting writes once `position` is set. */
-  readonly receiver: Party;
+  readonly receiver: ClusterIdentity;
   /** The ID of the attempt that applied or most recently resumed the fence. */
   readonly attempt: string;
   /**
@@ -109,7 +109,7 @@ export async function readSideState(client: ClientBase, side: Side): Promise<Sid
   return { ...(fence && { fence }), ...(opened && { opened }), open };
 }
 
-export const readParty = (client: ClientBase): Promise<Party> =>
+export const readClusterIdentity = (client: ClientBase): Promise<ClusterIdentity> =>
   queryRow(
     client,
     `SELECT system_identifier::text AS server, to_regnamespace($1)::oid::text AS bookkeeping FROM pg_control_system()`,
@@ -120,11 +120,11 @@ export const readParty = (client: ClientBase): Promise<Party> =>
  * Compares the cluster of `client` with the receiver recorded in a fence. `ended` means that the cluster has
  * left that upgrade. It then has the writes, because only finalization leaves a fenced cluster behind.
  */
-export async function fenceStateOf(
+export async function compareWithReceiver(
   client: ClientBase,
   { receiver }: FenceFact,
 ): Promise<'the same' | 'ended' | 'another server'> {
-  const identity = await readParty(client);
+  const identity = await readClusterIdentity(client);
   if (identity.server !== receiver.server) return 'another server';
   return identity.bookkeeping === receiver.bookkeeping ? 'the same' : 'ended';
 }
@@ -146,7 +146,7 @@ type SynchronousRule =
  * @param current the value in effect on the primary
  * @param self the primary's own name, which is omitted because it never acknowledges a commit
  */
-export function synchronousWith(current: string, self?: string): SynchronousRule {
+export function withReverseStandby(current: string, self?: string): SynchronousRule {
   const subscription = streamName('back');
   let rule: ReturnType<typeof parseStandbyNames>;
   try {
@@ -211,10 +211,10 @@ export async function writeMarker(client: ClientBase, table: string, name: strin
 
 /** Returns whether the receiver has applied a marker, and therefore every commit before it. */
 export const hasMarker = (client: ClientBase, table: string, name: string): Promise<boolean> =>
-  finds(client, `SELECT FROM ${table} WHERE name = $1`, [name]);
+  yieldsRows(client, `SELECT FROM ${table} WHERE name = $1`, [name]);
 
 /** Waits for a marker to be applied. Returns false on timeout. */
-export function seesMarker(
+export function waitForMarker(
   client: ClientBase,
   table: string,
   name: string,

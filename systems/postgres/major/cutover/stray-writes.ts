@@ -1,8 +1,8 @@
 import type { ClientBase } from 'pg';
 import { type Direction, messageOf, RollgateError } from '../../../../core/index.js';
-import { lookPublication, lookSlot, streamName } from '../../server/objects.js';
-import { columnOf, finds, hasSqlState, scalar, transaction } from '../../server/query.js';
-import { formerMarkerTable } from '../bookkeeping.js';
+import { auditPublication, auditSlot, streamName } from '../../server/objects.js';
+import { queryValues, yieldsRows, hasSqlState, scalar, transaction } from '../../server/query.js';
+import { legacyMarkerTable } from '../bookkeeping.js';
 import { isWriting } from '../stream/muting.js';
 import type { FenceFact } from './side-state.js';
 
@@ -21,23 +21,23 @@ const dropSlotSql =
  * @returns the duration of the trial, ms, which is canceled at `trialMs`
  * @throws SYSTEM_REFUSED
  */
-export async function keepForLook(
+export async function prepareAuditSlot(
   client: ClientBase,
   node: string,
   direction: Direction,
   trialMs: number,
 ): Promise<number> {
-  await client.query(dropSlotSql, [lookSlot]);
+  await client.query(dropSlotSql, [auditSlot]);
   try {
     await client.query(
       'SELECT pg_copy_logical_replication_slot(slot_name, $2, false) FROM pg_replication_slots WHERE slot_name = $1',
-      [streamName(direction), lookSlot],
+      [streamName(direction), auditSlot],
     );
   } catch (error) {
     if (!hasSqlState(error, 'configuration_limit_exceeded')) throw error;
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `could not create replication slot ${lookSlot} on ${node}, which is needed to detect writes that bypass the fence: ${messageOf(error)}`,
+      `could not create replication slot ${auditSlot} on ${node}, which is needed to detect writes that bypass the fence: ${messageOf(error)}`,
       'The active cluster is still accepting writes. Drop an unused replication slot or raise max_replication_slots, then retry.',
       { cause: error },
     );
@@ -45,7 +45,7 @@ export async function keepForLook(
   const startedAt = performance.now();
   await countChanges(
     client,
-    { slot: lookSlot, publication: lookPublication(direction) },
+    { slot: auditSlot, publication: auditPublication(direction) },
     '0/0',
     trialMs,
   ).catch(async (error: unknown) => {
@@ -65,7 +65,7 @@ export const idIfLast =
 
 /** Describes up to ten sessions with open write transactions, ignoring autovacuum and replication workers. */
 export const openWriters = (client: ClientBase): Promise<string[]> =>
-  columnOf(
+  queryValues(
     client,
     `SELECT format('%s (pid %s)', coalesce(nullif(a.application_name, ''), a.backend_type), a.pid)
        FROM pg_stat_activity a
@@ -85,7 +85,7 @@ type StrayWriteCheck =
   | { readonly kind: 'too-slow' };
 
 /** Counts the changes to user tables that the sender has committed after the LSN `afterLsn`. */
-export async function strayWrites(
+export async function countStrayWrites(
   client: ClientBase,
   direction: Direction,
   fence: Pick<FenceFact, 'last' | 'marker'>,
@@ -98,15 +98,15 @@ export async function strayWrites(
   if ((await scalar<boolean | null>(client, isLatestQuery, [lastXid])) === true)
     return { kind: 'counted', changes: 0, tables: [], last: lastXid };
   const isLegacy = fence.marker === undefined;
-  const slot = isLegacy ? streamName(direction) : lookSlot;
+  const slot = isLegacy ? streamName(direction) : auditSlot;
   // Replication slots are lost in a failover.
-  if (!(await finds(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [slot])))
+  if (!(await yieldsRows(client, 'SELECT FROM pg_replication_slots WHERE slot_name = $1', [slot])))
     return { kind: 'no-slot' };
-  const last = await flush(client);
+  const last = await flushForDecoding(client);
   try {
     const changes = await (isLegacy
       ? countLegacyChanges(client, direction, afterLsn, decodeMs)
-      : countChanges(client, { slot, publication: lookPublication(direction) }, afterLsn, decodeMs));
+      : countChanges(client, { slot, publication: auditPublication(direction) }, afterLsn, decodeMs));
     return { kind: 'counted', ...changes, last };
   } catch (error) {
     if (!hasSqlState(error, 'query_canceled')) throw error;
@@ -117,7 +117,7 @@ export async function strayWrites(
 
 /** Decoding restarts at a record of running transactions. Before PostgreSQL 16, only the server writes one, every 15 s. */
 async function shortenNextDecoding(client: ClientBase): Promise<void> {
-  if (await finds(client, "SELECT WHERE to_regproc('pg_log_standby_snapshot') IS NOT NULL"))
+  if (await yieldsRows(client, "SELECT WHERE to_regproc('pg_log_standby_snapshot') IS NOT NULL"))
     await client.query('SELECT pg_log_standby_snapshot()');
 }
 
@@ -125,7 +125,7 @@ async function shortenNextDecoding(client: ClientBase): Promise<void> {
  * Flushes the WAL, because decoding would otherwise miss asynchronous commits.
  * @returns the value for {@link FenceFact.last}
  */
-export const flush = (client: ClientBase): Promise<string | null> =>
+export const flushForDecoding = (client: ClientBase): Promise<string | null> =>
   transaction(client, async () => {
     await client.query('SET LOCAL synchronous_commit = local');
     const emit = `SELECT ${idIfLast}, pg_logical_emit_message(true, 'rollgate', '')`;
@@ -158,7 +158,7 @@ const countChanges = (
          FROM pg_logical_slot_peek_binary_changes($1, NULL, NULL, 'proto_version', '1', 'publication_names', $2 ${options}),
               ${changedRelations}
         WHERE lsn > $3::pg_lsn AND relation IS DISTINCT FROM to_regclass($4) HAVING count(*) > 0`,
-      [slot, publication, afterLsn, formerMarkerTable],
+      [slot, publication, afterLsn, legacyMarkerTable],
     );
     return rows[0] ?? { changes: 0, tables: [] };
   });
@@ -174,7 +174,7 @@ async function countLegacyChanges(
   decodeMs: number,
 ): Promise<Changes> {
   const publication = streamName(direction);
-  const slot = `${lookSlot}_${direction}`;
+  const slot = `${auditSlot}_${direction}`;
   await client.query("SELECT pg_copy_logical_replication_slot($1, $2, true, 'pgoutput')", [
     publication,
     slot,

@@ -8,18 +8,18 @@ import {
   senderOf,
   type Side,
 } from '../../../../core/index.js';
-import { lookSlot } from '../../server/objects.js';
-import { primaryIfThere, primaryOf } from '../../server/primary.js';
+import { auditSlot } from '../../server/objects.js';
+import { primaryOrError, locatePrimary } from '../../server/primary.js';
 import { scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable } from '../bookkeeping.js';
-import { releaseHeld } from '../held-snapshot.js';
-import { forceAgain } from '../row-security.js';
+import { releaseSnapshot } from '../held-snapshot.js';
+import { restoreForcedRls } from '../row-security.js';
 import { dropSlot } from '../stream/publication.js';
 import { setLogIn } from './clients.js';
 import { endReadOnlySessions, unfenceDatabase } from './database-fence.js';
 import { unmuteSender } from './mute-sender.js';
-import { fenceFact, type FenceFact, fenceStateOf, permitFact, readSideState } from './side-state.js';
+import { fenceFact, type FenceFact, compareWithReceiver, permitFact, readSideState } from './side-state.js';
 
 /**
  * Reverts the fence of an unfinished cutover, so that the sender (the cluster that had the writes) accepts
@@ -38,26 +38,26 @@ export async function unfence(
   direction: Direction,
   ctx: EffectContext,
 ): Promise<string> {
-  const sender = await primaryOf(sessions, pair[senderOf(direction)]);
+  const sender = await locatePrimary(sessions, pair[senderOf(direction)]);
   const { fence } = await sender.on((client) => readSideState(client, senderOf(direction)));
   const snapshotName = `fence-${direction}`;
   const release = async (): Promise<void> => {
     await sender.on(endReadOnlySessions);
-    await releaseHeld(sender, snapshotName);
-    await sender.on((client) => dropSlot(client, lookSlot, ctx));
+    await releaseSnapshot(sender, snapshotName);
+    await sender.on((client) => dropSlot(client, auditSlot, ctx));
   };
   const isIncomplete = fence !== undefined && fence.position === undefined;
   // The watchdog may have lifted the fence already. The snapshots and the audit slot must still be released.
   if (!fence || (isIncomplete && (await sender.on((client) => liftIncompleteFence(client, direction))))) {
     await release();
-    const peer = await primaryIfThere(sessions, pair[receiverOf(direction)]);
+    const peer = await primaryOrError(sessions, pair[receiverOf(direction)]);
     // If the receiver is unreachable, the next fence or the final cleanup releases its snapshot.
-    if (!(peer instanceof RollgateError)) await releaseHeld(peer, snapshotName);
+    if (!(peer instanceof RollgateError)) await releaseSnapshot(peer, snapshotName);
     return sender.node;
   }
-  const receiver = await primaryOf(sessions, pair[receiverOf(direction)]);
+  const receiver = await locatePrimary(sessions, pair[receiverOf(direction)]);
   const state = await receiver.on(async (client) => {
-    const fenceState = await fenceStateOf(client, fence);
+    const fenceState = await compareWithReceiver(client, fence);
     if (fenceState !== 'the same') return fenceState;
     await dropFacts(client, [permitFact(receiverOf(direction))]);
     return (await readSideState(client, receiverOf(direction))).open ? 'open' : 'closed';
@@ -80,7 +80,7 @@ export async function unfence(
     unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),
   );
   await release();
-  await releaseHeld(receiver, snapshotName);
+  await releaseSnapshot(receiver, snapshotName);
   return sender.node;
 }
 
@@ -105,7 +105,7 @@ function liftIncompleteFence(client: ClientBase, direction: Direction): Promise<
 
 /** Restores the client access that a fence has removed. Runs in the caller's transaction. */
 export async function liftFence(client: ClientBase, side: Side, { logins }: FenceFact): Promise<void> {
-  await forceAgain(client);
+  await restoreForcedRls(client);
   await setLogIn(client, logins, 'LOGIN');
   await unfenceDatabase(client);
   await dropFacts(client, [fenceFact(side)]);

@@ -1,23 +1,23 @@
 import { escapeLiteral } from 'pg';
-import { ourPublications } from '../../server/objects.js';
+import { rollgatePublications } from '../../server/objects.js';
 import { currentDatabaseOid } from '../../server/query.js';
-import { ddlGuard, isOfExtension, isUserSchema } from '../bookkeeping.js';
+import { ddlGuard, isExtensionMember, isUserSchema } from '../bookkeeping.js';
 import { withoutFenceSettings } from '../cutover/database-fence.js';
 import {
   aspects,
   comment,
-  type Family,
+  type DefinitionQuery,
   firingMode,
-  hidden,
-  inSchema,
-  isPart,
+  secretPrefix,
+  schemaLabel,
+  isInternalPart,
   isUserObject,
   owner,
   parameterAcl,
   parsed,
   privileges,
   sortedList,
-  word,
+  codeLabel,
   yesNo,
 } from './definition.js';
 
@@ -26,7 +26,7 @@ import {
  * types, extensions, roles, settings and the database itself. definition.ts defines the format of their rows.
  */
 
-const upgradePublications = ourPublications.map((n) => escapeLiteral(n)).join(', ');
+const upgradePublications = rollgatePublications.map((n) => escapeLiteral(n)).join(', ');
 
 /** Builds a query for the user objects (`o`) of a catalog, named by `pg_identify_object`. */
 const catalogQuery = (
@@ -48,16 +48,16 @@ const collationLocale = (major: number): string =>
   `quote_literal(o.${major >= 17 ? 'colllocale' : major >= 15 ? 'colliculocale' : 'collcollate'})`;
 
 /** Describes the rarely used object types. https://www.postgresql.org/docs/18/catalogs.html */
-const rareObjects: Family = (majors) =>
+const rareObjects: DefinitionQuery = (majors) =>
   [
     catalogQuery(
       'pg_cast',
       {
         function: 'nullif(o.castfunc, 0)::regprocedure',
-        context: word('o.castcontext', { e: 'explicit', a: 'assignment', i: 'implicit' }),
-        method: word('o.castmethod', { f: 'function', i: 'inout', b: 'binary' }),
+        context: codeLabel('o.castcontext', { e: 'explicit', a: 'assignment', i: 'implicit' }),
+        method: codeLabel('o.castmethod', { f: 'function', i: 'inout', b: 'binary' }),
       },
-      { where: `NOT ${isPart('pg_cast', 'o.oid')}` },
+      { where: `NOT ${isInternalPart('pg_cast', 'o.oid')}` },
     ),
     catalogQuery('pg_operator', {
       '': `concat_ws(' ', o.oprcode, nullif(o.oprcom, 0)::regoperator, nullif(o.oprnegate, 0)::regoperator, o.oprrest, o.oprjoin,
@@ -128,7 +128,7 @@ const rareObjects: Family = (majors) =>
   ].join('\nUNION ALL\n');
 
 /** The options of user mappings may contain passwords, so their values are not reported. */
-const foreignServers: Family = (majors) =>
+const foreignServers: DefinitionQuery = (majors) =>
   [
     catalogQuery(
       'pg_foreign_data_wrapper',
@@ -151,11 +151,11 @@ const foreignServers: Family = (majors) =>
       { acl: privileges(majors, { acl: 'o.srvacl', kind: 'S', owner: 'o.srvowner' }) },
     ),
     catalogQuery('pg_user_mapping', {
-      options: `'${hidden}' || md5(${sortedList('o.umoptions')})`,
+      options: `'${secretPrefix}' || md5(${sortedList('o.umoptions')})`,
     }),
   ].join('\nUNION ALL\n');
 
-const eventTriggers: Family = () =>
+const eventTriggers: DefinitionQuery = () =>
   catalogQuery(
     'pg_event_trigger',
     {
@@ -167,7 +167,7 @@ const eventTriggers: Family = () =>
   );
 
 /** Describes the user's publications. https://www.postgresql.org/docs/18/catalog-pg-publication.html */
-const publications: Family = ({ local }) =>
+const publications: DefinitionQuery = ({ local }) =>
   catalogQuery(
     'pg_publication',
     {
@@ -197,7 +197,7 @@ const publications: Family = ({ local }) =>
  * with the source's. Only a third version is a difference. Owners are not compared, because they cannot be
  * changed and rollgate's role creates the target's extensions.
  */
-const extensions: Family = () => `
+const extensions: DefinitionQuery = () => `
   SELECT NULL AS parent, 'extension ' || quote_ident(e.extname) AS object,
          ${aspects({
            schema: 'quote_ident(n.nspname)',
@@ -208,9 +208,9 @@ const extensions: Family = () => `
          })} AS aspects
     FROM pg_extension e JOIN pg_namespace n ON n.oid = e.extnamespace WHERE e.extname <> 'plpgsql'`;
 
-const defaultPrivileges: Family = (majors) => `
-  SELECT CASE WHEN n.oid IS NOT NULL THEN ${inSchema} END AS parent,
-         concat_ws(' ', 'default privileges of', pg_get_userbyid(d.defaclrole), 'for', ${word(
+const defaultPrivileges: DefinitionQuery = (majors) => `
+  SELECT CASE WHEN n.oid IS NOT NULL THEN ${schemaLabel} END AS parent,
+         concat_ws(' ', 'default privileges of', pg_get_userbyid(d.defaclrole), 'for', ${codeLabel(
            'd.defaclobjtype',
            {
              r: 'tables',
@@ -227,9 +227,9 @@ const defaultPrivileges: Family = (majors) => `
 const routineKind = "CASE p.prokind WHEN 'p' THEN 'PROCEDURE' ELSE 'FUNCTION' END";
 
 /** https://www.postgresql.org/docs/18/catalog-pg-proc.html and …/catalog-pg-aggregate.html */
-const routines: Family = (majors) => `
-  SELECT ${inSchema} AS parent,
-         ${word('p.prokind', { f: 'function', p: 'procedure', a: 'aggregate', w: 'function' })} || ' ' || p.oid::regprocedure AS object,
+const routines: DefinitionQuery = (majors) => `
+  SELECT ${schemaLabel} AS parent,
+         ${codeLabel('p.prokind', { f: 'function', p: 'procedure', a: 'aggregate', w: 'function' })} || ' ' || p.oid::regprocedure AS object,
          ${aspects({
            definition: `CASE WHEN p.prokind <> 'a' THEN pg_get_functiondef(p.oid) ELSE
              (SELECT concat_ws(' ', a.aggkind, a.aggnumdirectargs, a.aggtransfn, a.aggfinalfn, a.aggcombinefn, a.aggserialfn,
@@ -245,11 +245,11 @@ const routines: Family = (majors) => `
          -- A body in standard SQL has no text of its own.
          CASE WHEN p.prosrc = '' THEN ${parsed('routine', routineKind, `ARRAY[substr(pg_get_functiondef(p.oid), length(format('CREATE OR REPLACE %s %I.', ${routineKind}, n.nspname)) + 1)]`)} END AS parsed
     FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
-   WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_proc', 'p.oid')} AND NOT ${isPart('pg_proc', 'p.oid')}`;
+   WHERE ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_proc', 'p.oid')} AND NOT ${isInternalPart('pg_proc', 'p.oid')}`;
 
 /** Composite types are compared as relations. Array and multirange types derive from their element types. */
-const types: Family = (majors) => `
-  SELECT ${inSchema} AS parent, ${word('t.typtype', { d: 'domain', e: 'type', r: 'type', b: 'type', p: 'type' })} || ' ' || t.oid::regtype AS object,
+const types: DefinitionQuery = (majors) => `
+  SELECT ${schemaLabel} AS parent, ${codeLabel('t.typtype', { d: 'domain', e: 'type', r: 'type', b: 'type', p: 'type' })} || ' ' || t.oid::regtype AS object,
          ${aspects({
            labels: `SELECT string_agg(quote_literal(e.enumlabel), ', ' ORDER BY e.enumsortorder) FROM pg_enum e WHERE e.enumtypid = t.oid`,
            '': `CASE t.typtype WHEN 'd' THEN format_type(t.typbasetype, t.typtypmod) END`,
@@ -267,7 +267,7 @@ const types: Family = (majors) => `
          })}
          || ${privileges(majors, { acl: 't.typacl', kind: 'T', owner: 't.typowner' })} AS aspects
     FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace
-   WHERE t.typtype IN ('b', 'd', 'e', 'r', 'p') AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_type', 't.oid')}
+   WHERE t.typtype IN ('b', 'd', 'e', 'r', 'p') AND ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_type', 't.oid')}
      AND NOT EXISTS (SELECT FROM pg_type e WHERE e.typarray = t.oid)`;
 
 /**
@@ -275,7 +275,7 @@ const types: Family = (majors) => `
  * changes it. Replication roles may have a different password on each cluster.
  * https://www.postgresql.org/docs/18/catalog-pg-authid.html
  */
-const roles: Family = () => `
+const roles: DefinitionQuery = () => `
   SELECT NULL AS parent, 'role ' || quote_ident(r.rolname) AS object,
          ${aspects({
            superuser: yesNo('r.rolsuper'),
@@ -286,7 +286,7 @@ const roles: Family = () => `
            bypassrls: yesNo('r.rolbypassrls'),
            'connection limit': 'r.rolconnlimit',
            'valid until': "r.rolvaliduntil AT TIME ZONE 'UTC'",
-           password: `CASE WHEN NOT r.rolreplication THEN '${hidden}' || md5(r.rolpassword) END`,
+           password: `CASE WHEN NOT r.rolreplication THEN '${secretPrefix}' || md5(r.rolpassword) END`,
            comment: "shobj_description(r.oid, 'pg_authid')",
          })} AS aspects
     FROM pg_authid r WHERE r.rolname !~ '^pg_'`;
@@ -295,7 +295,7 @@ const roles: Family = () => `
  * Before PostgreSQL 16, a member can always SET ROLE, and its own INHERIT attribute controls inheritance.
  * https://www.postgresql.org/docs/18/catalog-pg-auth-members.html
  */
-const memberships: Family = ({ local }) => `
+const memberships: DefinitionQuery = ({ local }) => `
   SELECT 'role ' || quote_ident(m.rolname) AS parent,
          'role ' || quote_ident(m.rolname) || ', member of ' || quote_ident(g.rolname) AS object,
          ${aspects({
@@ -307,7 +307,7 @@ const memberships: Family = ({ local }) => `
    WHERE m.rolname !~ '^pg_' GROUP BY m.rolname, g.rolname`;
 
 /** https://www.postgresql.org/docs/18/catalog-pg-db-role-setting.html */
-const settings: Family = () => `
+const settings: DefinitionQuery = () => `
   SELECT CASE WHEN s.setrole <> 0 THEN 'role ' || quote_ident(pg_get_userbyid(s.setrole)) END AS parent,
          concat_ws(' in ', CASE WHEN s.setrole <> 0 THEN 'role ' || quote_ident(pg_get_userbyid(s.setrole)) END,
                    CASE WHEN s.setdatabase <> 0 THEN 'the database' END) || ', settings' AS object,
@@ -318,7 +318,7 @@ const settings: Family = () => `
 /**
  * Describes the privileges on parameters and on the tablespaces in use. OID 10 is the bootstrap superuser.
  */
-const serverGrants: Family = (majors) => `
+const serverGrants: DefinitionQuery = (majors) => `
   SELECT NULL AS parent, 'parameter ' || p.parname AS object,
          ${privileges(majors, { acl: 'p.paracl', kind: undefined, owner: '10::oid' })} AS aspects
     FROM ${parameterAcl(majors.local)} p
@@ -328,7 +328,7 @@ const serverGrants: Family = (majors) => `
          ${privileges(majors, { acl: 't.spcacl', kind: 't', owner: 't.spcowner' })}
     FROM pg_tablespace t WHERE t.oid IN (SELECT reltablespace FROM pg_class) AND t.spcname !~ '^pg_'`;
 
-const database: Family = (majors) => `
+const database: DefinitionQuery = (majors) => `
   SELECT NULL AS parent, 'the database' AS object,
          ${aspects({
            'connection limit': 'd.datconnlimit',
@@ -340,12 +340,12 @@ const database: Family = (majors) => `
 /**
  * All superusers count as the same owner, because each cluster may have created the database with its own.
  */
-const databaseOwner: Family = () => `
+const databaseOwner: DefinitionQuery = () => `
   SELECT NULL AS parent, 'the database, ownership' AS object,
          ${aspects({ owner: `CASE WHEN r.rolsuper THEN 'a superuser' ELSE ${owner('d.datdba')} END` })} AS aspects
     FROM pg_database d JOIN pg_authid r ON r.oid = d.datdba WHERE d.datname = current_database()`;
 
-export const databaseFamilies: readonly Family[] = [
+export const databaseQueries: readonly DefinitionQuery[] = [
   routines,
   types,
   rareObjects,

@@ -1,4 +1,4 @@
-import { isOfExtension } from '../bookkeeping.js';
+import { isExtensionMember } from '../bookkeeping.js';
 
 /* Types and SQL builders for the schema comparison of a major upgrade. */
 
@@ -43,7 +43,7 @@ export const parameterAcl = (major: number): string =>
  * Returns an SQL condition that matches internal parts of another object, such as a range type's
  * constructors.
  */
-export const isPart = (catalog: string, oid: string): string =>
+export const isInternalPart = (catalog: string, oid: string): string =>
   `EXISTS (SELECT FROM pg_depend x WHERE x.classid = '${catalog}'::regclass AND x.objid = ${oid} AND x.deptype = 'i')`;
 
 /** The major versions that determine which catalog columns a query can use. */
@@ -55,20 +55,20 @@ interface MajorVersions {
 }
 
 /** Builds a query whose rows are {@link Definition}s. */
-export type Family = (majors: MajorVersions) => string;
+export type DefinitionQuery = (majors: MajorVersions) => string;
 
 /** The prefix of secret values. A difference between them is reported without the values. */
-export const hidden = 'hidden:';
+export const secretPrefix = 'hidden:';
 
 /**
  * Returns an SQL condition that matches user objects outside extensions. OIDs below 16384 are assigned by
  * `initdb`.
  */
 export const isUserObject = (catalog: string, oid: string): string =>
-  `(${oid} >= 16384 AND NOT ${isOfExtension(catalog, oid)})`;
+  `(${oid} >= 16384 AND NOT ${isExtensionMember(catalog, oid)})`;
 
 /** An SQL expression for the object name of schema `n`, which is the `parent` of the objects in it. */
-export const inSchema = "'schema ' || quote_ident(n.nspname)";
+export const schemaLabel = "'schema ' || quote_ident(n.nspname)";
 
 export const owner = (column: string): string => `pg_get_userbyid(${column})`;
 
@@ -102,7 +102,7 @@ export const aspects = (pairs: Readonly<Record<string, string>>): string =>
 export const yesNo = (condition: string): string => `CASE WHEN ${condition} THEN 'yes' ELSE 'no' END`;
 
 /** Returns an SQL expression that translates a one-letter catalog code into its label. */
-export const word = (column: string, labels: Readonly<Record<string, string>>): string =>
+export const codeLabel = (column: string, labels: Readonly<Record<string, string>>): string =>
   `CASE ${column} ${Object.entries(labels)
     .map(([value, meaning]) => `WHEN '${value}' THEN '${meaning}'`)
     .join(' ')} ELSE ${column}::text END`;
@@ -113,4 +113,4 @@ export const sortedList = (array: string): string =>
 
 /** An SQL expression that describes when a trigger or rule fires. */
 export const firingMode = (column: string): string =>
-  word(column, { O: 'yes', D: 'no', R: 'replica', A: 'always' });
+  codeLabel(column, { O: 'yes', D: 'no', R: 'replica', A: 'always' });

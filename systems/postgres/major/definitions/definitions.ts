@@ -3,18 +3,18 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ClientBase } from 'pg';
 import type { EffectContext, MigrationFacet } from '../../../../core/index.js';
 import type { Server } from '../../server/primary.js';
-import { columnOf, majorVersion, queryRows } from '../../server/query.js';
+import { queryValues, majorVersion, queryRows } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
-import { isForRewind } from '../cutover/clients.js';
+import { isRewindRole } from '../cutover/clients.js';
 import { beginSnapshot } from '../held-snapshot.js';
 import { unforcedTables } from '../row-security.js';
 import { pairPrimaries } from '../servers.js';
-import { databaseFamilies } from './database-objects.js';
-import { type Definition, type Family, hidden } from './definition.js';
-import { forcedRowSecurity, relationFamilies } from './relations.js';
-import { keywords, respelled, unquoted } from './spelling.js';
+import { databaseQueries } from './database-objects.js';
+import { type Definition, type DefinitionQuery, secretPrefix } from './definition.js';
+import { forcedRowSecurity, relationQueries } from './relations.js';
+import { readKeywords, respell, unquoteKeywords } from './spelling.js';
 
-const queries: readonly Family[] = [...relationFamilies, ...databaseFamilies];
+const queries: readonly DefinitionQuery[] = [...relationQueries, ...databaseQueries];
 
 /**
  * Implements the schema comparison, which reads both catalogs and returns one message for each difference. It
@@ -43,18 +43,18 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
       settingsOf(pair.destination).user,
       ...(await destination.on(rewindRoles)),
     ];
-    const [sourceWords, targetWords] = [await source.on(keywords), await destination.on(keywords)];
+    const [sourceWords, targetWords] = [await source.on(readKeywords), await destination.on(readKeywords)];
     const unshared = [...sourceWords, ...targetWords].filter(
       (word) => sourceWords.includes(word) !== targetWords.includes(word),
     );
-    const [a, b] = [unquoted(await read(source), unshared), unquoted(await read(destination), unshared)];
-    return differences(await alignSpelling(destination, a, b, unshared, ctx), b, ignoredRoles);
+    const [a, b] = [unquoteKeywords(await read(source), unshared), unquoteKeywords(await read(destination), unshared)];
+    return diffDefinitions(await alignSpelling(destination, a, b, unshared, ctx), b, ignoredRoles);
   };
 }
 
 /** Returns the roles that a cluster uses for `pg_rewind`. */
 const rewindRoles = (client: ClientBase): Promise<string[]> =>
-  columnOf(client, `SELECT r.rolname::text FROM pg_roles r WHERE ${isForRewind}`);
+  queryValues(client, `SELECT r.rolname::text FROM pg_roles r WHERE ${isRewindRole}`);
 
 /**
  * Fixes every setting that affects how a default or view is printed. JIT is off because it slows catalog
@@ -88,7 +88,7 @@ const alignSpelling = (
         }
         ctx.signal.throwIfAborted();
         await client.query(`BEGIN READ WRITE; ${outputSettings}`);
-        definitions.push(await respelled(client, definition, other, words));
+        definitions.push(await respell(client, definition, other, words));
         await client.query('ROLLBACK');
         ctx.heartbeat();
       }
@@ -121,7 +121,7 @@ const readDefinitions = (server: Server, lower: number): Promise<Definition[]> =
  * Lists the objects of an SQL_ASCII database whose definitions are not valid UTF-8, the encoding that
  * rollgate reads.
  */
-export async function notUtf8(client: ClientBase): Promise<string[]> {
+export async function findNonUtf8Objects(client: ClientBase): Promise<string[]> {
   const local = await majorVersion(client);
   const invalid: string[] = [];
   for (const query of queries) {
@@ -142,7 +142,7 @@ const maxShownLength = 100;
  * its children are not reported.
  * @param ignoredRoles cluster-specific roles, such as those that rollgate connects as
  */
-export function differences(
+export function diffDefinitions(
   source: readonly Definition[],
   destination: readonly Definition[],
   ignoredRoles: readonly string[],
@@ -201,7 +201,7 @@ function diffAspects(a: Definition, b: Definition): string[] {
 }
 
 const isHidden = (value: string | null): boolean =>
-  value !== null && (value.startsWith(hidden) || value.includes('\n') || value.length > maxShownLength);
+  value !== null && (value.startsWith(secretPrefix) || value.includes('\n') || value.length > maxShownLength);
 
 /**
  * Returns whether a difference merely results from another one, or from the target's newer extension package.

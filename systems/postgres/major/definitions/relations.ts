@@ -1,16 +1,16 @@
-import { isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
+import { isExtensionMember, isUserSchema, relationName } from '../bookkeeping.js';
 import { isFenceTrigger } from '../cutover/fence-triggers.js';
 import {
   aspects,
   comment,
-  type Family,
+  type DefinitionQuery,
   firingMode,
-  inSchema,
+  schemaLabel,
   owner,
   parsed,
   privileges,
   sortedList,
-  word,
+  codeLabel,
   yesNo,
 } from './definition.js';
 
@@ -20,7 +20,7 @@ import {
  */
 
 /** An SQL expression for the type and name of relation `c` in schema `n`, such as `table public.orders`. */
-const relationLabel = `${word('c.relkind', {
+const relationLabel = `${codeLabel('c.relkind', {
   r: 'table',
   p: 'table',
   v: 'view',
@@ -34,13 +34,13 @@ const relationLabel = `${word('c.relkind', {
 
 /** A FROM clause for the user's relations (`c`) and their schemas (`n`). */
 const userRelations = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-  AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_class', 'c.oid')}`;
+  AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_class', 'c.oid')}`;
 
-const schemas: Family = (majors) => `
-  SELECT NULL AS parent, ${inSchema} AS object,
+const schemas: DefinitionQuery = (majors) => `
+  SELECT NULL AS parent, ${schemaLabel} AS object,
          ${aspects({ owner: owner('n.nspowner'), comment: comment('pg_namespace', 'n.oid') })}
          || ${privileges(majors, { acl: 'n.nspacl', kind: 'n', owner: 'n.nspowner' })} AS aspects
-    FROM pg_namespace n WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_namespace', 'n.oid')}`;
+    FROM pg_namespace n WHERE ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_namespace', 'n.oid')}`;
 
 /** Builds the `parsed` column for expressions over the columns of relation `c`. */
 const expressions = (texts: string): string => parsed('expression', relationName, texts);
@@ -54,15 +54,15 @@ const indexExpressions = (oid: string): string => `ARRAY(
 export const forcedRowSecurity = 'forced row security';
 
 /** https://www.postgresql.org/docs/18/catalog-pg-class.html */
-const relations: Family = (majors) => `
-  SELECT ${inSchema} AS parent, ${relationLabel} AS object,
+const relations: DefinitionQuery = (majors) => `
+  SELECT ${schemaLabel} AS parent, ${relationLabel} AS object,
          ${aspects({
            owner: owner('c.relowner'),
            comment: comment('pg_class', 'c.oid'),
            options: sortedList('c.reloptions'),
            'toast options': `SELECT ${sortedList('t.reloptions')} FROM pg_class t WHERE t.oid = c.reltoastrelid`,
-           persistence: word('c.relpersistence', { p: 'logged', u: 'unlogged' }),
-           'replica identity': `${word('c.relreplident', { d: 'default', n: 'nothing', f: 'full' })} ||
+           persistence: codeLabel('c.relpersistence', { p: 'logged', u: 'unlogged' }),
+           'replica identity': `${codeLabel('c.relreplident', { d: 'default', n: 'nothing', f: 'full' })} ||
              coalesce((SELECT ': ' || i.indexrelid::regclass FROM pg_index i
                         WHERE i.indrelid = c.oid AND i.indisreplident AND c.relreplident = 'i'), '')`,
            'row security': yesNo('c.relrowsecurity'),
@@ -92,7 +92,7 @@ const relations: Family = (majors) => `
  * Describes the parameters of sequences, but not their values.
  * https://www.postgresql.org/docs/18/catalog-pg-sequence.html
  */
-const sequences: Family = () => `
+const sequences: DefinitionQuery = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', parameters' AS object,
          ${aspects({
            type: 'format_type(s.seqtypid, NULL)',
@@ -110,7 +110,7 @@ const sequences: Family = () => `
     FROM ${userRelations} JOIN pg_sequence s ON s.seqrelid = c.oid`;
 
 /** https://www.postgresql.org/docs/18/catalog-pg-attribute.html */
-const columns: Family = (majors) => `
+const columns: DefinitionQuery = (majors) => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', column ' || quote_ident(a.attname) AS object,
          ${aspects({
            '': 'format_type(a.atttypid, a.atttypmod)',
@@ -120,8 +120,8 @@ const columns: Family = (majors) => `
              || pg_get_expr(d.adbin, d.adrelid)`,
            identity: `CASE a.attidentity WHEN 'a' THEN 'always' WHEN 'd' THEN 'by default' END`,
            collation: `CASE WHEN a.attcollation <> t.typcollation THEN a.attcollation::regcollation END`,
-           storage: word('a.attstorage', { p: 'plain', e: 'external', m: 'main', x: 'extended' }),
-           compression: majors.local >= 14 ? word('a.attcompression', { p: 'pglz', l: 'lz4' }) : "''",
+           storage: codeLabel('a.attstorage', { p: 'plain', e: 'external', m: 'main', x: 'extended' }),
+           compression: majors.local >= 14 ? codeLabel('a.attcompression', { p: 'pglz', l: 'lz4' }) : "''",
            statistics: 'nullif(a.attstattarget, -1)',
            // Each server maintains `pg_attver` internally, so it may differ.
            options: sortedList(
@@ -149,7 +149,7 @@ const indexAspects = (oid: string): Record<string, string> => ({
  * keys that partitions derive from their parent are omitted.
  * https://www.postgresql.org/docs/18/catalog-pg-constraint.html
  */
-const constraints: Family = () => `
+const constraints: DefinitionQuery = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', constraint ' || quote_ident(k.conname) AS object,
          ${aspects({
            '': 'pg_get_constraintdef(k.oid)',
@@ -164,10 +164,10 @@ const constraints: Family = () => `
          ${aspects({ '': 'pg_get_constraintdef(k.oid)', comment: comment('pg_constraint', 'k.oid') })},
          ${parsed('expression', "format('(SELECT NULL::%s AS value) v', format_type(t.typbasetype, t.typtypmod))", 'ARRAY[pg_get_expr(k.conbin, 0)]')}
     FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN pg_constraint k ON k.contypid = t.oid
-   WHERE k.contype = 'c' AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_type', 't.oid')}`;
+   WHERE k.contype = 'c' AND ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_type', 't.oid')}`;
 
 /** An index that backs a constraint is compared with that constraint instead. */
-const indexes: Family = () => `
+const indexes: DefinitionQuery = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', index ' || quote_ident(x.relname) AS object,
          ${aspects({
            '': 'pg_get_indexdef(x.oid)',
@@ -178,7 +178,7 @@ const indexes: Family = () => `
    WHERE NOT EXISTS (SELECT FROM pg_constraint k WHERE k.conindid = x.oid AND k.contype IN ('p', 'u', 'x'))`;
 
 /** The triggers that partitions inherit from their parent are omitted. */
-const triggers: Family = () => `
+const triggers: DefinitionQuery = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', trigger ' || quote_ident(t.tgname) AS object,
          ${aspects({
            '': 'pg_get_triggerdef(t.oid)',
@@ -188,7 +188,7 @@ const triggers: Family = () => `
          ${parsed('expression', `format('%1$s old, %1$s new', ${relationName})`, "ARRAY[substring(pg_get_triggerdef(t.oid) FROM ' WHEN [(](.*)[)] EXECUTE FUNCTION ')]")} AS parsed
     FROM ${userRelations} JOIN pg_trigger t ON t.tgrelid = c.oid AND NOT t.tgisinternal AND t.tgparentid = 0 AND NOT ${isFenceTrigger}`;
 
-const rules: Family = () => `
+const rules: DefinitionQuery = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', rule ' || quote_ident(r.rulename) AS object,
          ${aspects({
            '': 'pg_get_ruledef(r.oid)',
@@ -198,10 +198,10 @@ const rules: Family = () => `
          ${parsed('rule', relationName, "ARRAY[substr(pg_get_ruledef(r.oid), length('CREATE RULE ' || quote_ident(r.rulename)) + 1)]")} AS parsed
     FROM ${userRelations} JOIN pg_rewrite r ON r.ev_class = c.oid AND r.rulename <> '_RETURN'`;
 
-const policies: Family = () => `
+const policies: DefinitionQuery = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', policy ' || quote_ident(p.polname) AS object,
          ${aspects({
-           command: word('p.polcmd', { r: 'SELECT', a: 'INSERT', w: 'UPDATE', d: 'DELETE', '*': 'ALL' }),
+           command: codeLabel('p.polcmd', { r: 'SELECT', a: 'INSERT', w: 'UPDATE', d: 'DELETE', '*': 'ALL' }),
            permissive: yesNo('p.polpermissive'),
            roles: `SELECT string_agg(name, ', ' ORDER BY name) FROM (
              SELECT CASE r WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(r) END AS name FROM unnest(p.polroles) r) o`,
@@ -212,8 +212,8 @@ const policies: Family = () => `
          ${expressions('ARRAY[pg_get_expr(p.polqual, p.polrelid), pg_get_expr(p.polwithcheck, p.polrelid)]')} AS parsed
     FROM ${userRelations} JOIN pg_policy p ON p.polrelid = c.oid`;
 
-const statistics: Family = () => `
-  SELECT ${inSchema} AS parent, 'statistics ' || format('%I.%I', n.nspname, s.stxname) AS object,
+const statistics: DefinitionQuery = () => `
+  SELECT ${schemaLabel} AS parent, 'statistics ' || format('%I.%I', n.nspname, s.stxname) AS object,
          ${aspects({
            '': 'pg_get_statisticsobjdef(s.oid)',
            owner: owner('s.stxowner'),
@@ -222,9 +222,9 @@ const statistics: Family = () => `
          })} AS aspects,
          ${parsed('expression', 's.stxrelid::regclass', "ARRAY[substring(pg_get_statisticsobjdef(s.oid) FROM ' ON (.*) FROM ')]")} AS parsed
     FROM pg_statistic_ext s JOIN pg_namespace n ON n.oid = s.stxnamespace
-   WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_statistic_ext', 's.oid')}`;
+   WHERE ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_statistic_ext', 's.oid')}`;
 
-export const relationFamilies: readonly Family[] = [
+export const relationQueries: readonly DefinitionQuery[] = [
   schemas,
   relations,
   sequences,

@@ -1,6 +1,6 @@
 import { type ClientBase, DatabaseError } from 'pg';
-import { passGuard } from '../../server/objects.js';
-import { columnOf, scalar } from '../../server/query.js';
+import { bypassDdlGuard } from '../../server/objects.js';
+import { queryValues, scalar } from '../../server/query.js';
 import type { Definition, Parsed } from './definition.js';
 
 /*
@@ -14,14 +14,14 @@ import type { Definition, Parsed } from './definition.js';
  * Returns the keywords that the server quotes in identifiers.
  * https://www.postgresql.org/docs/18/sql-keywords-appendix.html
  */
-export const keywords = (client: ClientBase): Promise<string[]> =>
-  columnOf(client, "SELECT word FROM pg_get_keywords() WHERE catcode <> 'U'");
+export const readKeywords = (client: ClientBase): Promise<string[]> =>
+  queryValues(client, "SELECT word FROM pg_get_keywords() WHERE catcode <> 'U'");
 
 /** These aspects hold user text that the server never reformats. */
 const verbatim = new Set(['comment', 'labels', 'options']);
 
 /** Removes the identifier quotes around `words`, which are keywords in only one of the two versions. */
-export function unquoted(definitions: readonly Definition[], words: readonly string[]): Definition[] {
+export function unquoteKeywords(definitions: readonly Definition[], words: readonly string[]): Definition[] {
   const wordSet = new Set(words);
   const unquote = (text: string): string =>
     text.replaceAll(/'[^']*'|"(?:[^"]|"")*"/g, (token) =>
@@ -60,7 +60,7 @@ const requote = (text: string, words: readonly string[]): string =>
  * @param client a session on the target, in a transaction
  * @param words the keywords that were passed to {@link unquoteKeywords}
  */
-export async function respelled(
+export async function respell(
   client: ClientBase,
   source: Definition,
   target: Definition,
@@ -128,7 +128,7 @@ const invalidTextClasses = /^(?:0A|22|23|3F|42)/;
  * refers to a missing object. Runs in the caller's transaction.
  */
 async function runRoundTrip(client: ClientBase, { make, read }: RoundTrip): Promise<string | undefined> {
-  await client.query(`SAVEPOINT text; SET LOCAL session_replication_role = replica; ${passGuard}`);
+  await client.query(`SAVEPOINT text; SET LOCAL session_replication_role = replica; ${bypassDdlGuard}`);
   try {
     // The extended protocol rejects text with more than one statement. `@types/pg` omits this option.
     const extended = { queryMode: 'extended' };

@@ -1,8 +1,8 @@
 import { type ClusterSpec, listed, RollgateError } from '../../../../core/index.js';
 import type { Sessions } from '../../server/sessions.js';
 import { isUserSchema, relationName, userTables } from '../bookkeeping.js';
-import { type Look, majorOf, namesInTheWay, placeOf, type Question, rowsInTheWay, withLook } from './look.js';
-import { triggerQuestion } from './objects.js';
+import { type Inspected, majorOf, nameCheck, serverLabel, type UpgradeCheck, rowCheck, inspectPrimary } from './look.js';
+import { triggerCheck } from './objects.js';
 
 /*
  * Preflight checks for the code that runs when a row is written: check constraints, domains, generated
@@ -119,14 +119,14 @@ const untrustedCode = `${called}
     WHERE k.contype = 'f'
     ORDER BY 1, 2`;
 
-const untrustedCodeCheck = (server: Look): Question =>
-  rowsInTheWay<{ name: string; function: string }>(
+const untrustedCodeCheck = (server: Inspected): UpgradeCheck =>
+  rowCheck<{ name: string; function: string }>(
     server,
     'for functions that would run with superuser privileges',
     untrustedCode,
     (first, rows) => ({
       code: 'PG_CODE_OF_OTHERS',
-      message: `objects on ${placeOf(server)} would run code as a superuser although non-superusers control that code, which allows privilege escalation: ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
+      message: `objects on ${serverLabel(server)} would run code as a superuser although non-superusers control that code, which allows privilege escalation: ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
       remedy: `Review the function and run ALTER FUNCTION ${first.function} OWNER TO <superuser>; or drop the objects that use it. If a superuser owns the table and the function takes a column as an argument, you can transfer the table to a non-superuser instead.`,
     }),
   );
@@ -136,9 +136,9 @@ const untrustedCodeCheck = (server: Look): Question =>
  * once the DDL guard is installed.
  * @throws SYSTEM_REFUSED
  */
-export const refuseCodeOfOthers = (sessions: Sessions, source: ClusterSpec): Promise<void> =>
-  withLook(sessions, 'source', source, async (server) => {
-    const obstacle = (await untrustedCodeCheck(server).run())[0] ?? (await triggerQuestion(server).run())[0];
+export const requireTrustedCode = (sessions: Sessions, source: ClusterSpec): Promise<void> =>
+  inspectPrimary(sessions, 'source', source, async (server) => {
+    const obstacle = (await untrustedCodeCheck(server).run())[0] ?? (await triggerCheck(server).run())[0];
     if (obstacle) throw new RollgateError('SYSTEM_REFUSED', obstacle.message, obstacle.remedy);
   });
 
@@ -147,11 +147,11 @@ export const refuseCodeOfOthers = (sessions: Sessions, source: ClusterSpec): Pro
  * DDL guard prevents new findings after the upgrade starts.
  * https://www.postgresql.org/docs/15/logical-replication-security.html
  */
-export const applyQuestions = (source: Look): Question[] =>
+export const applyChecks = (source: Inspected): UpgradeCheck[] =>
   majorOf(source) >= 16
     ? []
     : [
-        rowsInTheWay<{ name: string; function: string }>(
+        rowCheck<{ name: string; function: string }>(
           source,
           'for functions that reverse replication would run',
           `${called} SELECT DISTINCT ${relationName} AS name, f.oid::regprocedure::text AS function
@@ -162,7 +162,7 @@ export const applyQuestions = (source: Look): Question[] =>
             WHERE NOT w.rolsuper OR ${mayRunAnything} ORDER BY 1, 2`,
           (first, rows) => ({
             code: 'PG_APPLY_AS_SUPERUSER',
-            message: `after the cutover, ${placeOf(source)} would run code as a superuser although non-superusers control that code (versions before PostgreSQL 16 apply replicated rows with superuser privileges): ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
+            message: `after the cutover, ${serverLabel(source)} would run code as a superuser although non-superusers control that code (versions before PostgreSQL 16 apply replicated rows with superuser privileges): ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
             remedy: `Review ${first.function}, its arguments and the functions that it calls. If you trust the code, acknowledge the risk with --accept apply-as-superuser. Otherwise, drop the constraints, generated columns or indexes that use it, and recreate them after finalization.`,
             acceptAs: 'apply-as-superuser',
           }),
@@ -235,11 +235,11 @@ const hashedEnums = `${typeParts}
  * Returns the checks for code that would reject existing rows on the other cluster, or run with excessive
  * privileges.
  */
-export function codeQuestions(server: Look): Question[] {
-  const label = placeOf(server);
+export function codeChecks(server: Inspected): UpgradeCheck[] {
+  const label = serverLabel(server);
   return [
     untrustedCodeCheck(server),
-    rowsInTheWay<{ name: string; function: string; word: string }>(
+    rowCheck<{ name: string; function: string; word: string }>(
       server,
       'for functions that depend on search_path',
       unqualified,
@@ -250,7 +250,7 @@ export function codeQuestions(server: Look): Question[] {
         acceptAs: 'search-path',
       }),
     ),
-    rowsInTheWay<{ name: string; owner: string; domain: boolean }>(
+    rowCheck<{ name: string; owner: string; domain: boolean }>(
       server,
       'for constraints that are not immutable',
       mutableConstraints,
@@ -263,7 +263,7 @@ export function codeQuestions(server: Look): Question[] {
     ),
     // The publisher checks a domain value only when it changes, but the subscriber checks every value in the
     // row.
-    rowsInTheWay<{ name: string; domain: string }>(
+    rowCheck<{ name: string; domain: string }>(
       server,
       'for NOT VALID domain constraints',
       `${typeParts} SELECT DISTINCT quote_ident(k.conname) AS name, k.contypid::regtype::text AS domain
@@ -274,7 +274,7 @@ export function codeQuestions(server: Look): Question[] {
         remedy: `Correct any invalid values, then run: ALTER DOMAIN ${first.domain} VALIDATE CONSTRAINT ${first.name};`,
       }),
     ),
-    rowsInTheWay<{ name: string; function: string; owner: string }>(
+    rowCheck<{ name: string; function: string; owner: string }>(
       server,
       "the table owners' function privileges",
       `${called} SELECT ${relationName} AS name, called.function::regprocedure::text AS function, quote_ident(o.rolname) AS owner
@@ -286,7 +286,7 @@ export function codeQuestions(server: Look): Question[] {
         remedy: `Rows are copied and replicated as the table owner. Run: GRANT EXECUTE ON FUNCTION ${first.function} TO ${first.owner};`,
       }),
     ),
-    rowsInTheWay<{ name: string; function: string; owner: string }>(
+    rowCheck<{ name: string; function: string; owner: string }>(
       server,
       'the ownership of functions used by tables',
       `${called} SELECT ${relationName} AS name, f.oid::regprocedure::text AS function, quote_ident(o.rolname) AS owner
@@ -300,7 +300,7 @@ export function codeQuestions(server: Look): Question[] {
         acceptAs: 'functions-of-others',
       }),
     ),
-    namesInTheWay(server, 'for hash partitioning by enum columns', hashedEnums, (first, names) => ({
+    nameCheck(server, 'for hash partitioning by enum columns', hashedEnums, (first, names) => ({
       code: 'PG_HASHED_ENUMS',
       message: `tables on ${label} are hash-partitioned on an enum, so their rows would map to different partitions on the other cluster: ${listed(names)}`,
       remedy: `Repartition ${first} with PARTITION BY LIST, or hash-partition it on a different column.`,

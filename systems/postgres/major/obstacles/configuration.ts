@@ -1,11 +1,11 @@
 import { listed, type Obstacle } from '../../../../core/index.js';
-import { columnOf, queryRows } from '../../server/query.js';
+import { queryValues, queryRows } from '../../server/query.js';
 import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
 import { describeValue, readSettings } from '../../server/effective-settings.js';
-import { type Look, obstacleOn, obstaclesFrom, placeOf, type Question } from './look.js';
+import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './look.js';
 
 /** Returns the preflight checks for server configuration that would change for clients at the cutover. */
-export const configurationQuestions = (source: Look, destination: Look): Question[] => [
+export const configurationChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [
   { what: 'the settings that affect clients', run: () => settingObstacles(source, destination) },
   { what: 'pg_hba.conf', run: () => hbaObstacles(source, destination) },
 ];
@@ -74,7 +74,7 @@ interface Setting {
   readonly value: string;
 }
 
-export const noticedSettings = (server: Pick<Look, 'client'>): Promise<Setting[]> =>
+export const readClientSettings = (server: Pick<Inspected, 'client'>): Promise<Setting[]> =>
   queryRows<Setting>(server.client, serverSettingsQuery, [[...mustMatch, ...atLeast]]);
 
 export const differingSettings = (onSource: readonly Setting[], targetSettings: readonly Setting[]) => {
@@ -87,11 +87,11 @@ export const differingSettings = (onSource: readonly Setting[], targetSettings: 
   });
 };
 
-async function settingObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
-  const diffs = differingSettings(await noticedSettings(source), await noticedSettings(destination));
+async function settingObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
+  const diffs = differingSettings(await readClientSettings(source), await readClientSettings(destination));
   return obstaclesFrom(destination, diffs, (first) => ({
     code: 'PG_SETTINGS_DIFFER',
-    message: `client-visible settings on ${placeOf(destination)} differ from those on ${placeOf(source)}: ${listed(diffs.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
+    message: `client-visible settings on ${serverLabel(destination)} differ from those on ${serverLabel(source)}: ${listed(diffs.map((s) => `${s.name} '${s.other}' instead of '${s.value}'`))}`,
     remedy: `On every target node, run ALTER SYSTEM SET ${first.name} = …; and reload or restart the server. If the differences are intended, acknowledge them with --accept server-settings.`,
     usesAlterSystem: true,
     acceptAs: 'server-settings',
@@ -99,7 +99,7 @@ async function settingObstacles(source: Look, destination: Look): Promise<Obstac
 }
 
 /** Every other setting of the source must be equal too, unless it is on the reviewed list. */
-export async function otherSettingObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+export async function otherSettingObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [from, to] = [await readSettings(source.client), await readSettings(destination.client)];
   const diffs = Object.entries(from.settings).flatMap(([name, original]) => {
     const other = to.settings[name];
@@ -123,12 +123,12 @@ export async function otherSettingObstacles(source: Look, destination: Look): Pr
  * Compares the `pg_hba.conf` rules in order. Rules for replication and for rollgate's roles may differ.
  * https://www.postgresql.org/docs/18/view-pg-hba-file-rules.html
  */
-async function hbaObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+async function hbaObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [onSource, onTarget] = [await readHbaRules(source), await readHbaRules(destination)];
   if (JSON.stringify(onSource) === JSON.stringify(onTarget)) return [];
   return obstacleOn(destination, {
     code: 'PG_HOST_RULES',
-    message: `pg_hba.conf on ${placeOf(destination)} differs from the file on ${placeOf(source)}: ${differingRules(onSource, onTarget)}`,
+    message: `pg_hba.conf on ${serverLabel(destination)} differs from the file on ${serverLabel(source)}: ${differingRules(onSource, onTarget)}`,
     remedy:
       'Update pg_hba.conf on every target node to match the source, then reload the configuration. If the rules already allow the same clients, acknowledge the difference with --accept host-rules.',
     acceptAs: 'host-rules',
@@ -146,8 +146,8 @@ export function differingRules(onSource: readonly string[], onTarget: readonly s
   return parts.join('; ') || 'the rules are in a different order';
 }
 
-const readHbaRules = (server: Look): Promise<string[]> =>
-  columnOf(
+const readHbaRules = (server: Inspected): Promise<string[]> =>
+  queryValues(
     server.client,
     `SELECT concat_ws(' ', type, array_to_string(database, ','), array_to_string(user_name, ','), address, netmask,
                         auth_method, array_to_string(options, ' '), error) AS rule

@@ -1,11 +1,11 @@
 import { escapeIdentifier, escapeLiteral } from 'pg';
 import { type ClusterSpec, listed, messageOf, type Obstacle, type Side } from '../../../../core/index.js';
-import { ifReachable, isUnreachable, primaryOf, type Server } from '../../server/primary.js';
-import { columnOf, finds, queryRow, queryRows } from '../../server/query.js';
+import { ifReachable, isUnreachable, locatePrimary, type Server } from '../../server/primary.js';
+import { queryValues, yieldsRows, queryRow, queryRows } from '../../server/query.js';
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
 import { isUserSchema } from '../bookkeeping.js';
-import { notUtf8 } from '../definitions/definitions.js';
-import { type Look, majorOf, obstacleOn, obstaclesFrom, placeOf, type Question } from './look.js';
+import { findNonUtf8Objects } from '../definitions/definitions.js';
+import { type Inspected, majorOf, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './look.js';
 
 /*
  * Database-level preflight checks for a major upgrade: a missing database, other databases that would not be
@@ -28,17 +28,17 @@ export async function missingDatabase(
 ): Promise<Obstacle | undefined> {
   const { database } = settingsOf(cluster);
   for (const other of maintenanceDatabases.filter((name) => name !== database)) {
-    const primary = await ifReachable(primaryOf(sessions, inDatabase(cluster, other)));
+    const primary = await ifReachable(locatePrimary(sessions, inDatabase(cluster, other)));
     if (!primary) continue;
     const { node, on } = primary;
     const query = 'SELECT FROM pg_database WHERE datname = $1';
-    const exists = await ifReachable(on((client) => finds(client, query, [database])));
+    const exists = await ifReachable(on((client) => yieldsRows(client, query, [database])));
     if (exists === undefined) continue;
     if (exists) return undefined;
     return {
       code: 'PG_DATABASE_MISSING',
       node,
-      message: `database ${database} (settings.database) does not exist on ${placeOf({ side, node })}`,
+      message: `database ${database} (settings.database) does not exist on ${serverLabel({ side, node })}`,
       remedy: `Correct settings.database, or run CREATE DATABASE ${escapeIdentifier(database)} TEMPLATE template0; with the same encoding and locale as on the ${side === 'source' ? 'target' : 'source'}.`,
     };
   }
@@ -49,9 +49,9 @@ const otherDatabasesQuery = `SELECT datname FROM pg_database
   WHERE datallowconn AND NOT datistemplate AND datname <> current_database() ORDER BY 1`;
 
 /** Lists the other databases that contain user objects and will not be migrated. */
-export async function usedDatabases(sessions: Sessions, server: Look): Promise<string[]> {
+export async function usedDatabases(sessions: Sessions, server: Inspected): Promise<string[]> {
   const used: string[] = [];
-  for (const name of await columnOf<string>(server.client, otherDatabasesQuery))
+  for (const name of await queryValues<string>(server.client, otherDatabasesQuery))
     if (await hasUserObjects(sessions, server, name)) used.push(name);
   return used;
 }
@@ -62,17 +62,17 @@ export async function otherDatabasesWithRows(sessions: Sessions, server: Server)
                     WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND pg_relation_size(c.oid) > 0
                    UNION ALL SELECT FROM pg_largeobject_metadata LIMIT 1`;
   const names: string[] = [];
-  for (const name of await server.on((client) => columnOf<string>(client, otherDatabasesQuery)))
+  for (const name of await server.on((client) => queryValues<string>(client, otherDatabasesQuery)))
     if (await findsIn(sessions, server, name, hasRows)) names.push(name);
   return names;
 }
 
 /** Only one database is migrated; the others stay on the retired source. */
-export function otherDatabases(sessions: Sessions, server: Look): Question {
+export function otherDatabasesCheck(sessions: Sessions, server: Inspected): UpgradeCheck {
   return {
     what: 'the other databases',
     async run() {
-      const names = await columnOf<string>(server.client, otherDatabasesQuery);
+      const names = await queryValues<string>(server.client, otherDatabasesQuery);
       const obstacles: Obstacle[] = [];
       const used: string[] = [];
       for (const name of names) {
@@ -83,7 +83,7 @@ export function otherDatabases(sessions: Sessions, server: Look): Question {
           obstacles.push({
             code: 'PG_UNKNOWN',
             node: server.node,
-            message: `could not inspect database ${name} on ${placeOf(server)}: ${messageOf(error)}`,
+            message: `could not inspect database ${name} on ${serverLabel(server)}: ${messageOf(error)}`,
             remedy: `Allow rollgate's role to connect to the database. If the database is empty and unused, you can instead run: DROP DATABASE ${escapeIdentifier(name)};`,
           });
         }
@@ -93,7 +93,7 @@ export function otherDatabases(sessions: Sessions, server: Look): Question {
       obstacles.push({
         code: 'PG_OTHER_DATABASES',
         node: server.node,
-        message: `only database ${database} is migrated, but other databases on ${placeOf(server)} also contain user objects: ${listed(used)}`,
+        message: `only database ${database} is migrated, but other databases on ${serverLabel(server)} also contain user objects: ${listed(used)}`,
         remedy: `Migrate the other databases first (for example with pg_dump ${used[0] ?? ''}), then remove them with DROP DATABASE. To leave them on the source, use --accept other-databases. In that case, only ${user} and replication roles can connect to those databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
         acceptAs: 'other-databases',
       });
@@ -102,7 +102,7 @@ export function otherDatabases(sessions: Sessions, server: Look): Question {
   };
 }
 
-const hasUserObjects = (sessions: Sessions, server: Look, database: string): Promise<boolean> =>
+const hasUserObjects = (sessions: Sessions, server: Inspected, database: string): Promise<boolean> =>
   findsIn(
     sessions,
     server,
@@ -119,10 +119,10 @@ const findsIn = (
   database: string,
   statement: string,
 ): Promise<boolean> =>
-  sessions.on(inDatabase(cluster, database), node, (client) => finds(client, statement), { fresh: true });
+  sessions.on(inDatabase(cluster, database), node, (client) => yieldsRows(client, statement), { fresh: true });
 
 /** Returns the checks that both clusters encode and sort text identically. */
-export function localeQuestions(source: Look, destination: Look): Question[] {
+export function localeChecks(source: Inspected, destination: Inspected): UpgradeCheck[] {
   return [
     { what: 'the database encoding and locale', run: () => localeObstacles(source, destination) },
     { what: 'the collation versions', run: () => collationObstacles(source, destination) },
@@ -134,11 +134,11 @@ export function localeQuestions(source: Look, destination: Look): Question[] {
  * SQL_ASCII accepts any bytes. Rows are copied unchanged, but the schema is dumped as UTF-8 and must be
  * valid.
  */
-async function encodingObstacles(source: Look): Promise<Obstacle[]> {
+async function encodingObstacles(source: Inspected): Promise<Obstacle[]> {
   if ((await readLocale(source)).encoding !== 'SQL_ASCII') return [];
-  return obstaclesFrom(source, await notUtf8(source.client), (first, all) => ({
+  return obstaclesFrom(source, await findNonUtf8Objects(source.client), (first, all) => ({
     code: 'PG_NO_UTF8',
-    message: `object definitions on ${placeOf(source)} are not valid UTF-8: ${listed(all)}`,
+    message: `object definitions on ${serverLabel(source)} are not valid UTF-8: ${listed(all)}`,
     remedy: `Recreate ${first} with its name, definition and comment in ASCII or UTF-8.`,
   }));
 }
@@ -154,7 +154,7 @@ interface DatabaseLocale {
 }
 
 /** https://www.postgresql.org/docs/18/catalog-pg-database.html */
-function readLocale(server: Look): Promise<DatabaseLocale> {
+function readLocale(server: Inspected): Promise<DatabaseLocale> {
   // The provider columns are read through JSON, because they were added in PostgreSQL 15 and renamed later.
   return queryRow(
     server.client,
@@ -166,7 +166,7 @@ function readLocale(server: Look): Promise<DatabaseLocale> {
   );
 }
 
-async function localeObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+async function localeObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [a, b] = [await readLocale(source), await readLocale(destination)];
   const names = ['encoding', 'provider', 'collate', 'ctype', 'locale', 'rules'] as const;
   // PostgreSQL 15 stores an ICU locale as given, while later versions normalize en_US.UTF-8 to en-US.
@@ -189,7 +189,7 @@ async function localeObstacles(source: Look, destination: Look): Promise<Obstacl
   ].join(' ');
   return obstacleOn(destination, {
     code: 'PG_LOCALE',
-    message: `database ${a.database} on ${placeOf(source)} and database ${b.database} on ${placeOf(destination)} differ in encoding or locale: ${details}`,
+    message: `database ${a.database} on ${serverLabel(source)} and database ${b.database} on ${serverLabel(destination)} differ in encoding or locale: ${details}`,
     remedy: `Drop the target database and recreate it to match the source: CREATE DATABASE ${escapeIdentifier(b.database)} TEMPLATE template0 ${options};`,
   });
 }
@@ -212,7 +212,7 @@ const libcVersion = `(SELECT pg_collation_actual_version(l.oid) FROM pg_collatio
  * Reads the versions of the default collation, the user-defined ones and those in use. Reading all ICU
  * collations would be slow. https://www.postgresql.org/docs/18/sql-altercollation.html
  */
-const readCollations = (server: Look): Promise<CollationVersion[]> =>
+const readCollations = (server: Inspected): Promise<CollationVersion[]> =>
   queryRows(
     server.client,
     `SELECT 'collation ' || l.oid::regcollation AS name, l.collversion AS recorded, pg_collation_actual_version(l.oid) AS actual
@@ -228,7 +228,7 @@ const readCollations = (server: Look): Promise<CollationVersion[]> =>
 /**
  * Another library version can sort text differently, which affects indexes, range partitions and constraints.
  */
-async function collationObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+async function collationObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const mismatches: string[] = [];
   const sides = [
     { server: source, versions: await readCollations(source) },
@@ -238,7 +238,7 @@ async function collationObstacles(source: Look, destination: Look): Promise<Obst
     for (const { name, recorded, actual } of versions) {
       if (recorded === null || recorded === actual) continue;
       mismatches.push(
-        `${name} on ${placeOf(server)} was created with collation version ${recorded}, but the installed version is ${actual ?? 'unknown'}`,
+        `${name} on ${serverLabel(server)} was created with collation version ${recorded}, but the installed version is ${actual ?? 'unknown'}`,
       );
     }
   }

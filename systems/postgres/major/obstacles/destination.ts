@@ -1,16 +1,16 @@
 import { escapeIdentifier } from 'pg';
 import { listed, type Obstacle, RollgateError } from '../../../../core/index.js';
-import { ourPublications } from '../../server/objects.js';
-import { columnOf, queryRows, scalar } from '../../server/query.js';
+import { rollgatePublications } from '../../server/objects.js';
+import { queryValues, queryRows, scalar } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
-import { ddlGuard, isOfExtension, isUserSchema, relationName } from '../bookkeeping.js';
+import { ddlGuard, isExtensionMember, isUserSchema, relationName } from '../bookkeeping.js';
 import { isUserObject, parameterAcl } from '../definitions/definition.js';
-import type { Look, Question } from './look.js';
-import { majorOf, obstaclesFrom, placeOf } from './look.js';
+import type { Inspected, UpgradeCheck } from './look.js';
+import { majorOf, obstaclesFrom, serverLabel } from './look.js';
 import { roleObstacles } from './roles.js';
 
 /** Returns the preflight checks that the target is empty and supports everything that the source uses. */
-export function destinationQuestions(source: Look, destination: Look): Question[] {
+export function destinationChecks(source: Inspected, destination: Inspected): UpgradeCheck[] {
   return [
     { what: 'for existing objects', run: () => checkEmpty(destination) },
     { what: 'the roles', run: () => roleObstacles(source, destination) },
@@ -22,36 +22,36 @@ export function destinationQuestions(source: Look, destination: Look): Question[
 }
 
 /** https://www.postgresql.org/docs/18/manage-ag-tablespaces.html */
-async function checkTablespaces(source: Look, destination: Look): Promise<Obstacle[]> {
-  const used = await columnOf<string>(
+async function checkTablespaces(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
+  const used = await queryValues<string>(
     source.client,
     `SELECT spcname FROM pg_tablespace
       WHERE oid IN (SELECT reltablespace FROM pg_class) AND spcname !~ '^pg_' ORDER BY 1`,
   );
-  const existing = new Set(await columnOf<string>(destination.client, 'SELECT spcname FROM pg_tablespace'));
+  const existing = new Set(await queryValues<string>(destination.client, 'SELECT spcname FROM pg_tablespace'));
   const missing = used.filter((name) => !existing.has(name));
   return obstaclesFrom(destination, missing, (first) => ({
     code: 'PG_TABLESPACES',
-    message: `tablespaces used by the source do not exist on ${placeOf(destination)}: ${listed(missing)}`,
+    message: `tablespaces used by the source do not exist on ${serverLabel(destination)}: ${listed(missing)}`,
     remedy: `Create the tablespace directory on every target node, then run CREATE TABLESPACE ${escapeIdentifier(first)} LOCATION '…'; on the target.`,
   }));
 }
 
 /** Tables in the default tablespace of their database do not name it, so they are created in the destination's default. */
-async function checkDefaultTablespace(source: Look, destination: Look): Promise<Obstacle[]> {
+async function checkDefaultTablespace(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const statement = `SELECT quote_ident(t.spcname) FROM pg_database d JOIN pg_tablespace t ON t.oid = d.dattablespace
                       WHERE d.datname = current_database() AND t.spcname <> 'pg_default'`;
-  if ((await columnOf<string>(destination.client, statement)).length > 0) return [];
-  return obstaclesFrom(destination, await columnOf<string>(source.client, statement), (name) => ({
+  if ((await queryValues<string>(destination.client, statement)).length > 0) return [];
+  return obstaclesFrom(destination, await queryValues<string>(source.client, statement), (name) => ({
     code: 'PG_DEFAULT_TABLESPACE',
-    message: `the source database is in the tablespace ${name}, but its tables would be created in the data directory of ${placeOf(destination)}`,
+    message: `the source database is in the tablespace ${name}, but its tables would be created in the data directory of ${serverLabel(destination)}`,
     remedy: `Run CREATE TABLESPACE ${name} LOCATION '…'; on the target. Then run ALTER DATABASE … SET TABLESPACE ${name}; while connected to a different database. To use the data directory instead, use --accept default-tablespace.`,
     acceptAs: 'default-tablespace',
   }));
 }
 
 /** Role and database settings are copied, which fails for a parameter that the new version has removed. */
-async function checkSettings(source: Look, destination: Look): Promise<Obstacle[]> {
+async function checkSettings(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const configured = await queryRows<{
     name: string;
     owner: string;
@@ -66,7 +66,7 @@ async function checkSettings(source: Look, destination: Look): Promise<Obstacle[
       WHERE s.setdatabase = 0 OR d.datname = current_database()
      UNION ALL SELECT parname, 'parameter privilege', 'PARAMETER' FROM ${parameterAcl(majorOf(source))} p ORDER BY 2, 1`,
   );
-  const unknown = await columnOf<string>(
+  const unknown = await queryValues<string>(
     destination.client,
     `SELECT name FROM unnest($1::text[]) name WHERE name NOT LIKE '%.%' AND current_setting(name, true) IS NULL`,
     [configured.map((s) => s.name)],
@@ -74,7 +74,7 @@ async function checkSettings(source: Look, destination: Look): Promise<Obstacle[
   const unsupported = configured.filter((s) => unknown.includes(s.name));
   return obstaclesFrom(destination, unsupported, (first) => ({
     code: 'PG_SETTINGS_UNKNOWN',
-    message: `${placeOf(destination)} does not recognize configuration parameters used on the source: ${listed(unsupported.map((s) => `${s.name} (${s.owner})`))}`,
+    message: `${serverLabel(destination)} does not recognize configuration parameters used on the source: ${listed(unsupported.map((s) => `${s.name} (${s.owner})`))}`,
     remedy: `On the source, run: ${first.kind === 'PARAMETER' ? `REVOKE ALL ON PARAMETER ${first.name} FROM …` : `ALTER ${first.kind} … RESET ${first.name}`};`,
   }));
 }
@@ -99,7 +99,7 @@ const selectUserObjects = (catalog: string): string =>
   `SELECT 5, i.type || ' ' || i.identity FROM ${catalog} o, pg_identify_object('${catalog}'::regclass, o.oid, 0) i
     WHERE ${isUserObject(catalog, 'o.oid')}`;
 
-type ConnectedServer = Pick<Look, 'side' | 'cluster' | 'node' | 'client'>;
+type ConnectedServer = Pick<Inspected, 'side' | 'cluster' | 'node' | 'client'>;
 
 /**
  * Checks again that the target is empty just before objects are created there, which may be long after
@@ -118,23 +118,23 @@ export async function requireEmpty(server: Omit<ConnectedServer, 'side'>): Promi
 
 /** Reports a blocker if the database contains any user object. */
 async function checkEmpty(server: ConnectedServer): Promise<Obstacle[]> {
-  const names = await columnOf<string>(
+  const names = await queryValues<string>(
     server.client,
     `SELECT name FROM (
        SELECT 1 AS rank, CASE c.relkind WHEN 'S' THEN 'sequence ' WHEN 'v' THEN 'view ' WHEN 'm' THEN 'materialized view '
                               WHEN 'f' THEN 'foreign table ' WHEN 'c' THEN 'type ' ELSE 'table ' END || ${relationName} AS name
          FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-        WHERE c.relkind NOT IN ('i', 'I', 't') AND ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_class', 'c.oid')}
+        WHERE c.relkind NOT IN ('i', 'I', 't') AND ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_class', 'c.oid')}
        UNION ALL
        SELECT 2, 'schema ' || quote_ident(n.nspname) FROM pg_namespace n
-        WHERE ${isUserSchema('n.nspname')} AND n.nspname <> 'public' AND NOT ${isOfExtension('pg_namespace', 'n.oid')}
+        WHERE ${isUserSchema('n.nspname')} AND n.nspname <> 'public' AND NOT ${isExtensionMember('pg_namespace', 'n.oid')}
        UNION ALL
        SELECT 3, 'function ' || p.oid::regprocedure FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
-        WHERE ${isUserSchema('n.nspname')} AND NOT ${isOfExtension('pg_proc', 'p.oid')}
+        WHERE ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_proc', 'p.oid')}
        UNION ALL
        SELECT 3, 'type ' || t.oid::regtype FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace
         WHERE t.typtype IN ('b', 'd', 'e', 'r') AND t.typelem = 0 AND ${isUserSchema('n.nspname')}
-          AND NOT ${isOfExtension('pg_type', 't.oid')}
+          AND NOT ${isExtensionMember('pg_type', 't.oid')}
        UNION ALL
        SELECT 4, 'extension ' || quote_ident(extname) FROM pg_extension WHERE extname <> 'plpgsql'
        UNION ALL
@@ -147,11 +147,11 @@ async function checkEmpty(server: ConnectedServer): Promise<Obstacle[]> {
        ${rareCatalogs.map(selectUserObjects).join(' UNION ALL ')}
        UNION ALL
        SELECT 6, 'large object ' || oid FROM pg_largeobject_metadata) o ORDER BY rank, name`,
-    [ourPublications, ddlGuard],
+    [rollgatePublications, ddlGuard],
   );
   return obstaclesFrom(server, names, (first) => ({
     code: 'PG_DESTINATION_NOT_EMPTY',
-    message: `database ${settingsOf(server.cluster).database} on ${placeOf(server)} is not empty: ${listed(names)}`,
+    message: `database ${settingsOf(server.cluster).database} on ${serverLabel(server)} is not empty: ${listed(names)}`,
     remedy: `Use a newly initialized cluster, or drop the listed objects (for example, DROP ${first};). To remove objects left by an earlier major upgrade, run rollgate major discard.`,
   }));
 }
@@ -167,7 +167,7 @@ interface Extension {
  * https://www.postgresql.org/docs/18/view-pg-available-extensions.html and
  * https://www.postgresql.org/docs/18/extend-extensions.html#EXTEND-EXTENSIONS-UPDATES
  */
-async function checkExtensions(source: Look, destination: Look): Promise<Obstacle[]> {
+async function checkExtensions(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const required = await queryRows<Extension>(
     source.client,
     'SELECT extname AS name, extversion AS version FROM pg_extension ORDER BY 1',
@@ -190,12 +190,12 @@ async function checkExtensions(source: Look, destination: Look): Promise<Obstacl
   return [
     ...obstaclesFrom(destination, missing, (absent) => ({
       code: 'PG_EXTENSION_MISSING',
-      message: `extensions used by the source are not available on ${placeOf(destination)}: ${listed(missing.map((e) => `${e.name} ${e.version}`))}`,
+      message: `extensions used by the source are not available on ${serverLabel(destination)}: ${listed(missing.map((e) => `${e.name} ${e.version}`))}`,
       remedy: `Install the ${absent.name} package for PostgreSQL ${majorOf(destination)} on every target node, or run DROP EXTENSION ${escapeIdentifier(absent.name)}; on the source.`,
     })),
     ...obstaclesFrom(destination, incompatible, () => ({
       code: 'PG_EXTENSION_VERSION',
-      message: `${placeOf(destination)} would install extension versions that have no update path from the source's versions: ${listed(incompatible)}`,
+      message: `${serverLabel(destination)} would install extension versions that have no update path from the source's versions: ${listed(incompatible)}`,
       remedy:
         'Install the same extension version on the target, or run ALTER EXTENSION … UPDATE on the source. If both versions use compatible data formats, acknowledge the risk with --accept extension-version.',
       acceptAs: 'extension-version',

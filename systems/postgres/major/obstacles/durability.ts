@@ -5,7 +5,7 @@ import type { FollowUp } from '../../../../core/ports/consumers.js';
 import { onPrimary } from '../../server/primary.js';
 import { queryRow } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { type Look, placeOf } from './look.js';
+import { type Inspected, serverLabel } from './look.js';
 
 /*
  * Reports WAL archiving and synchronous replication that a major upgrade would lose, both in the plan and at
@@ -32,7 +32,7 @@ const readDurability = (client: ClientBase): Promise<Durability> =>
                    WHERE state = 'streaming' AND replay_lsn IS NULL AND application_name !~ '^(rollgate|pg_basebackup)') AS receivers`,
   );
 
-export async function archiveObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+export async function archiveObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
   if (from.archiver === '' || ![from.archiver, ''].includes(to.archiver)) return [];
   const { node } = destination;
@@ -43,13 +43,13 @@ export async function archiveObstacles(source: Look, destination: Look): Promise
     ? { code: 'PG_NO_ARCHIVE', acceptAs: 'no-archive' }
     : { code: 'PG_SAME_ARCHIVE', acceptAs: 'same-archive' };
   const message = isDisabled
-    ? `WAL archiving is enabled on ${placeOf(source)} but not on ${placeOf(destination)}, so point-in-time recovery would not cover writes after the cutover`
-    : `${placeOf(destination)} has the same archive command as ${placeOf(source)}, so their WAL file names would collide in a shared archive`;
+    ? `WAL archiving is enabled on ${serverLabel(source)} but not on ${serverLabel(destination)}, so point-in-time recovery would not cover writes after the cutover`
+    : `${serverLabel(destination)} has the same archive command as ${serverLabel(source)}, so their WAL file names would collide in a shared archive`;
   return [{ code, node, message, remedy: orAccept(remedy, acceptAs), acceptAs }];
 }
 
 /** Only a note, because synchronous reverse replication can require an empty `synchronous_standby_names` until finalization. */
-export async function synchronousNotes(source: Look, destination: Look): Promise<string[]> {
+export async function synchronousNotes(source: Inspected, destination: Inspected): Promise<string[]> {
   const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
   return from.isSynchronous && !to.isSynchronous
     ? [
@@ -58,7 +58,7 @@ export async function synchronousNotes(source: Look, destination: Look): Promise
     : [];
 }
 
-export const receiverNotes = async ({ client, cluster }: Look): Promise<string[]> =>
+export const receiverNotes = async ({ client, cluster }: Inspected): Promise<string[]> =>
   (await readDurability(client)).receivers.map(
     (name) =>
       `${name} streams WAL from ${cluster.name} and is not redirected at the cutover, so you must set up an equivalent WAL backup for the target cluster`,

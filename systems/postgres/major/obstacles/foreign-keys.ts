@@ -1,8 +1,8 @@
 import { type ClusterSpec, type EffectContext, RollgateError } from '../../../../core/index.js';
-import { finds, hasSqlState, queryRows } from '../../server/query.js';
+import { yieldsRows, hasSqlState, queryRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { isUserSchema, relationName } from '../bookkeeping.js';
-import { type Look, placeOf, withLook } from './look.js';
+import { type Inspected, serverLabel, inspectPrimary } from './look.js';
 
 interface ForeignKey {
   readonly name: string;
@@ -48,8 +48,8 @@ const totalTimeoutMs = 60_000;
  * `requireTrustedCode` has passed.
  * @throws SYSTEM_REFUSED
  */
-export const refuseOrphans = (sessions: Sessions, source: ClusterSpec, ctx: EffectContext): Promise<void> =>
-  withLook(sessions, 'source', source, async (server) => {
+export const requireNoOrphans = (sessions: Sessions, source: ClusterSpec, ctx: EffectContext): Promise<void> =>
+  inspectPrimary(sessions, 'source', source, async (server) => {
     const deadline = Date.now() + totalTimeoutMs;
     for (const key of await queryRows<ForeignKey>(server.client, foreignKeys)) {
       ctx.heartbeat();
@@ -59,7 +59,7 @@ export const refuseOrphans = (sessions: Sessions, source: ClusterSpec, ctx: Effe
       if (!(await hasOrphan(server, key.orphan))) continue;
       throw new RollgateError(
         'SYSTEM_REFUSED',
-        `table ${key.table} on ${placeOf(server)} has orphaned rows that violate foreign key ${key.name}, so the constraint cannot be created on the target`,
+        `table ${key.table} on ${serverLabel(server)} has orphaned rows that violate foreign key ${key.name}, so the constraint cannot be created on the target`,
         `Delete or correct the rows returned by this query: ${key.orphan.replace('SELECT FROM', 'SELECT * FROM').replace(' LIMIT 1', '')}; then retry. Alternatively, roll back, recreate the foreign key as NOT VALID, and start the upgrade again.`,
       );
     }
@@ -68,9 +68,9 @@ export const refuseOrphans = (sessions: Sessions, source: ClusterSpec, ctx: Effe
 /** A longer query would make the activity miss a heartbeat. */
 const queryTimeoutMs = 10_000;
 
-async function hasOrphan(server: Look, query: string): Promise<boolean> {
+async function hasOrphan(server: Inspected, query: string): Promise<boolean> {
   try {
-    return await finds(server.client, query);
+    return await yieldsRows(server.client, query);
   } catch (error) {
     if (hasSqlState(error, 'query_canceled', 'lock_not_available')) return false;
     throw error;

@@ -1,8 +1,8 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, messageOf, type Obstacle, type Pair, type Side } from '../../../../core/index.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
-import { primaryOf } from '../../server/primary.js';
-import { columnOf, queryRow, queryRows, sqlState } from '../../server/query.js';
+import { locatePrimary } from '../../server/primary.js';
+import { queryValues, queryRow, queryRows, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 
 /*
@@ -11,7 +11,7 @@ import type { Sessions } from '../../server/sessions.js';
  */
 
 /** A read-only session on the primary of one cluster, with the server properties that the checks need. */
-export interface Look {
+export interface Inspected {
   readonly side: Side;
   readonly cluster: ClusterSpec;
   /** The node ID of the primary. */
@@ -27,13 +27,13 @@ export interface Look {
 /**
  * Names a server for messages, as in "the source (pg-1)". Node IDs alone are not unique across the clusters.
  */
-export const placeOf = ({ side, node }: Pick<Look, 'side' | 'node'>): string =>
+export const serverLabel = ({ side, node }: Pick<Inspected, 'side' | 'node'>): string =>
   `the ${sideName(side)} (${node})`;
 
-export const majorOf = (server: Pick<Look, 'versionNumber'>): number =>
+export const majorOf = (server: Pick<Inspected, 'versionNumber'>): number =>
   Math.floor(server.versionNumber / 10_000);
 
-export interface Question {
+export interface UpgradeCheck {
   /** Completes "could not check … on the source", for example "the replica identities". */
   readonly what: string;
   run(): Promise<readonly Obstacle[]>;
@@ -43,34 +43,34 @@ export interface Question {
 type ObstacleBuilder<T> = (first: T, all: readonly T[]) => Omit<Obstacle, 'node'>;
 
 /** Builds a check that reports one blocker if `find` returns any items. */
-export const questionFrom = <T>(
-  server: Look,
+export const checkFrom = <T>(
+  server: Inspected,
   what: string,
   find: () => readonly T[] | Promise<readonly T[]>,
   obstacle: ObstacleBuilder<T>,
-): Question => ({ what, run: async () => obstaclesFrom(server, await find(), obstacle) });
+): UpgradeCheck => ({ what, run: async () => obstaclesFrom(server, await find(), obstacle) });
 
 /** Builds a check that reports one blocker if a query returns any rows. */
-export const rowsInTheWay = <T extends object>(
-  server: Look,
+export const rowCheck = <T extends object>(
+  server: Inspected,
   what: string,
   statement: string,
   obstacle: ObstacleBuilder<T>,
   values?: readonly unknown[],
-): Question => questionFrom(server, what, () => queryRows<T>(server.client, statement, values), obstacle);
+): UpgradeCheck => checkFrom(server, what, () => queryRows<T>(server.client, statement, values), obstacle);
 
 /** Like {@link rowCheck}, for a query that returns a single column of names. */
-export const namesInTheWay = (
-  server: Look,
+export const nameCheck = (
+  server: Inspected,
   what: string,
   statement: string,
   obstacle: ObstacleBuilder<string>,
   values?: readonly unknown[],
-): Question => questionFrom(server, what, () => columnOf<string>(server.client, statement, values), obstacle);
+): UpgradeCheck => checkFrom(server, what, () => queryValues<string>(server.client, statement, values), obstacle);
 
 /** Returns one blocker for all `rows`, or none if there are no rows. */
 export function obstaclesFrom<T>(
-  { node }: Pick<Look, 'node'>,
+  { node }: Pick<Inspected, 'node'>,
   rows: readonly T[],
   obstacle: ObstacleBuilder<T>,
 ): Obstacle[] {
@@ -79,7 +79,7 @@ export function obstaclesFrom<T>(
 }
 
 /** Returns the result of a check that has found one blocker on a node. */
-export function obstacleOn({ node }: Pick<Look, 'node'>, obstacle: Omit<Obstacle, 'node'>): Obstacle[] {
+export function obstacleOn({ node }: Pick<Inspected, 'node'>, obstacle: Omit<Obstacle, 'node'>): Obstacle[] {
   return [{ node, ...obstacle }];
 }
 
@@ -88,7 +88,7 @@ export function obstacleOn({ node }: Pick<Look, 'node'>, obstacle: Omit<Obstacle
  * start on unverified assumptions.
  * @throws connection errors, and any other error that the server did not raise for a statement
  */
-export async function askAll(server: Look, checks: readonly Question[]): Promise<Obstacle[]> {
+export async function runChecks(server: Inspected, checks: readonly UpgradeCheck[]): Promise<Obstacle[]> {
   const obstacles: Obstacle[] = [];
   for (const { what, run } of checks) {
     try {
@@ -98,7 +98,7 @@ export async function askAll(server: Look, checks: readonly Question[]): Promise
       obstacles.push({
         code: 'PG_UNKNOWN',
         node: server.node,
-        message: `could not check ${what} on ${placeOf(server)}: ${messageOf(error)}`,
+        message: `could not check ${what} on ${serverLabel(server)}: ${messageOf(error)}`,
         remedy: 'Fix the reported error and try again. The upgrade cannot proceed until this check succeeds.',
       });
     }
@@ -122,13 +122,13 @@ const lockTimeoutMs = 2000;
  * Runs `body` in a dedicated read-only session on the primary, so that its settings do not leak into the
  * pool.
  */
-export async function withLook<T>(
+export async function inspectPrimary<T>(
   sessions: Sessions,
   side: Side,
   cluster: ClusterSpec,
-  body: (server: Look) => Promise<T>,
+  body: (server: Inspected) => Promise<T>,
 ): Promise<T> {
-  const { node, on } = await primaryOf(sessions, cluster);
+  const { node, on } = await locatePrimary(sessions, cluster);
   return on(
     async (client) => {
       // Qualify and quote names consistently, regardless of server and role settings.
@@ -143,7 +143,7 @@ export async function withLook<T>(
   );
 }
 
-const readServerInfo = (client: ClientBase): Promise<Pick<Look, 'version' | 'versionNumber' | 'superuser'>> =>
+const readServerInfo = (client: ClientBase): Promise<Pick<Inspected, 'version' | 'versionNumber' | 'superuser'>> =>
   queryRow(
     client,
     `SELECT split_part(current_setting('server_version'), ' ', 1) AS version,
@@ -152,11 +152,11 @@ const readServerInfo = (client: ClientBase): Promise<Pick<Look, 'version' | 'ver
   );
 
 /** Opens an inspection session on the primary of each cluster. */
-export const withLooks = <T>(
+export const inspectPrimaries = <T>(
   sessions: Sessions,
   pair: Pair,
-  body: (source: Look, destination: Look) => Promise<T>,
+  body: (source: Inspected, destination: Inspected) => Promise<T>,
 ): Promise<T> =>
-  withLook(sessions, 'source', pair.source, (source) =>
-    withLook(sessions, 'destination', pair.destination, (destination) => body(source, destination)),
+  inspectPrimary(sessions, 'source', pair.source, (source) =>
+    inspectPrimary(sessions, 'destination', pair.destination, (destination) => body(source, destination)),
   );

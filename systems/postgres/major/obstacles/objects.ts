@@ -1,17 +1,17 @@
 import { escapeLiteral } from 'pg';
 import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
-import { ourPublications } from '../../server/objects.js';
+import { rollgatePublications } from '../../server/objects.js';
 import { ddlGuard, isUserSchema, relationName } from '../bookkeeping.js';
 import { isFenceTrigger } from '../cutover/fence-triggers.js';
-import { type Look, namesInTheWay, placeOf, type Question, rowsInTheWay } from './look.js';
+import { type Inspected, nameCheck, serverLabel, type UpgradeCheck, rowCheck } from './look.js';
 
 /**
  * Finds ALWAYS and REPLICA triggers, which would repeat their work when the subscriber applies a row.
  * https://www.postgresql.org/docs/18/sql-altertable.html#SQL-ALTERTABLE-DESC-DISABLE-ENABLE-TRIGGER
  */
-export const triggerQuestion = (server: Look): Question =>
-  rowsInTheWay<{ name: string; relation: string; mode: string }>(
+export const triggerCheck = (server: Inspected): UpgradeCheck =>
+  rowCheck<{ name: string; relation: string; mode: string }>(
     server,
     'for triggers that fire during replication',
     `SELECT format('%I', t.tgname) AS name, ${relationName} AS relation,
@@ -20,7 +20,7 @@ export const triggerQuestion = (server: Look): Question =>
         WHERE t.tgenabled IN ('A', 'R') AND NOT t.tgisinternal AND NOT ${isFenceTrigger} AND ${isUserSchema('n.nspname')} ORDER BY 2, 1`,
     (first, rows) => ({
       code: 'PG_REPLICA_TRIGGERS',
-      message: `triggers on ${placeOf(server)} would fire on replicated rows: ${listed(rows.map((t) => `${t.name} on ${t.relation} (${t.mode})`))}`,
+      message: `triggers on ${serverLabel(server)} would fire on replicated rows: ${listed(rows.map((t) => `${t.name} on ${t.relation} (${t.mode})`))}`,
       remedy: `Run ALTER TABLE ${first.relation} ENABLE TRIGGER ${first.name}; so that the trigger fires only for local writes.`,
     }),
   );
@@ -40,14 +40,14 @@ export const largeObjectsRemedy =
  *
  * https://www.postgresql.org/docs/18/logical-replication-architecture.html
  */
-export function objectQuestions(server: Look): Question[] {
-  const label = placeOf(server);
+export function objectChecks(server: Inspected): UpgradeCheck[] {
+  const label = serverLabel(server);
   const relationsOfKind = (kind: 'm' | 'f'): string =>
     `SELECT ${relationName} FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
       WHERE c.relkind = '${kind}' AND ${isUserSchema('n.nspname')} ORDER BY 1`;
   return [
     // https://www.postgresql.org/docs/18/logical-replication-restrictions.html
-    namesInTheWay(
+    nameCheck(
       server,
       'for large objects',
       'SELECT oid::text FROM pg_largeobject_metadata ORDER BY oid',
@@ -58,20 +58,20 @@ export function objectQuestions(server: Look): Question[] {
       }),
     ),
     // A materialized view holds the result of its last REFRESH, which is not replicated.
-    namesInTheWay(server, 'for materialized views', relationsOfKind('m'), (first, names) => ({
+    nameCheck(server, 'for materialized views', relationsOfKind('m'), (first, names) => ({
       code: 'PG_MATERIALIZED_VIEWS',
       message: `${label} has ${counted(names.length, 'materialized view')}, which cannot be replicated: ${listed(names)}`,
       remedy: `Save the view definition (SELECT pg_get_viewdef(${escapeLiteral(first)}::regclass);). Then run DROP MATERIALIZED VIEW ${first}; and recreate the view after finalization.`,
     })),
-    namesInTheWay(server, 'for foreign tables', relationsOfKind('f'), (first, names) => ({
+    nameCheck(server, 'for foreign tables', relationsOfKind('f'), (first, names) => ({
       code: 'PG_FOREIGN_TABLES',
       message: `${label} has ${counted(names.length, 'foreign table')}, which cannot be migrated: ${listed(names)}`,
       remedy: `Save the table definition, run DROP FOREIGN TABLE ${first}; and recreate the table after finalization.`,
     })),
-    triggerQuestion(server),
+    triggerCheck(server),
     // Event triggers also fire for rollgate's DDL and logins on the target, where their writes would make the
     // copy diverge. https://www.postgresql.org/docs/18/event-trigger-definition.html
-    namesInTheWay(
+    nameCheck(
       server,
       'for enabled event triggers',
       `SELECT format('%I', evtname) FROM pg_event_trigger
@@ -85,7 +85,7 @@ export function objectQuestions(server: Look): Question[] {
       [ddlGuard],
     ),
     // Publications are not copied, because the slots of their consumers cannot be migrated.
-    namesInTheWay(
+    nameCheck(
       server,
       'for publications',
       'SELECT quote_ident(pubname) FROM pg_publication WHERE pubname <> ALL ($1) ORDER BY 1',
@@ -94,10 +94,10 @@ export function objectQuestions(server: Look): Question[] {
         message: `${label} has ${counted(names.length, 'publication')}, which cannot be migrated: ${listed(names)}`,
         remedy: `Run DROP PUBLICATION ${first}; and recreate the publication and its subscriptions after finalization.`,
       }),
-      [ourPublications],
+      [rollgatePublications],
     ),
     // The target accepts a label only if its provider is loaded, and there is no way to query that.
-    rowsInTheWay<{ name: string; provider: string }>(
+    rowCheck<{ name: string; provider: string }>(
       server,
       'for security labels',
       `SELECT objtype || ' ' || objname AS name, provider FROM pg_seclabels WHERE objname IS NOT NULL

@@ -1,9 +1,9 @@
 import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
 import { settingsOf } from '../../server/sessions.js';
-import { isOfExtension, relationName, userTables } from '../bookkeeping.js';
-import { type Look, type Question, questionFrom } from './look.js';
-import { majorOf, namesInTheWay, placeOf } from './look.js';
+import { isExtensionMember, relationName, userTables } from '../bookkeeping.js';
+import { type Inspected, type UpgradeCheck, checkFrom } from './look.js';
+import { majorOf, nameCheck, serverLabel } from './look.js';
 
 /**
  * The minor releases of May 8, 2025, by major version. In earlier ones, logical decoding can use stale
@@ -19,28 +19,28 @@ const largeBytes = 8 * 1024 ** 2;
  * Returns the preflight checks for the limitations of older source versions. They run only during planning,
  * and must not block an upgrade in progress.
  */
-export const oldSourceQuestions = (source: Look, destination: Look): Question[] => [
+export const oldSourceChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [
   minorCheck(source),
   ...(majorOf(source) < 16 ? [fullScanCheck(source), caCheck(source, destination)] : []),
   ...(majorOf(source) < 14 ? [removedFeaturesCheck(source, destination)] : []),
 ];
 
 /** Maps obstacle codes to the first release of the source's major version that resolves them. */
-export const goneFrom = (source: Look): Record<string, string> => ({
+export const fixedInVersions = (source: Inspected): Record<string, string> => ({
   PG_SOURCE_MINOR: minimumRelease(source),
 });
 
-const minimumRelease = (server: Look): string => `${majorOf(server)}.${minimumMinor[majorOf(server)] ?? 0}`;
+const minimumRelease = (server: Inspected): string => `${majorOf(server)}.${minimumMinor[majorOf(server)] ?? 0}`;
 
-const minorCheck = (server: Look): Question =>
-  questionFrom(
+const minorCheck = (server: Inspected): UpgradeCheck =>
+  checkFrom(
     server,
     'the minor version',
     () =>
       server.versionNumber % 10_000 < (minimumMinor[majorOf(server)] ?? 0) ? [minimumRelease(server)] : [],
     (version) => ({
       code: 'PG_SOURCE_MINOR',
-      message: `${placeOf(server)} runs ${server.version}, and in releases before ${version} logical replication can silently lose changes when a publication is created or altered`,
+      message: `${serverLabel(server)} runs ${server.version}, and in releases before ${version} logical replication can silently lose changes when a publication is created or altered`,
       remedy: `First upgrade the source to the latest PostgreSQL ${majorOf(server)} release (at least ${version}) with rollgate upgrade <cluster file> --to <version>. Alternatively, acknowledge the risk with --accept old-minor and rely on validation to detect missing rows.`,
       acceptAs: 'old-minor',
     }),
@@ -51,13 +51,13 @@ const minorCheck = (server: Look): Question =>
  * `sslrootcert=system` requires PostgreSQL 16.
  * https://www.postgresql.org/docs/16/libpq-connect.html#LIBPQ-CONNECT-SSLROOTCERT
  */
-const caCheck = (source: Look, { cluster }: Look): Question => {
+const caCheck = (source: Inspected, { cluster }: Inspected): UpgradeCheck => {
   const { tls } = settingsOf(cluster);
   const withoutCa = (): string[] =>
     tls?.rejectUnauthorized === true && tls.ca === undefined ? [cluster.name] : [];
-  return questionFrom(source, 'the TLS trust settings', withoutCa, (name) => ({
+  return checkFrom(source, 'the TLS trust settings', withoutCa, (name) => ({
     code: 'PG_TLS_AUTHORITY',
-    message: `${placeOf(source)} must verify the TLS certificate of ${name} for reverse replication, but PostgreSQL ${majorOf(source)} may not be able to use the system trust store`,
+    message: `${serverLabel(source)} must verify the TLS certificate of ${name} for reverse replication, but PostgreSQL ${majorOf(source)} may not be able to use the system trust store`,
     remedy: `Set settings.tls.ca for ${name} to a CA bundle, such as /etc/ssl/certs/ca-certificates.crt. The file must exist at the same path on the workers and on the source nodes.`,
   }));
 };
@@ -66,15 +66,15 @@ const caCheck = (source: Look, { cluster }: Look): Question => {
  * A subscriber can use an index for REPLICA IDENTITY FULL only in PostgreSQL 16 and later.
  * https://www.postgresql.org/docs/16/logical-replication-publication.html
  */
-const fullScanCheck = (server: Look): Question =>
-  namesInTheWay(
+const fullScanCheck = (server: Inspected): UpgradeCheck =>
+  nameCheck(
     server,
     'for large tables with REPLICA IDENTITY FULL',
     `SELECT ${relationName} || ' (' || pg_size_pretty(pg_relation_size(c.oid)) || ')' FROM ${userTables}
       WHERE CASE c.relreplident WHEN 'f' THEN pg_relation_size(c.oid) > $1 END ORDER BY 1`,
     (_, names) => ({
       code: 'PG_FULL_IDENTITY_SCANS',
-      message: `${placeOf(server)} has ${counted(names.length, 'large table')} with REPLICA IDENTITY FULL, which would slow down commits after the cutover because PostgreSQL ${majorOf(server)} runs a sequential scan for every replicated update or delete: ${listed(names)}`,
+      message: `${serverLabel(server)} has ${counted(names.length, 'large table')} with REPLICA IDENTITY FULL, which would slow down commits after the cutover because PostgreSQL ${majorOf(server)} runs a sequential scan for every replicated update or delete: ${listed(names)}`,
       remedy:
         'Run ALTER TABLE … ADD PRIMARY KEY (…), REPLICA IDENTITY DEFAULT; for each table. If rows are rarely updated or deleted, you can instead acknowledge the risk with --accept full-identity-scans.',
       acceptAs: 'full-identity-scans',
@@ -88,20 +88,20 @@ const retyped = `(SELECT oid FROM pg_proc WHERE pronamespace = 'pg_catalog'::reg
                   'array_replace', 'width_bucket'))`;
 
 /** https://www.postgresql.org/docs/release/14.0/ */
-const removedFeaturesCheck = (server: Look, destination: Look): Question =>
-  namesInTheWay(
+const removedFeaturesCheck = (server: Inspected, destination: Inspected): UpgradeCheck =>
+  nameCheck(
     server,
     'for features removed in later versions',
     `SELECT 'OPERATOR ' || o.oid::regoperator FROM pg_operator o
-      WHERE o.oid >= 16384 AND NOT ${isOfExtension('pg_operator', 'o.oid')} AND (o.oprright = 0 OR o.oprcode IN ${retyped})
+      WHERE o.oid >= 16384 AND NOT ${isExtensionMember('pg_operator', 'o.oid')} AND (o.oprright = 0 OR o.oprcode IN ${retyped})
      UNION ALL
      SELECT 'AGGREGATE ' || a.aggfnoid::regprocedure FROM pg_aggregate a
-      WHERE a.aggfnoid::oid >= 16384 AND NOT ${isOfExtension('pg_proc', 'a.aggfnoid')} AND a.aggtranstype = 'anyarray'::regtype
+      WHERE a.aggfnoid::oid >= 16384 AND NOT ${isExtensionMember('pg_proc', 'a.aggfnoid')} AND a.aggtranstype = 'anyarray'::regtype
         AND (a.aggtransfn IN ${retyped} OR a.aggfinalfn IN ${retyped})
      ORDER BY 1`,
     (first, names) => ({
       code: 'PG_REMOVED_FEATURES',
-      message: `${placeOf(server)} has objects that cannot be created in PostgreSQL ${majorOf(destination)} (postfix operators, or aggregates and operators that call array functions with anyarray): ${listed(names)}`,
+      message: `${serverLabel(server)} has objects that cannot be created in PostgreSQL ${majorOf(destination)} (postfix operators, or aggregates and operators that call array functions with anyarray): ${listed(names)}`,
       remedy: `Run DROP ${first}; and recreate the object after finalization. Replace postfix operators with functions or prefix operators, and anyarray with anycompatiblearray.`,
     }),
   );

@@ -3,9 +3,9 @@ import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/inde
 import { probeRole } from '../../server/objects.js';
 import { probeConfig } from '../../server/scratch.js';
 import { type Sessions, testConnection } from '../../server/sessions.js';
-import { type Look, placeOf, type Question } from './look.js';
+import { type Inspected, serverLabel, type UpgradeCheck } from './look.js';
 
-export const probeTurnedAway = (node: string, message: string, hbaLocation: string): Obstacle => ({
+export const probeLoginObstacle = (node: string, message: string, hbaLocation: string): Obstacle => ({
   code: 'PROBE_LOGIN',
   node,
   message,
@@ -16,7 +16,7 @@ export const probeTurnedAway = (node: string, message: string, hbaLocation: stri
  * Checks that `pg_hba.conf` admits the write probe, the client with which rollgate detects lost writes. Its
  * role does not exist yet, but the server reports a missing rule before it looks up the role.
  */
-export const probeQuestion = (sessions: Sessions, source: ClusterSpec, server: Look): Question => ({
+export const probeLoginCheck = (sessions: Sessions, source: ClusterSpec, server: Inspected): UpgradeCheck => ({
   what: 'access for the write probe',
   async run() {
     const { cluster, node } = server;
@@ -28,8 +28,8 @@ export const probeQuestion = (sessions: Sessions, source: ClusterSpec, server: L
       // Match the routine, because messages are localized. Other errors concern the role, which is created
       // later.
       if (!(error instanceof DatabaseError) || error.routine !== 'ClientAuthentication') return [];
-      const message = `${placeOf(server)} would reject connections from the write probe: ${error.message}`;
-      return [probeTurnedAway(node, message, `pg_hba.conf on every node of ${cluster.name}`)];
+      const message = `${serverLabel(server)} would reject connections from the write probe: ${error.message}`;
+      return [probeLoginObstacle(node, message, `pg_hba.conf on every node of ${cluster.name}`)];
     }
   },
 });

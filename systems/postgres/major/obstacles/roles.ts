@@ -2,8 +2,8 @@ import { counted } from '../../../../core/format.js';
 import { listed, type Obstacle } from '../../../../core/index.js';
 import { queryRows } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
-import { isForRewind } from '../cutover/clients.js';
-import { type Look, obstaclesFrom, placeOf } from './look.js';
+import { isRewindRole } from '../cutover/clients.js';
+import { type Inspected, obstaclesFrom, serverLabel } from './look.js';
 
 interface Role {
   /** The name, quoted if necessary. */
@@ -21,7 +21,7 @@ interface Role {
  * The preflight check that the target's existing roles can serve the source's clients. It ignores
  * `settings.user`.
  */
-export async function roleObstacles(source: Look, destination: Look): Promise<Obstacle[]> {
+export async function roleObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const users = [settingsOf(source.cluster).user, settingsOf(destination.cluster).user];
   const originals = new Map((await readRoles(source, users)).map((role) => [role.name, role]));
   const roles = await readRoles(destination, users);
@@ -35,13 +35,13 @@ export async function roleObstacles(source: Look, destination: Look): Promise<Ob
   return [
     ...obstaclesFrom(destination, differing, () => ({
       code: 'PG_ROLES_DIFFER',
-      message: `${placeOf(destination)} has ${counted(differing.length, 'role')} in conflict with the source's roles: ${listed(differing)}`,
+      message: `${serverLabel(destination)} has ${counted(differing.length, 'role')} in conflict with the source's roles: ${listed(differing)}`,
       remedy:
         "Remove each listed role from the target with DROP ROLE, because rollgate copies the source's roles. Alternatively, make the roles identical on both clusters with CREATE ROLE or ALTER ROLE.",
     })),
     ...obstaclesFrom(destination, passwords, () => ({
       code: 'PG_ROLES_DIFFER',
-      message: `the upgrade would overwrite the password for ${listed(passwords)} on ${placeOf(destination)} with the password from the source, and a rollback would not restore it`,
+      message: `the upgrade would overwrite the password for ${listed(passwords)} on ${serverLabel(destination)} with the password from the source, and a rollback would not restore it`,
       remedy:
         'The passwords may already be the same, because SCRAM hashes differ even for identical passwords. Unless a client needs a different password on the target, acknowledge the change with --accept source-passwords.',
       acceptAs: 'source-passwords',
@@ -60,10 +60,10 @@ function findConflicts(role: Role, original: Role | undefined): string[] {
 }
 
 /** https://www.postgresql.org/docs/18/catalog-pg-authid.html */
-const readRoles = (server: Look, except: readonly string[]): Promise<Role[]> =>
+const readRoles = (server: Inspected, except: readonly string[]): Promise<Role[]> =>
   queryRows(
     server.client,
-    `SELECT quote_ident(rolname) AS name, rolsuper OR rolreplication OR ${isForRewind} AS "isOperational",
+    `SELECT quote_ident(rolname) AS name, rolsuper OR rolreplication OR ${isRewindRole} AS "isOperational",
             rolcanlogin AND EXISTS (
               SELECT FROM pg_database d WHERE d.datname NOT IN (current_database(), 'postgres') AND NOT d.datistemplate
                  AND (EXISTS (SELECT FROM pg_shdepend s WHERE s.dbid = d.oid AND s.refobjid = r.oid)
@@ -74,7 +74,7 @@ const readRoles = (server: Look, except: readonly string[]): Promise<Role[]> =>
               'BYPASSRLS', rolbypassrls::text, 'CONNECTION LIMIT', rolconnlimit::text,
               'VALID UNTIL', coalesce(to_json(rolvaliduntil AT TIME ZONE 'UTC') #>> '{}', 'infinity')) AS attributes,
             ARRAY(SELECT DISTINCT m.roleid::regrole::text FROM pg_auth_members m WHERE m.member = r.oid) AS groups,
-            CASE WHEN rolreplication OR ${isForRewind} THEN '' ELSE coalesce(rolpassword, '') END AS verifier
+            CASE WHEN rolreplication OR ${isRewindRole} THEN '' ELSE coalesce(rolpassword, '') END AS verifier
        FROM pg_authid r WHERE rolname !~ '^pg_' AND rolname <> ALL ($1) ORDER BY 1`,
     [except],
   );

@@ -11,10 +11,10 @@ import type {
 } from '../../../../core/index.js';
 import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
-import { ourSlots, streamName } from '../../server/objects.js';
+import { rollgateSlots, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import {
-  columnOf,
+  queryValues,
   currentDatabaseOid,
   currentSettings,
   queryRow,
@@ -23,18 +23,18 @@ import {
 } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
-import { isOfFormerKind, isUserSchema } from '../bookkeeping.js';
-import { synchronousWith } from '../cutover/side-state.js';
-import type { RoomForWal } from '../stream/kept-wal.js';
+import { isLegacyUpgrade, isUserSchema } from '../bookkeeping.js';
+import { withReverseStandby } from '../cutover/side-state.js';
+import type { WalLimit } from '../stream/kept-wal.js';
 import {
-  type Look,
+  type Inspected,
   majorOf,
-  namesInTheWay,
+  nameCheck,
   obstacleOn,
   obstaclesFrom,
-  placeOf,
-  type Question,
-  rowsInTheWay,
+  serverLabel,
+  type UpgradeCheck,
+  rowCheck,
 } from './look.js';
 
 /*
@@ -46,10 +46,10 @@ import {
  * Returns the checks that apply to both clusters, since each publishes in one direction and subscribes in the
  * other.
  */
-export function serverQuestions(server: Look): Question[] {
-  const label = placeOf(server);
+export function serverChecks(server: Inspected): UpgradeCheck[] {
+  const label = serverLabel(server);
   return [
-    namesInTheWay(
+    nameCheck(
       server,
       'wal_level',
       "SELECT current_setting('wal_level') WHERE current_setting('wal_level') <> 'logical'",
@@ -61,7 +61,7 @@ export function serverQuestions(server: Look): Question[] {
       }),
     ),
     // After the cutover, the slot's consumer would be reading from the inactive cluster.
-    namesInTheWay(
+    nameCheck(
       server,
       'for logical replication slots',
       `SELECT slot_name FROM pg_replication_slots
@@ -71,10 +71,10 @@ export function serverQuestions(server: Look): Question[] {
         message: `${label} has ${counted(names.length, 'logical replication slot')} that rollgate did not create and cannot migrate: ${listed(names)}`,
         remedy: `Stop the slot's consumer, and run SELECT pg_drop_replication_slot(${escapeLiteral(first)}); to drop the slot. Set up the consumer on the target after finalization.`,
       }),
-      [ourSlots],
+      [rollgateSlots],
     ),
     // Changes from another subscription have an origin, and the upgrade replicates only changes without one.
-    rowsInTheWay<{ name: string; database: string }>(
+    rowCheck<{ name: string; database: string }>(
       server,
       'for subscriptions',
       `SELECT format('%I', s.subname) AS name, d.datname AS database
@@ -84,9 +84,9 @@ export function serverQuestions(server: Look): Question[] {
         message: `${label} has its own subscriptions, whose changes would not be forwarded to the other cluster: ${listed(rows.map((s) => `${s.name} in database ${s.database}`))}`,
         remedy: `Run DROP SUBSCRIPTION ${first.name}; in database ${first.database}, and recreate the subscription after finalization.`,
       }),
-      [ourSlots],
+      [rollgateSlots],
     ),
-    namesInTheWay(
+    nameCheck(
       server,
       'for replication origins',
       `SELECT quote_literal(o.roname) FROM pg_replication_origin o
@@ -101,7 +101,7 @@ export function serverQuestions(server: Look): Question[] {
     ),
     // Slot creation waits for write transactions in every database, and the fence waits for table locks. A
     // prepared transaction blocks both until it is resolved.
-    rowsInTheWay<{ name: string; database: string }>(
+    rowCheck<{ name: string; database: string }>(
       server,
       'for prepared transactions',
       'SELECT quote_literal(gid) AS name, database FROM pg_prepared_xacts ORDER BY prepared, gid',
@@ -129,7 +129,7 @@ interface StreamSetting {
  * those of the database or all roles (which the target gets from the source), then the server's.
  * https://www.postgresql.org/docs/18/sql-alterrole.html
  */
-export const streamQuestion = (server: Look, source: Look): Question => ({
+export const streamSettingsCheck = (server: Inspected, source: Inspected): UpgradeCheck => ({
   what: "the settings for rollgate's role",
   async run() {
     const names = Object.keys(requiredSettings);
@@ -157,7 +157,7 @@ export const streamQuestion = (server: Look, source: Look): Question => ({
     const { user, database } = settingsOf(server.cluster);
     return obstaclesFrom(server, rows, ({ name, value }) => ({
       code: 'PG_STREAM_SETTINGS',
-      message: `${name} is '${value}' for rollgate's role on ${placeOf(server)}, which would break logical replication`,
+      message: `${name} is '${value}' for rollgate's role on ${serverLabel(server)}, which would break logical replication`,
       remedy: `On the ${sideName(server.side)}, run: ALTER ROLE ${escapeIdentifier(user)} IN DATABASE ${escapeIdentifier(database)} SET ${name} = ${requiredSettings[name]};`,
     }));
   },
@@ -168,7 +168,7 @@ export const streamQuestion = (server: Look, source: Look): Question => ({
  * (one streams, one creates the slot). As a subscriber, it needs an origin and an apply worker.
  * https://www.postgresql.org/docs/18/logical-replication-config.html
  */
-async function checkCapacity(server: Look): Promise<Obstacle[]> {
+async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
   const usage = await queryRow<{ limits: Record<string, string>; [column: string]: unknown }>(
     server.client,
     `SELECT (SELECT json_object_agg(name, setting) FROM pg_settings WHERE starts_with(name, 'max_')) AS limits,
@@ -181,9 +181,9 @@ async function checkCapacity(server: Look): Promise<Obstacle[]> {
             (SELECT count(*) FROM pg_replication_origin o WHERE NOT EXISTS (
                SELECT FROM pg_subscription s WHERE o.roname = 'pg_' || s.oid AND s.subname = ANY ($1))) AS "usedOrigins",
             (SELECT count(*) FROM pg_subscription WHERE subenabled AND subname <> ALL ($1)) AS "usedWorkers"`,
-    [ourSlots],
+    [rollgateSlots],
   );
-  const slots = (await isOfFormerKind(server.client)) ? 1 : 2;
+  const slots = (await isLegacyUpgrade(server.client)) ? 1 : 2;
   // Before PostgreSQL 18, `max_replication_slots` also limits the number of origins.
   const originLimit = majorOf(server) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
   const requirements: [setting: string, usageColumn: string, needed: number, purpose: string][] = [
@@ -208,7 +208,7 @@ async function checkCapacity(server: Look): Promise<Obstacle[]> {
     const obstacle: Obstacle = {
       code: 'PG_NO_ROOM',
       node: server.node,
-      message: `${setting} on ${placeOf(server)} is ${limit}, but must be at least ${least} (${used} in use or reserved, plus ${needed} for ${purpose})`,
+      message: `${setting} on ${serverLabel(server)} is ${limit}, but must be at least ${least} (${used} in use or reserved, plus ${needed} for ${purpose})`,
       remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET ${setting} = ${least}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
       usesAlterSystem: true,
     };
@@ -223,7 +223,7 @@ async function checkCapacity(server: Look): Promise<Obstacle[]> {
  * server can exceed its nominal limit, but only if shared memory happens to be free.
  * https://www.postgresql.org/docs/18/runtime-config-locks.html
  */
-export const lockQuestion = (server: Look, source: Look): Question => ({
+export const lockTableCheck = (server: Inspected, source: Inspected): UpgradeCheck => ({
   what: 'the lock table size',
   async run() {
     const row = await queryRow<{ each: number; sessions: number }>(
@@ -232,7 +232,7 @@ export const lockQuestion = (server: Look, source: Look): Question => ({
         WHERE name IN ('max_connections', 'max_prepared_transactions', 'max_worker_processes', 'max_wal_senders')`,
     );
     const kinds = server.side === 'source' ? "'r', 'p'" : "'r', 'p', 'S', 'v', 'm', 'c'";
-    const [needed = 0] = await columnOf<number>(
+    const [needed = 0] = await queryValues<number>(
       source.client,
       `SELECT (count(*) ${server.side === 'source' ? '' : '+ 2 * count(*) FILTER (WHERE c.reltoastrelid <> 0)'})::int
          FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -241,7 +241,7 @@ export const lockQuestion = (server: Look, source: Look): Question => ({
     if (row.each * row.sessions >= needed) return [];
     return obstacleOn(server, {
       code: 'PG_NO_ROOM',
-      message: `max_locks_per_transaction on ${placeOf(server)} is ${row.each}, which allows ${row.each * row.sessions} locks in total, but the upgrade needs ${needed} at the same time`,
+      message: `max_locks_per_transaction on ${serverLabel(server)} is ${row.each}, which allows ${row.each * row.sessions} locks in total, but the upgrade needs ${needed} at the same time`,
       remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET max_locks_per_transaction = ${Math.ceil((1.2 * needed) / row.sessions)}; (or a higher value) and restart the server.`,
       usesAlterSystem: true,
     });
@@ -249,7 +249,7 @@ export const lockQuestion = (server: Look, source: Look): Question => ({
 });
 
 /** https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-MAX-SLOT-WAL-KEEP-SIZE */
-async function checkSlotLimits(server: Look): Promise<Obstacle[]> {
+async function checkSlotLimits(server: Inspected): Promise<Obstacle[]> {
   const rows = await queryRows<{ name: string; value: string }>(
     server.client,
     `SELECT name, current_setting(name) AS value FROM pg_settings
@@ -259,7 +259,7 @@ async function checkSlotLimits(server: Look): Promise<Obstacle[]> {
   return rows.map(({ name, value }) => ({
     code: 'PG_SLOT_LIMIT',
     node: server.node,
-    message: `${name} on ${placeOf(server)} is ${value}, so PostgreSQL may invalidate the upgrade's replication slot. Losing the slot requires a new copy before the cutover, and prevents a rollback after it`,
+    message: `${name} on ${serverLabel(server)} is ${value}, so PostgreSQL may invalidate the upgrade's replication slot. Losing the slot requires a new copy before the cutover, and prevents a rollback after it`,
     remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET ${name} = ${name === 'max_slot_wal_keep_size' ? -1 : 0}; SELECT pg_reload_conf(); to remove the limit. Alternatively, acknowledge the risk with --accept slot-limit.`,
     usesAlterSystem: true,
     acceptAs: 'slot-limit',
@@ -267,11 +267,11 @@ async function checkSlotLimits(server: Look): Promise<Obstacle[]> {
 }
 
 /** This check runs first, because the others require a superuser. */
-export function privileges(server: Look): Obstacle[] {
+export function checkSuperuser(server: Inspected): Obstacle[] {
   if (server.superuser) return [];
   return obstacleOn(server, {
     code: 'PG_PRIVILEGES',
-    message: `rollgate's role is not a superuser on ${placeOf(server)}`,
+    message: `rollgate's role is not a superuser on ${serverLabel(server)}`,
     remedy:
       'Set settings.user to a superuser, or run ALTER ROLE … SUPERUSER. A major upgrade needs superuser privileges to publish all tables, create event triggers and read password hashes.',
   });
@@ -281,13 +281,13 @@ const minSourceMajor = 13;
 /** The first version that can copy and apply rows with the privileges of the table owner. */
 const minTargetMajor = 16;
 
-export function versions(source: Look, destination: Look): Obstacle[] {
+export function checkVersions(source: Inspected, destination: Inspected): Obstacle[] {
   const obstacles: Obstacle[] = [];
   if (majorOf(source) < minSourceMajor) {
     obstacles.push({
       code: 'PG_SOURCE_TOO_OLD',
       node: source.node,
-      message: `${placeOf(source)} runs ${source.version}, but a major upgrade requires PostgreSQL ${minSourceMajor} or later`,
+      message: `${serverLabel(source)} runs ${source.version}, but a major upgrade requires PostgreSQL ${minSourceMajor} or later`,
       remedy: `Upgrade the source to PostgreSQL ${minSourceMajor} or later with pg_upgrade first.`,
     });
   }
@@ -295,24 +295,24 @@ export function versions(source: Look, destination: Look): Obstacle[] {
     obstacles.push({
       code: 'PG_DESTINATION_OLDER',
       node: destination.node,
-      message: `${placeOf(destination)} runs ${destination.version}, which is older than ${source.version} on ${placeOf(source)}`,
+      message: `${serverLabel(destination)} runs ${destination.version}, which is older than ${source.version} on ${serverLabel(source)}`,
       remedy: `Install PostgreSQL ${source.version} or later on the target, or check whether spec.source and spec.destination are swapped.`,
     });
   } else if (majorOf(destination) < minTargetMajor) {
     obstacles.push({
       code: 'PG_DESTINATION_OLDER',
       node: destination.node,
-      message: `${placeOf(destination)} runs ${destination.version}, but PostgreSQL ${minTargetMajor} or later is required to replicate rows with the table owner's privileges`,
+      message: `${serverLabel(destination)} runs ${destination.version}, but PostgreSQL ${minTargetMajor} or later is required to replicate rows with the table owner's privileges`,
       remedy: `Install PostgreSQL ${minTargetMajor} or later on the target.`,
     });
   }
   return obstacles;
 }
 
-const readSystemId = ({ client }: Look): Promise<string | undefined> =>
+const readSystemId = ({ client }: Inspected): Promise<string | undefined> =>
   scalar(client, 'SELECT system_identifier::text FROM pg_control_system()');
 
-export function identityQuestion(source: Look, destination: Look): Question {
+export function identityCheck(source: Inspected, destination: Inspected): UpgradeCheck {
   return {
     what: 'the system identifier',
     async run() {
@@ -320,7 +320,7 @@ export function identityQuestion(source: Look, destination: Look): Question {
       if (a !== b) return [];
       return obstacleOn(destination, {
         code: 'PG_SAME_CLUSTER',
-        message: `${placeOf(source)} and ${placeOf(destination)} have the same system identifier (${a ?? 'none'}), so they are the same cluster or one is a physical copy of the other`,
+        message: `${serverLabel(source)} and ${serverLabel(destination)} have the same system identifier (${a ?? 'none'}), so they are the same cluster or one is a physical copy of the other`,
         remedy:
           "Create the target cluster with the new version's initdb, and check the addresses in its cluster file.",
       });
@@ -329,7 +329,7 @@ export function identityQuestion(source: Look, destination: Look): Question {
 }
 
 /** Checks `synchronous_standby_names`, which treats the upgrade's subscriptions like any other standby. */
-export function synchronousQuestions(server: Look): Question[] {
+export function synchronousChecks(server: Inspected): UpgradeCheck[] {
   const check = server.side === 'source' ? checkWildcard : checkReverseStandby;
   return [{ what: 'synchronous_standby_names', run: () => check(server) }];
 }
@@ -338,37 +338,37 @@ export function synchronousQuestions(server: Look): Question[] {
  * The wildcard also matches the target's subscription, which could acknowledge a commit that no standby has.
  * https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-SYNCHRONOUS-STANDBY-NAMES
  */
-async function checkWildcard(server: Look): Promise<Obstacle[]> {
+async function checkWildcard(server: Inspected): Promise<Obstacle[]> {
   const [names = ''] = await currentSettings(server.client, 'synchronous_standby_names');
   const rule = parseStandbyNames(names);
   if (rule?.names.includes('*') !== true) return [];
-  const standbys = await columnOf<string>(
+  const standbys = await queryValues<string>(
     server.client,
     `SELECT quote_ident(application_name) FROM pg_stat_replication WHERE application_name <> ALL ($1)
       UNION SELECT quote_ident(unnest($2::text[])) ORDER BY 1`,
-    [ourSlots, server.cluster.nodes.map(({ id }) => id)],
+    [rollgateSlots, server.cluster.nodes.map(({ id }) => id)],
   );
   const value = escapeLiteral(`ANY ${rule.count} (${standbys.join(', ')})`);
   return obstacleOn(server, {
     code: 'PG_SYNCHRONOUS_STANDBYS',
-    message: `synchronous_standby_names on ${placeOf(server)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,
+    message: `synchronous_standby_names on ${serverLabel(server)} is '${names}', so the logical replication connection ${streamName('forward')} would count as a synchronous standby`,
     remedy: `List the standbys by name. On every ${sideName(server.side)} node, run: ALTER SYSTEM SET synchronous_standby_names = ${value}; SELECT pg_reload_conf();`,
     usesAlterSystem: true,
   });
 }
 
 /** Verifies in advance that the cutover will be able to make reverse replication synchronous. */
-async function checkReverseStandby(server: Look): Promise<Obstacle[]> {
+async function checkReverseStandby(server: Inspected): Promise<Obstacle[]> {
   const [names = '', self] = await currentSettings(
     server.client,
     'synchronous_standby_names',
     'cluster_name',
   );
-  const rule = synchronousWith(names, self);
+  const rule = withReverseStandby(names, self);
   if (rule.kind === 'rule') return [];
   return obstacleOn(server, {
     code: 'PG_SYNCHRONOUS_RULE',
-    message: `cannot enable synchronous reverse replication on ${placeOf(server)}: ${rule.reason}`,
+    message: `cannot enable synchronous reverse replication on ${serverLabel(server)}: ${rule.reason}`,
     remedy: rule.remedy,
     acceptAs: 'reverse-asynchronous',
   });
@@ -379,7 +379,7 @@ async function checkReverseStandby(server: Look): Promise<Obstacle[]> {
  * cannot be predicted. If a host does not report its free space, the copy detects a full disk and can resume
  * later.
  */
-export async function smallDisks(
+export async function checkTargetDisks(
   host: HostLookup,
   { destination }: Pair,
   tables: readonly TableSize[],
@@ -428,8 +428,8 @@ const retainedFraction = 0.5;
 const fallbackLimit =
   "SELECT greatest(pg_database_size(current_database()), 16 * pg_size_bytes(current_setting('max_wal_size')))::float8";
 
-export const roomForWal =
-  (host: HostLookup): RoomForWal =>
+export const createWalLimit =
+  (host: HostLookup): WalLimit =>
   async ({ cluster, node, on }, ctx) => {
     const disk = await inspectDisk(host, nodeSpec(cluster, node), ctx, 'pg_wal');
     return disk
@@ -442,12 +442,12 @@ export const roomForWal =
  * least `max_wal_size`, which accumulates between checkpoints anyway.
  * https://www.postgresql.org/docs/18/runtime-config-wal.html#GUC-MAX-WAL-SIZE
  */
-export async function walOfSource(
+export async function checkSourceWalSpace(
   source: Server,
   host: HostLookup,
   ctx: EffectContext,
 ): Promise<{ obstacles: Obstacle[]; notes: string[]; routineNotes?: string[] }> {
-  const maxBytes = await roomForWal(host)(source, ctx);
+  const maxBytes = await createWalLimit(host)(source, ctx);
   if (!(await inspectDisk(host, nodeSpec(source.cluster, source.node), ctx, 'pg_wal'))) {
     const note = `free disk space on ${source.node} is unknown, so make sure that the node can retain ${formatBytes(maxBytes)} of WAL for the target`;
     return { obstacles: [], notes: [note] };

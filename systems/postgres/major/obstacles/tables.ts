@@ -3,8 +3,8 @@ import { listed } from '../../../../core/index.js';
 import { queryRows } from '../../server/query.js';
 import { relationName, userTables } from '../bookkeeping.js';
 import { typeParts, userColumns } from './code.js';
-import { type Look, type Question, questionFrom } from './look.js';
-import { majorOf, namesInTheWay, placeOf, rowsInTheWay } from './look.js';
+import { type Inspected, type UpgradeCheck, checkFrom } from './look.js';
+import { majorOf, nameCheck, serverLabel, rowCheck } from './look.js';
 
 interface Column {
   /** The name, qualified with its schema and table. */
@@ -45,11 +45,11 @@ const columnsOfTypes = (types: string): string => `${typeParts}
  * Returns the preflight checks for tables that logical replication cannot migrate correctly. Replication runs
  * in both directions, so the restrictions of both versions apply.
  */
-export function tableQuestions(server: Look, destination: Pick<Look, 'versionNumber'>): Question[] {
-  const label = placeOf(server);
+export function tableChecks(server: Inspected, destination: Pick<Inspected, 'versionNumber'>): UpgradeCheck[] {
+  const label = serverLabel(server);
   return [
     // https://www.postgresql.org/docs/18/logical-replication-publication.html#LOGICAL-REPLICATION-PUBLICATION-REPLICA-IDENTITY
-    namesInTheWay(
+    nameCheck(
       server,
       'the replica identities',
       `SELECT ${relationName} FROM ${userTables}
@@ -60,7 +60,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
         remedy: `Give each table a valid, non-deferrable primary key as its replica identity (ALTER TABLE ${first} ADD PRIMARY KEY (…);). If a table has no unique columns, run: ALTER TABLE ${first} REPLICA IDENTITY FULL;`,
       }),
     ),
-    questionFrom(
+    checkFrom(
       server,
       'the column types of tables with REPLICA IDENTITY FULL',
       () => incomparableColumns(server),
@@ -72,7 +72,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
     ),
     // Generated columns are not published, so they cannot identify a row. PostgreSQL 18 also rejects them
     // with REPLICA IDENTITY FULL. https://www.postgresql.org/docs/18/logical-replication-gencols.html
-    namesInTheWay(
+    nameCheck(
       server,
       'for generated columns in replica identities',
       `SELECT format('%s.%I', ${relationName}, a.attname) FROM ${userColumns} AND a.attgenerated <> ''
@@ -87,7 +87,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
     ),
     // The subscriber changes the first row that compares as equal.
     // https://www.postgresql.org/docs/18/logical-replication-publication.html
-    rowsInTheWay<Column>(
+    rowCheck<Column>(
       server,
       'for ambiguous replica identities',
       `${typeParts} SELECT ${column} FROM ${userColumns} AND c.relreplident = 'f' AND a.attgenerated = ''
@@ -103,7 +103,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
       }),
     ),
     // `pg_dump` omits invalid indexes.
-    namesInTheWay(
+    nameCheck(
       server,
       'for invalid indexes',
       `SELECT i.indexrelid::regclass::text FROM ${userTables} JOIN pg_index i ON i.indrelid = c.oid AND NOT i.indisvalid ORDER BY 1`,
@@ -113,7 +113,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
         remedy: `Run DROP INDEX ${first}; or REINDEX INDEX CONCURRENTLY ${first};`,
       }),
     ),
-    rowsInTheWay<{ name: string; owner: string }>(
+    rowCheck<{ name: string; owner: string }>(
       server,
       "the table owners' privileges",
       `SELECT ${relationName} AS name, quote_ident(o.rolname) AS owner FROM ${userTables} JOIN pg_roles o ON o.oid = c.relowner
@@ -131,7 +131,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
     ...(majorOf(destination) < 18 || majorOf(server) >= 18
       ? []
       : [
-          namesInTheWay(
+          nameCheck(
             server,
             'the inherited NOT NULL constraints',
             `SELECT DISTINCT format('%s.%I', ${relationName}, a.attname) FROM ${userColumns} AND NOT a.attnotnull
@@ -146,7 +146,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
         ]),
     // Changes to unlogged tables are not in the WAL.
     // https://www.postgresql.org/docs/18/sql-createpublication.html
-    namesInTheWay(
+    nameCheck(
       server,
       'for unlogged tables',
       `SELECT ${relationName} FROM ${userTables} WHERE c.relpersistence = 'u' ORDER BY 1`,
@@ -158,7 +158,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
     ),
     // An OID is meaningful only in its own cluster. `aclitem` values contain role OIDs.
     // https://www.postgresql.org/docs/18/datatype-oid.html
-    rowsInTheWay<Column>(
+    rowCheck<Column>(
       server,
       'for columns that store OIDs',
       columnsOfTypes('reg.*|oid|aclitem'),
@@ -169,7 +169,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
       }),
     ),
     // The target has its own transaction IDs and LSNs, so newer rows can get lower values.
-    rowsInTheWay<Column>(
+    rowCheck<Column>(
       server,
       'for columns that store transaction IDs or LSNs',
       columnsOfTypes('xid|xid8|pg_snapshot|txid_snapshot|pg_lsn'),
@@ -181,7 +181,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
       }),
     ),
     // The size is read through `pg_depend`, so that the query does not wait for locks on unrelated tables.
-    rowsInTheWay<{ name: string; extension: string }>(
+    rowCheck<{ name: string; extension: string }>(
       server,
       'for rows in extension tables',
       `SELECT ${relationName} AS name, e.extname AS extension
@@ -204,7 +204,7 @@ export function tableQuestions(server: Look, destination: Pick<Look, 'versionNum
  * operator class. It uses the catalogs, because a trial comparison of a domain value, even NULL, would run
  * user-defined code. https://www.postgresql.org/docs/18/logical-replication-restrictions.html
  */
-const incomparableColumns = (server: Look): Promise<Column[]> =>
+const incomparableColumns = (server: Inspected): Promise<Column[]> =>
   queryRows<Column>(
     server.client,
     `${typeParts},

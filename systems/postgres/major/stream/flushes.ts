@@ -1,9 +1,9 @@
 import type { ClientBase } from 'pg';
 import type { EffectContext } from '../../../../core/index.js';
 import { ifReachable, type Server, serverOf } from '../../server/primary.js';
-import { finds } from '../../server/query.js';
+import { yieldsRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { writeSettings, writtenSetting } from '../../server/system-setting.js';
+import { writeSettings, queryAutoSetting } from '../../server/system-setting.js';
 import { dropFacts, readFact, writeFact } from '../bookkeeping.js';
 
 /*
@@ -32,7 +32,7 @@ type Originals = Readonly<Record<string, Readonly<Record<string, string | null>>
  * @returns false if a node is unreachable or has the settings on its command line. Asynchronous commits there
  * would wait for the regular WAL writer delay.
  */
-export async function flushAtOnce(
+export async function tuneWalWriter(
   sessions: Sessions,
   receiver: Server,
   ctx: EffectContext,
@@ -57,16 +57,16 @@ export async function flushAtOnce(
 /** Reads the values set by ALTER SYSTEM. Returns `undefined` if the command line overrides them. */
 async function readAutoConf(client: ClientBase): Promise<Record<string, string | null> | undefined> {
   const fixed = "SELECT FROM pg_settings WHERE name = ANY ($1) AND source = 'command line'";
-  if (await finds(client, fixed, [names])) return undefined;
+  if (await yieldsRows(client, fixed, [names])) return undefined;
   const written: Record<string, string | null> = {};
-  for (const name of names) written[name] = (await writtenSetting(client, name)) ?? null;
+  for (const name of names) written[name] = (await queryAutoSetting(client, name)) ?? null;
   return written;
 }
 
 /**
  * Reverts {@link tuneWalWriter}. An unreachable replica keeps the settings, which is harmless. Idempotent.
  */
-export async function flushAsBefore(sessions: Sessions, receiver: Server, ctx: EffectContext): Promise<void> {
+export async function restoreWalWriter(sessions: Sessions, receiver: Server, ctx: EffectContext): Promise<void> {
   const originals = await receiver.on((client) => readFact<Originals>(client, originalsFact));
   if (originals === undefined) return;
   for (const { id } of receiver.cluster.nodes) {

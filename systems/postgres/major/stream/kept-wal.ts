@@ -1,14 +1,14 @@
 import { type ClientBase, escapeLiteral } from 'pg';
 import { formatBytes } from '../../../../core/format.js';
 import type { Direction, EffectContext } from '../../../../core/index.js';
-import { lookSlot, streamName } from '../../server/objects.js';
+import { auditSlot, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { finds } from '../../server/query.js';
+import { yieldsRows } from '../../server/query.js';
 import { dropFacts, factTable, holdPrefix, readFact } from '../bookkeeping.js';
-import { openHolder, releaseHeld } from '../held-snapshot.js';
+import { openHolder, releaseSnapshot } from '../held-snapshot.js';
 
 /** Returns how many bytes of WAL a server may retain for one of rollgate's slots. */
-export type RoomForWal = (sender: Server, ctx: EffectContext) => Promise<number>;
+export type WalLimit = (sender: Server, ctx: EffectContext) => Promise<number>;
 
 /** The bookkeeping fact that records that the watchdog has dropped the slot `rollgate_<name>`. */
 const droppedFact = (name: string): string => `dropped/${name}`;
@@ -34,14 +34,14 @@ const pollSeconds = 2;
  * session does not process reloads.
  * https://www.postgresql.org/docs/18/logicaldecoding-explanation.html#LOGICALDECODING-REPLICATION-SLOTS
  */
-export async function boundKeptWal(
+export async function limitRetainedWal(
   sender: Server,
   name: Direction | `standby_${number}`,
   maxBytes: number,
 ): Promise<void> {
   const slot = escapeLiteral(`rollgate_${name}`);
   const holder = `wal-${name}`;
-  await releaseHeld(sender, holder);
+  await releaseSnapshot(sender, holder);
   await sender.on((client) => dropFacts(client, [droppedFact(name)]));
   const { client, end } = await openHolder(sender, holder);
   const text = `DO $watch$
@@ -50,10 +50,10 @@ export async function boundKeptWal(
       LOOP
         SELECT s.active_pid, pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) AS kept INTO seen
           FROM pg_replication_slots s WHERE s.slot_name = ${slot};
-        EXIT WHEN NOT FOUND AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.slot_name = '${lookSlot}');
+        EXIT WHEN NOT FOUND AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.slot_name = '${auditSlot}');
         BEGIN
           PERFORM pg_drop_replication_slot(s.slot_name) FROM pg_replication_slots s
-            WHERE s.slot_name = '${lookSlot}' AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(maxBytes)};
+            WHERE s.slot_name = '${auditSlot}' AND pg_wal_lsn_diff(pg_current_wal_lsn(), s.restart_lsn) > ${Math.floor(maxBytes)};
         EXCEPTION WHEN object_in_use OR undefined_object THEN NULL;
         END;
         IF seen.kept > ${Math.floor(maxBytes)} AND strpos(coalesce((SELECT f.setting FROM pg_file_settings f
@@ -84,22 +84,22 @@ export async function boundKeptWal(
 export async function restoreWalLimit(
   sender: Server,
   direction: Direction,
-  walLimit: RoomForWal,
+  walLimit: WalLimit,
   ctx: EffectContext,
 ): Promise<void> {
   const isUnwatched = await sender.on((client) =>
-    finds(
+    yieldsRows(
       client,
       `SELECT FROM pg_replication_slots WHERE slot_name IN ($1, $2)
           AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE starts_with(application_name, $3))`,
-      [streamName(direction), lookSlot, `${holdPrefix}wal-${direction}`],
+      [streamName(direction), auditSlot, `${holdPrefix}wal-${direction}`],
     ),
   );
-  if (isUnwatched) await boundKeptWal(sender, direction, await walLimit(sender, ctx));
+  if (isUnwatched) await limitRetainedWal(sender, direction, await walLimit(sender, ctx));
 }
 
 /** Explains why the watchdog dropped a slot. Returns `undefined` if it did not. */
-export async function droppedFor(client: ClientBase, direction: Direction): Promise<string | undefined> {
+export async function whySlotDropped(client: ClientBase, direction: Direction): Promise<string | undefined> {
   const dropped = await readFact<DroppedSlot>(client, droppedFact(direction));
   return (
     dropped &&

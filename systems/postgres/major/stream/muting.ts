@@ -1,9 +1,9 @@
 import type { ClientBase } from 'pg';
 import { type Direction, RollgateError, senderOf } from '../../../../core/index.js';
 import { poll } from '../../../../util/poll.js';
-import { endSessions, forgetActivity } from '../../server/end-sessions.js';
-import { passGuard, streamName } from '../../server/objects.js';
-import { finds, scalar } from '../../server/query.js';
+import { terminateBackends, clearStatsSnapshot } from '../../server/end-sessions.js';
+import { bypassDdlGuard, streamName } from '../../server/objects.js';
+import { yieldsRows, scalar } from '../../server/query.js';
 import { readSideState } from '../cutover/side-state.js';
 
 /*
@@ -14,11 +14,11 @@ import { readSideState } from '../cutover/side-state.js';
  * https://www.postgresql.org/docs/17/sql-alterpublication.html
  */
 
-export const operations = 'insert, update, delete, truncate';
+export const allOperations = 'insert, update, delete, truncate';
 
 /** Mutes the publication of a fenced cluster, in the caller's transaction. */
 export async function mute(client: ClientBase, direction: Direction): Promise<void> {
-  await client.query(`${passGuard}; ALTER PUBLICATION ${streamName(direction)} SET (publish = '')`);
+  await client.query(`${bypassDdlGuard}; ALTER PUBLICATION ${streamName(direction)} SET (publish = '')`);
 }
 
 const lacksOperations =
@@ -38,7 +38,7 @@ export async function unmute(client: ClientBase, direction: Direction): Promise<
     [name],
   );
   if (version === undefined) return;
-  await client.query(`${passGuard}; ALTER PUBLICATION ${name} SET (publish = '${operations}')`);
+  await client.query(`${bypassDdlGuard}; ALTER PUBLICATION ${name} SET (publish = '${allOperations}')`);
   if (version < 14) await endTransactions(client);
 }
 
@@ -57,12 +57,12 @@ const terminateTimeoutMs = 5000;
 export async function endTransactions(client: ClientBase): Promise<void> {
   const deadline = performance.now() + graceMs;
   const check = async (): Promise<'expired' | 'busy' | 'idle'> => {
-    await forgetActivity(client);
+    await clearStatsSnapshot(client);
     if (performance.now() >= deadline) return 'expired';
-    return (await finds(client, `SELECT FROM pg_stat_activity a WHERE ${isWriting}`)) ? 'busy' : 'idle';
+    return (await yieldsRows(client, `SELECT FROM pg_stat_activity a WHERE ${isWriting}`)) ? 'busy' : 'idle';
   };
   if ((await poll(check, (state) => state !== 'busy', { pollMs: 1 })) === 'idle') return;
-  const survivors = await endSessions(client, isWriting, [], terminateTimeoutMs);
+  const survivors = await terminateBackends(client, isWriting, [], terminateTimeoutMs);
   if (survivors.length === 0) return;
   throw new RollgateError(
     'SYSTEM_UNREACHABLE',
@@ -75,11 +75,11 @@ export async function endTransactions(client: ClientBase): Promise<void> {
  * Returns whether a cluster accepts writes without publishing all of them. Marker rows use a separate
  * publication and still arrive, so no other check would notice.
  */
-export async function isOpenAndMute(client: ClientBase, direction: Direction): Promise<boolean> {
-  const isMuted = (): Promise<boolean> => finds(client, `SELECT ${lacksOperations}`, [streamName(direction)]);
+export async function isMutedWhileOpen(client: ClientBase, direction: Direction): Promise<boolean> {
+  const isMuted = (): Promise<boolean> => yieldsRows(client, `SELECT ${lacksOperations}`, [streamName(direction)]);
   // Check again, because a cutover may have unmuted and activated the cluster between the first two queries.
   return (await isMuted()) && (await readSideState(client, senderOf(direction))).open && isMuted();
 }
 
-export const openAndMute = (node: string, direction: Direction): string =>
+export const mutedWhileOpenMessage = (node: string, direction: Direction): string =>
   `${node} is accepting writes, but publication ${streamName(direction)} was altered and no longer publishes all operations`;

@@ -2,22 +2,22 @@ import { type ClientBase, escapeIdentifier } from 'pg';
 import type { ClusterSpec, Direction, EffectContext, TableSize } from '../../../../core/index.js';
 import { RollgateError, senderOf } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { lookPublication, markerPublication, passGuard, streamName } from '../../server/objects.js';
+import { auditPublication, markerPublication, bypassDdlGuard, streamName } from '../../server/objects.js';
 import { onPrimary } from '../../server/primary.js';
 import { hasSqlState, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import {
-  formerMarkerTable,
-  isOfExtension,
-  isOfFormerKind,
-  mark,
+  legacyMarkerTable,
+  isExtensionMember,
+  isLegacyUpgrade,
+  ownerComment,
   markerTable,
   quotedName,
   userTables,
 } from '../bookkeeping.js';
 import { readSideState } from '../cutover/side-state.js';
 import { queryTableSizes } from '../pages.js';
-import { operations } from './muting.js';
+import { allOperations } from './muting.js';
 
 /*
  * Manages the publisher's part of a major upgrade's logical replication: its publications and replication
@@ -32,7 +32,7 @@ const quoted = (table: string): string => table.split('.').map(escapeIdentifier)
  * temporary tables, which cannot be replicated.
  */
 export function replicatedTables(client: ClientBase): Promise<TableSize[]> {
-  const from = `${userTables} AND c.relpersistence = 'p' AND NOT ${isOfExtension('pg_class', 'c.oid')}
+  const from = `${userTables} AND c.relpersistence = 'p' AND NOT ${isExtensionMember('pg_class', 'c.oid')}
       ORDER BY n.nspname COLLATE "C", c.relname COLLATE "C"`;
   return queryTableSizes(client, { name: quotedName(), oid: 'c.oid', from });
 }
@@ -46,7 +46,7 @@ export function replicatedTables(client: ClientBase): Promise<TableSize[]> {
  * @throws CUT_REFUSED if a maintenance command has locked a table
  * @throws SYSTEM_REFUSED if a user's publication has the same name
  */
-export async function makePublication(
+export async function ensurePublications(
   sessions: Sessions,
   sender: ClusterSpec,
   direction: Direction,
@@ -56,7 +56,7 @@ export async function makePublication(
   ctx.signal.throwIfAborted();
   await onPrimary(sessions, sender, (client) =>
     transaction(client, async () => {
-      await client.query(`SET LOCAL lock_timeout = '5s'; ${passGuard}`);
+      await client.query(`SET LOCAL lock_timeout = '5s'; ${bypassDdlGuard}`);
       for (const wanted of await wantedPublications(client, direction))
         if (only === undefined || wanted.name === only) await publish(client, wanted);
     }),
@@ -80,12 +80,12 @@ interface Publication {
 async function wantedPublications(client: ClientBase, direction: Direction): Promise<Publication[]> {
   const name = streamName(direction);
   const tables = (await replicatedTables(client)).map((t) => t.table);
-  if (await isOfFormerKind(client)) return [{ name, tables: [...tables, quoted(formerMarkerTable)] }];
+  if (await isLegacyUpgrade(client)) return [{ name, tables: [...tables, quoted(legacyMarkerTable)] }];
   const { open } = await readSideState(client, senderOf(direction));
   return [
     { name, tables, isMute: !open },
     { name: markerPublication(direction), tables: [quoted(markerTable(direction))] },
-    { name: lookPublication(direction), tables },
+    { name: auditPublication(direction), tables },
   ];
 }
 
@@ -97,8 +97,8 @@ async function publish(client: ClientBase, { name, tables, isMute = false }: Pub
   if (existing === undefined) {
     await client.query(
       `CREATE PUBLICATION ${name} ${tables.length > 0 ? `FOR ${list(tables)}` : ''}
-         WITH (publish = '${isMute ? '' : operations}', publish_via_partition_root = false);
-       COMMENT ON PUBLICATION ${name} IS '${mark}'`,
+         WITH (publish = '${isMute ? '' : allOperations}', publish_via_partition_root = false);
+       COMMENT ON PUBLICATION ${name} IS '${ownerComment}'`,
     );
   } else if (!sameTables(existing, tables)) {
     await client.query(
@@ -125,7 +125,7 @@ async function readPublication(client: ClientBase, name: string): Promise<string
   );
   const [row] = rows;
   if (!row) return undefined;
-  if (row.comment === mark) return row.tables;
+  if (row.comment === ownerComment) return row.tables;
   throw new RollgateError(
     'SYSTEM_REFUSED',
     `publication ${name} already exists and was not created by rollgate`,

@@ -5,30 +5,30 @@ import { counted } from '../../../../core/format.js';
 import { poll, waitUntil } from '../../../../util/poll.js';
 import {
   fenceBypass,
-  lookPublication,
-  lookSlot,
+  auditPublication,
+  auditSlot,
   markerPublication,
-  passGuard,
+  bypassDdlGuard,
   publicationsOf,
   streamName,
 } from '../../server/objects.js';
-import { isUnreachable, primaryIfThere, primaryOf, type Server } from '../../server/primary.js';
+import { isUnreachable, primaryOrError, locatePrimary, type Server } from '../../server/primary.js';
 import { currentSettings, majorVersion, scalar } from '../../server/query.js';
 import { type Sessions, settingsOf } from '../../server/sessions.js';
-import { isOfFormerKind, readFact } from '../bookkeeping.js';
+import { isLegacyUpgrade, readFact } from '../bookkeeping.js';
 import { isAudited } from '../cutover/foreign-writes.js';
 import { readSideState } from '../cutover/side-state.js';
 import { streamPrimaries } from '../servers.js';
-import { flushAsBefore, flushAtOnce } from './flushes.js';
-import { boundKeptWal, droppedFor, type RoomForWal } from './kept-wal.js';
-import { isOpenAndMute, openAndMute } from './muting.js';
-import { createSlot, dropSlot, makePublication, readSlot, type StreamSlot } from './publication.js';
+import { restoreWalWriter, tuneWalWriter } from './flushes.js';
+import { limitRetainedWal, whySlotDropped, type WalLimit } from './kept-wal.js';
+import { isMutedWhileOpen, mutedWhileOpenMessage } from './muting.js';
+import { createSlot, dropSlot, ensurePublications, readSlot, type StreamSlot } from './publication.js';
 import {
   alterSubscription,
   createSubscription,
   dropSubscription,
   forgetSubscription,
-  isReplaced,
+  hasFailedOver,
   readSubscription,
   type StreamSubscription,
   subscribedFact,
@@ -43,13 +43,13 @@ export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopS
  * receiver, all with the same name. Marker rows have a separate publication.
  * https://www.postgresql.org/docs/17/logical-replication.html
  */
-export function createStream(sessions: Sessions, walLimit?: RoomForWal): StreamFacet {
+export function createStream(sessions: Sessions, walLimit?: WalLimit): StreamFacet {
   return {
     async startStream(pair, direction, options, ctx) {
       if (direction === 'forward') await startDestinationAudit(sessions, pair, walLimit, ctx);
       const sender = await startStream(sessions, pair, direction, options, ctx);
       const maxBytes = await walLimit?.(sender, ctx);
-      if (maxBytes !== undefined) await boundKeptWal(sender, direction, maxBytes);
+      if (maxBytes !== undefined) await limitRetainedWal(sender, direction, maxBytes);
     },
     stream: (pair, direction, ctx) => observeStream(sessions, pair, direction, ctx),
     stopStream: (pair, direction, ctx) => stopStream(sessions, pair, direction, ctx),
@@ -63,18 +63,18 @@ const longTimeout = { statementTimeoutMs: 60_000 };
 async function startDestinationAudit(
   sessions: Sessions,
   pair: Pair,
-  walLimit: RoomForWal | undefined,
+  walLimit: WalLimit | undefined,
   ctx: EffectContext,
 ): Promise<void> {
-  const destination = await primaryOf(sessions, pair.destination);
+  const destination = await locatePrimary(sessions, pair.destination);
   const { opened } = await destination.on((client) => readSideState(client, 'destination'));
-  if (opened || (await destination.on(isOfFormerKind))) return;
-  await makePublication(sessions, pair.destination, 'back', ctx, lookPublication('back'));
+  if (opened || (await destination.on(isLegacyUpgrade))) return;
+  await ensurePublications(sessions, pair.destination, 'back', ctx, auditPublication('back'));
   await destination.on(async (client) => {
-    if (!(await readSlot(client, lookSlot))) await createSlot(client, lookSlot);
+    if (!(await readSlot(client, auditSlot))) await createSlot(client, auditSlot);
   }, longTimeout);
   const maxBytes = await walLimit?.(destination, ctx);
-  if (maxBytes !== undefined) await boundKeptWal(destination, 'back', maxBytes);
+  if (maxBytes !== undefined) await limitRetainedWal(destination, 'back', maxBytes);
 }
 
 /**
@@ -92,10 +92,10 @@ async function startStream(
   ctx: EffectContext,
 ): Promise<Server> {
   const name = streamName(direction);
-  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOf);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, locatePrimary);
   const publisher = await sender.on(async (client) => ({
     version: await majorVersion(client),
-    publications: (await isOfFormerKind(client)) ? [name] : [name, markerPublication(direction)],
+    publications: (await isLegacyUpgrade(client)) ? [name] : [name, markerPublication(direction)],
   }));
   const conninfo = `${await subscriptionConninfo(sessions, sender.cluster, sender.node)} options='${fenceBypass}'`;
   const resumes = await canResume(sender, receiver, direction);
@@ -103,11 +103,11 @@ async function startStream(
   if (!resumes) await receiver.on((client) => dropSubscription(client, name), longTimeout);
   if (!resumes) await sender.on((client) => dropSlot(client, name, ctx), longTimeout);
   // Create the publication before the slot, because changes that predate it cannot be decoded.
-  await makePublication(sessions, sender.cluster, direction, ctx);
+  await ensurePublications(sessions, sender.cluster, direction, ctx);
   if (!resumes) await sender.on((client) => createSlot(client, name), longTimeout);
   const groupsFlushes = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
-  const flushesEach = synchronous && !(groupsFlushes && (await flushAtOnce(sessions, receiver, ctx)));
-  if (!groupsFlushes) await flushAsBefore(sessions, receiver, ctx);
+  const flushesEach = synchronous && !(groupsFlushes && (await tuneWalWriter(sessions, receiver, ctx)));
+  if (!groupsFlushes) await restoreWalWriter(sessions, receiver, ctx);
   await receiver.on(async (client) => {
     const current = await readSubscription(client, name);
     const wanted = { name, conninfo, flushesEach };
@@ -119,7 +119,7 @@ async function startStream(
     const { flowing, lag } = await observeStream(sessions, pair, direction, ctx);
     // If a cluster is unreachable, throw the retryable error instead of reporting that replication is
     // stalled.
-    if (lag.kind === 'unknown') await streamPrimaries(sessions, pair, direction, primaryOf);
+    if (lag.kind === 'unknown') await streamPrimaries(sessions, pair, direction, locatePrimary);
     return flowing.kind === 'known' && flowing.value;
   };
   if (await waitUntil(isFlowing, { timeoutMs: 30_000, pollMs: 20 }, ctx)) return sender;
@@ -146,7 +146,7 @@ async function canResume(sender: Server, receiver: Server, direction: Direction)
     receiver.on(async (client) => ({
       subscription: await readSubscription(client, name),
       before: (await readFact(client, subscribedFact(name))) !== undefined,
-      replaced: await isReplaced(client, receiver.node, name),
+      replaced: await hasFailedOver(client, receiver.node, name),
     })),
   ]);
   const isInSync = subscription ? subscription.slot === name && !replaced : !before;
@@ -172,7 +172,7 @@ export async function stopStream(
   ctx: EffectContext,
 ): Promise<void> {
   const name = streamName(direction);
-  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryIfThere);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOrError);
   if (sender instanceof RollgateError && receiver instanceof RollgateError) throw receiver;
   if (!(sender instanceof RollgateError)) await requireAsynchronous(sender, name);
   if (!(receiver instanceof RollgateError)) await stopReceiving(sessions, receiver, direction, ctx);
@@ -188,7 +188,7 @@ export async function stopStream(
  * Removes the source's part of both streams. The target is not touched, because it may be in another upgrade
  * by now. Idempotent.
  */
-export async function leaveStreams(sessions: Sessions, source: Server, ctx: EffectContext): Promise<void> {
+export async function detachSource(sessions: Sessions, source: Server, ctx: EffectContext): Promise<void> {
   await stopReceiving(sessions, source, 'back', ctx);
   await stopSending(source, 'forward', ctx);
 }
@@ -200,10 +200,10 @@ async function stopReceiving(
   ctx: EffectContext,
 ): Promise<void> {
   await receiver.on((client) => dropSubscription(client, streamName(direction)), longTimeout);
-  await flushAsBefore(sessions, receiver, ctx);
+  await restoreWalWriter(sessions, receiver, ctx);
   // The audit ends with the subscription. If a fence created the slot, reverting that fence still needs it.
   await receiver.on(async (client) => {
-    if (!(await readSideState(client, receiverOf(direction))).fence) await dropSlot(client, lookSlot, ctx);
+    if (!(await readSideState(client, receiverOf(direction))).fence) await dropSlot(client, auditSlot, ctx);
   });
 }
 
@@ -211,11 +211,11 @@ const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): 
   on(async (client) => {
     await dropSlot(client, streamName(direction), ctx);
     const keepsAudit = await isAudited(client, senderOf(direction));
-    if (!keepsAudit) await dropSlot(client, lookSlot, ctx);
+    if (!keepsAudit) await dropSlot(client, auditSlot, ctx);
     const publications = publicationsOf(direction).filter(
-      (name) => !keepsAudit || name !== lookPublication(direction),
+      (name) => !keepsAudit || name !== auditPublication(direction),
     );
-    await client.query(`BEGIN; ${passGuard}; DROP PUBLICATION IF EXISTS ${publications.join(', ')}; COMMIT`);
+    await client.query(`BEGIN; ${bypassDdlGuard}; DROP PUBLICATION IF EXISTS ${publications.join(', ')}; COMMIT`);
   });
 
 /**
@@ -252,26 +252,26 @@ async function observeStream(
   ctx: EffectContext,
 ): ReturnType<MigrationFacet['stream']> {
   const name = streamName(direction);
-  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryIfThere);
+  const [sender, receiver] = await streamPrimaries(sessions, pair, direction, primaryOrError);
   const [slot, subscription] = await Promise.all([
     observe(sender, (client) => readSlot(client, name)),
     observe(receiver, (client) => readSubscription(client, name)),
   ]);
   const dropped =
     slot.kind === 'known' && slot.value === undefined
-      ? await observe(sender, (client) => droppedFor(client, direction))
+      ? await observe(sender, (client) => whySlotDropped(client, direction))
       : undefined;
   const replaced =
     receiver instanceof RollgateError
       ? known(false)
-      : await observe(receiver, (client) => isReplaced(client, receiver.node, name));
+      : await observe(receiver, (client) => hasFailedOver(client, receiver.node, name));
   const commitWait = await observe(
     sender,
     async (client) => (await scalar<number>(client, longestWait)) ?? 0,
   );
-  const isMuted = valueOf(await observe(sender, (client) => isOpenAndMute(client, direction))) === true;
+  const isMuted = valueOf(await observe(sender, (client) => isMutedWhileOpen(client, direction))) === true;
   const error = isMuted
-    ? openAndMute(pair[senderOf(direction)].name, direction)
+    ? mutedWhileOpenMessage(pair[senderOf(direction)].name, direction)
     : await currentError(name, { sender, receiver, slot, subscription }, ctx);
   return {
     ...(commitWait.kind === 'known' && { commitWaitMs: commitWait.value }),

@@ -1,12 +1,12 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { formatConninfo } from '../../server/conninfo.js';
-import { passGuard } from '../../server/objects.js';
-import { timelineOf } from '../../server/primary.js';
+import { bypassDdlGuard } from '../../server/objects.js';
+import { queryTimeline } from '../../server/primary.js';
 import { currentDatabaseOid, hasSqlState, majorVersion, transaction } from '../../server/query.js';
 import { applicationName, type Sessions, settingsOf } from '../../server/sessions.js';
 import type { PostgresSettings } from '../../settings.js';
-import { dropFacts, hasBookkeeping, readFact, unlogged, writeFact } from '../bookkeeping.js';
+import { dropFacts, hasBookkeeping, readFact, suppressLogging, writeFact } from '../bookkeeping.js';
 
 /* Manages the subscriber's part of a major upgrade's logical replication. */
 
@@ -77,10 +77,10 @@ interface SubscribedPrimary {
  * acknowledged changes, which the slot never sends again. A single promotion of the same node does not count,
  * because Patroni restarts a primary that way.
  */
-export async function isReplaced(client: ClientBase, node: string, name: string): Promise<boolean> {
+export async function hasFailedOver(client: ClientBase, node: string, name: string): Promise<boolean> {
   const recorded = await readFact<Partial<SubscribedPrimary>>(client, subscribedFact(name));
   if (recorded?.timeline === undefined) return false;
-  const promotions = ((await timelineOf(client)) ?? Infinity) - recorded.timeline;
+  const promotions = ((await queryTimeline(client)) ?? Infinity) - recorded.timeline;
   return promotions > (recorded.node === node ? 1 : 0);
 }
 
@@ -117,12 +117,12 @@ export async function createSubscription(
   ];
   await runDdl(client, async () => {
     // The statement contains the password.
-    await client.query(unlogged);
+    await client.query(suppressLogging);
     await client.query(
       `CREATE SUBSCRIPTION ${name} CONNECTION ${client.escapeLiteral(spec.conninfo)}
          PUBLICATION ${sender.publications.join(', ')} WITH (${options.join(', ')})`,
     );
-    await writeFact(client, subscribedFact(spec.name), { node, timeline: await timelineOf(client) });
+    await writeFact(client, subscribedFact(spec.name), { node, timeline: await queryTimeline(client) });
   });
 }
 
@@ -142,7 +142,7 @@ export async function alterSubscription(
   ];
   if (statements.length === 0) return;
   await runDdl(client, async () => {
-    await client.query(unlogged);
+    await client.query(suppressLogging);
     for (const statement of statements) await client.query(`ALTER SUBSCRIPTION ${name} ${statement}`);
   });
 }
@@ -182,7 +182,7 @@ const isConnectionFailure = (error: unknown): boolean =>
 async function runDdl(client: ClientBase, body: () => Promise<void>): Promise<void> {
   try {
     await transaction(client, async () => {
-      await client.query(passGuard);
+      await client.query(bypassDdlGuard);
       await body();
     });
   } catch (error) {

@@ -12,14 +12,14 @@ import {
 import { waitUntil } from '../../../../util/poll.js';
 import { streamName } from '../../server/objects.js';
 import { parseLsn, type Server } from '../../server/primary.js';
-import { finds, scalar } from '../../server/query.js';
+import { yieldsRows, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, hasBookkeeping, readFact, writeFact } from '../bookkeeping.js';
 import { exportName } from '../export.js';
-import { findHeld, holdSnapshot, releaseHeld } from '../held-snapshot.js';
+import { findHeldSnapshot, holdSnapshot, releaseSnapshot } from '../held-snapshot.js';
 import { pairPrimaries, type Servers } from '../servers.js';
-import { type ExactCut, exactCut } from './exact-cut.js';
-import { cutLock, type Exported, openLockSession } from './locked-moment.js';
+import { type ExactCut, takeExactCut } from './exact-cut.js';
+import { cutLock, type ExportedSnapshot, openLockSession } from './locked-moment.js';
 import { readSnapshot } from './row-hash.js';
 
 /**
@@ -44,7 +44,7 @@ export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationF
         if (existing) return existing;
         await releaseBoth(servers, name);
         if (direction) {
-          return exactCut(servers, { ...options, direction }, ctx, (exact) =>
+          return takeExactCut(servers, { ...options, direction }, ctx, (exact) =>
             holdAndRecord(servers, name, exact, ctx),
           );
         }
@@ -66,17 +66,17 @@ export function createCut({ sessions }: { sessions: Sessions }): Pick<MigrationF
 }
 
 async function releaseBoth({ source, destination }: Servers, name: string): Promise<void> {
-  await releaseHeld(source, name);
-  await releaseHeld(destination, name);
+  await releaseSnapshot(source, name);
+  await releaseSnapshot(destination, name);
 }
 
 /** Returns a recorded cut, or `undefined` unless both of its snapshots are still held. */
 async function findHeldCut({ source, destination }: Servers, name: string): Promise<Cut | undefined> {
   const cut = await destination.on((client) => readCut(client, name));
   if (!cut) return undefined;
-  const onSource = [await findHeld(source, name), await findHeld(source, exportName)];
+  const onSource = [await findHeldSnapshot(source, name), await findHeldSnapshot(source, exportName)];
   if (!onSource.includes(cut.snapshots.source.id)) return undefined;
-  return (await findHeld(destination, name)) === cut.snapshots.destination.id ? cut : undefined;
+  return (await findHeldSnapshot(destination, name)) === cut.snapshots.destination.id ? cut : undefined;
 }
 
 /** Makes both servers hold their exported snapshots, and records them as a cut. */
@@ -112,7 +112,7 @@ async function holdAndRecord(
 async function holdExactly(
   server: Server,
   name: string,
-  exported: Exported,
+  exported: ExportedSnapshot,
   ctx: EffectContext,
 ): Promise<string> {
   const id = await holdSnapshot(server, name, ctx, { import: exported.id });
@@ -136,7 +136,7 @@ async function cutAtExport(
   exported: ExportCut,
   ctx: EffectContext,
 ): Promise<Cut> {
-  if ((await findHeld(source, exportName)) !== exported.snapshot.id) {
+  if ((await findHeldSnapshot(source, exportName)) !== exported.snapshot.id) {
     throw new RollgateError(
       'CUT_LOST',
       `snapshot ${exported.snapshot.id}, which was used for the initial copy, no longer exists on ${source.node}`,
@@ -144,7 +144,7 @@ async function cutAtExport(
     );
   }
   const isReplicating = await destination.on((client) =>
-    finds(
+    yieldsRows(
       client,
       `SELECT FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid AND d.datname = current_database()
         WHERE s.subenabled AND s.subname = $1`,

@@ -4,12 +4,12 @@ import { formatMs } from '../../../../core/format.js';
 import type { Direction, EffectContext, Side } from '../../../../core/index.js';
 import { receiverOf, RollgateError, senderOf } from '../../../../core/index.js';
 import { poll, sleep, waitUntil } from '../../../../util/poll.js';
-import { forgetActivity } from '../../server/end-sessions.js';
+import { clearStatsSnapshot } from '../../server/end-sessions.js';
 import { streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { currentDatabaseOid, finds, scalar } from '../../server/query.js';
-import type { OwnSession } from '../../server/sessions.js';
-import { markersOf } from '../bookkeeping.js';
+import { currentDatabaseOid, yieldsRows, scalar } from '../../server/query.js';
+import type { DedicatedSession } from '../../server/sessions.js';
+import { findMarkerTable } from '../bookkeeping.js';
 import { blocksShareLock } from '../cutover/clients.js';
 import { beginSnapshot } from '../held-snapshot.js';
 import type { Servers } from '../servers.js';
@@ -17,11 +17,11 @@ import { readSlot } from '../stream/publication.js';
 import {
   cutLock,
   ensureCutTrigger,
-  type Exported,
+  type ExportedSnapshot,
   exportSnapshot,
-  flushLog,
+  flushWal,
   lockAndMark,
-  type LockedMoment,
+  type SnapshotAtLsn,
   type LockOptions,
   openCutSession,
   openLockSession,
@@ -38,7 +38,7 @@ interface CutOptions {
 /** Snapshots of both clusters at the same LSN. They are valid only while the exporting sessions are open. */
 export interface ExactCut {
   readonly position: string;
-  readonly exported: Readonly<Record<Side, Exported>>;
+  readonly exported: Readonly<Record<Side, ExportedSnapshot>>;
   /** The longest time for which writes were blocked, including in failed attempts. */
   readonly writePauseMs: number;
   readonly at: string;
@@ -67,7 +67,7 @@ const idleTimeoutMs = 10_000;
  * @throws CUT_REFUSED if no attempt succeeds in time
  * @throws SYSTEM_UNREACHABLE
  */
-export async function exactCut<T>(
+export async function takeExactCut<T>(
   servers: Servers,
   options: CutOptions,
   ctx: EffectContext,
@@ -85,7 +85,7 @@ export async function exactCut<T>(
       options,
       `replication slot ${stream} is missing on ${sender.node} (it was dropped or lost in a failover), so replication cannot resume${direction === 'forward' ? ' and you must roll back and start the upgrade again' : ''}`,
     );
-  const markers = await sender.on((client) => markersOf(client, direction));
+  const markers = await sender.on((client) => findMarkerTable(client, direction));
   await receiver.on((client) => ensureCutTrigger(client, markers));
   const isRunning = (): Promise<boolean> => receiver.on((client) => isApplying(client, stream));
   const isStreaming = await waitUntil(isRunning, { timeoutMs, pollMs: 20 }, ctx);
@@ -138,11 +138,11 @@ async function attemptCut<T>(
   { sender, receiver }: { sender: Server; receiver: Server },
   options: LockOptions & { maxWritePauseMs: number; deadline: number },
   ctx: EffectContext,
-  keep: (locked: LockedMoment, applied: Exported, pauseMs: number) => Promise<T>,
+  keep: (locked: SnapshotAtLsn, applied: ExportedSnapshot, pauseMs: number) => Promise<T>,
 ): Promise<Attempt<T>> {
   const { maxWritePauseMs, deadline } = options;
-  const opened: OwnSession[] = [];
-  const open = async (server: Server, timeouts: Record<string, number>): Promise<OwnSession> => {
+  const opened: DedicatedSession[] = [];
+  const open = async (server: Server, timeouts: Record<string, number>): Promise<DedicatedSession> => {
     const session = await openCutSession(server, timeouts);
     opened.push(session);
     return session;
@@ -176,7 +176,7 @@ async function attemptCut<T>(
         pauseMs,
       };
     }
-    await flushLog(locker);
+    await flushWal(locker);
     const applied = await snapshotAtMarker({ gate, reader }, { marker, deadline }, ctx);
     if (!applied) {
       const reason = `${receiver.node} did not catch up with ${sender.node} in time, because replication is lagging or has stopped`;
@@ -272,7 +272,7 @@ async function terminateAutovacuum(client: ClientBase, { pid }: Writer): Promise
 
 /** Returns whether the subscription has a running worker. */
 const isApplying = (client: ClientBase, subscription: string): Promise<boolean> =>
-  finds(
+  yieldsRows(
     client,
     `SELECT FROM pg_stat_subscription w JOIN pg_subscription s ON s.oid = w.subid
        JOIN pg_database d ON d.oid = s.subdbid AND d.datname = current_database()
@@ -286,14 +286,14 @@ const isApplying = (client: ClientBase, subscription: string): Promise<boolean> 
  * @returns `undefined` if the marker does not arrive in time
  */
 async function snapshotAtMarker(
-  { gate, reader }: { gate: OwnSession; reader: OwnSession },
+  { gate, reader }: { gate: DedicatedSession; reader: DedicatedSession },
   { marker, deadline }: { marker: string; deadline: number },
   ctx: EffectContext,
-): Promise<Exported | undefined> {
+): Promise<ExportedSnapshot | undefined> {
   await reader.client.query(beginSnapshot);
   let attempts = 0;
   const hasArrived = async (): Promise<boolean> => {
-    if (attempts++ > 0) await forgetActivity(gate.client);
+    if (attempts++ > 0) await clearStatsSnapshot(gate.client);
     return isWaiting(gate, marker);
   };
   const options = {
@@ -313,8 +313,8 @@ async function snapshotAtMarker(
  * Returns whether the apply worker is waiting at a marker. `classid` and `objid` are the advisory lock's two
  * keys. https://www.postgresql.org/docs/17/view-pg-locks.html
  */
-const isWaiting = ({ client }: OwnSession, marker: string): Promise<boolean> =>
-  finds(
+const isWaiting = ({ client }: DedicatedSession, marker: string): Promise<boolean> =>
+  yieldsRows(
     client,
     `SELECT FROM pg_locks l JOIN pg_stat_activity a USING (pid)
       WHERE l.locktype = 'advisory' AND NOT l.granted AND l.objsubid = 2

@@ -1,17 +1,17 @@
 import type { MigrationFacet, Mismatch, Side } from '../../../../core/index.js';
 import { RollgateError } from '../../../../core/index.js';
-import { columnOf, queryRows } from '../../server/query.js';
+import { queryValues, queryRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { otherSide, pairPrimaries } from '../servers.js';
 import {
-  columnsOf,
-  isReadable,
+  readColumns,
+  lockIfReadable,
   readSnapshot,
   rowHash,
   type TableColumn,
   type TableScan,
 } from './row-hash.js';
-import { cutShort, rowsAt, rowsByKey, type ShownRow, tellApart } from './shown-row.js';
+import { truncateValue, rowsByCtid, rowsByKey, type ShownRow, formatDifference } from './shown-row.js';
 
 /** The most rows to load from one cluster at a time, unless a single bucket has more. */
 const maxBatchRows = 200_000;
@@ -26,8 +26,8 @@ export function createLocate({ sessions }: { sessions: Sessions }): MigrationFac
     const servers = await pairPrimaries(sessions, pair);
     const read: TableReader = (side, body) =>
       readSnapshot(servers[side], cut.snapshots[side].id, ctx, async (client) => {
-        if (await isReadable(client, table))
-          return body({ client, table, columns: await columnsOf(client, table) });
+        if (await lockIfReadable(client, table))
+          return body({ client, table, columns: await readColumns(client, table) });
         throw new RollgateError(
           'CUT_LOST',
           `cannot read table ${table} on ${servers[side].node} in validation snapshot ${cut.name}, because the table was truncated, rewritten or created after the snapshot was taken`,
@@ -115,7 +115,7 @@ async function pairRows(
       .filter((ctid) => !reported[side].has(ctid))
       .slice(0, limit - mismatches.length);
     if (ctids.length === 0) continue;
-    const rows = await read(side, (scan) => rowsAt(scan, comparison.key, ctids));
+    const rows = await read(side, (scan) => rowsByCtid(scan, comparison.key, ctids));
     const partners = await read(otherSide(side), (scan) => rowsByKey(scan, comparison.key, rows));
     for (const row of rows) {
       const partner = partners.get(row);
@@ -132,7 +132,7 @@ async function pairRows(
  * is neither. https://www.postgresql.org/docs/17/sql-altertable.html#SQL-ALTERTABLE-REPLICA-IDENTITY
  */
 const readKey = ({ client, table }: TableScan): Promise<string[]> =>
-  columnOf(
+  queryValues(
     client,
     `SELECT a.attname
        FROM (SELECT * FROM pg_index
@@ -155,21 +155,21 @@ function toMismatch(pair: Comparison & Partial<Record<Side, ShownRow>>): Mismatc
   return {
     table,
     kind,
-    key: Object.fromEntries(key.map((name) => [name, cutShort(row?.values.get(name)?.text ?? null)])),
+    key: Object.fromEntries(key.map((name) => [name, truncateValue(row?.values.get(name)?.text ?? null)])),
     columns:
       kind === 'differs'
         ? names.flatMap((name) => {
             const [first, second] = [source?.values.get(name), destination?.values.get(name)];
             if (first?.hash === second?.hash) return [];
             if (!values) return [{ name }];
-            const [a, b] = tellApart(first, second);
+            const [a, b] = formatDifference(first, second);
             return [{ name, source: a, destination: b }];
           })
         : others.map((name) => ({
             name,
             ...(values && {
-              source: cutShort(source?.values.get(name)?.text ?? null),
-              destination: cutShort(destination?.values.get(name)?.text ?? null),
+              source: truncateValue(source?.values.get(name)?.text ?? null),
+              destination: truncateValue(destination?.values.get(name)?.text ?? null),
             }),
           })),
   };

@@ -1,8 +1,8 @@
 import { type ClientBase, escapeLiteral } from 'pg';
-import { bookkeeping, passGuard } from '../../server/objects.js';
+import { bookkeeping, bypassDdlGuard } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
-import { finds, hasSqlState, queryRow, sqlState } from '../../server/query.js';
-import { applicationName, keepalives, type OwnSession } from '../../server/sessions.js';
+import { yieldsRows, hasSqlState, queryRow, sqlState } from '../../server/query.js';
+import { applicationName, keepalives, type DedicatedSession } from '../../server/sessions.js';
 
 /*
  * The locking primitives with which exact-cut.ts takes matching snapshots of both clusters. The publisher's
@@ -10,14 +10,14 @@ import { applicationName, keepalives, type OwnSession } from '../../server/sessi
  */
 
 /** A snapshot whose exporting transaction is still open. */
-export interface Exported {
+export interface ExportedSnapshot {
   readonly id: string;
   /** The value of `pg_current_snapshot()`. Snapshots with the same value see the same rows. */
   readonly sees: string;
 }
 
 /** A snapshot with the LSN at which it was taken. */
-export interface LockedMoment extends Exported {
+export interface SnapshotAtLsn extends ExportedSnapshot {
   readonly position: string;
 }
 
@@ -34,10 +34,10 @@ export interface LockOptions {
  * @returns `undefined` if the locks were not granted in time
  */
 export async function lockAndMark(
-  { locker, exporter }: { locker: OwnSession; exporter: OwnSession },
+  { locker, exporter }: { locker: DedicatedSession; exporter: DedicatedSession },
   marker: string,
   { tables, markers, lockTimeoutMs }: LockOptions,
-): Promise<LockedMoment | undefined> {
+): Promise<SnapshotAtLsn | undefined> {
   const { client } = locker;
   try {
     // Commit asynchronously, so that blocked writers do not wait for a flush. The marker is useless after a
@@ -63,7 +63,7 @@ const isLockFailure = (error: unknown): boolean =>
   hasSqlState(error, 'idle_in_transaction_session_timeout', 'transaction_timeout');
 
 /** Exports the snapshot of the session's transaction. */
-export const exportSnapshot = ({ client }: OwnSession): Promise<LockedMoment> =>
+export const exportSnapshot = ({ client }: DedicatedSession): Promise<SnapshotAtLsn> =>
   queryRow(
     client,
     `SELECT pg_export_snapshot() AS id, pg_current_snapshot()::text AS sees,
@@ -71,7 +71,7 @@ export const exportSnapshot = ({ client }: OwnSession): Promise<LockedMoment> =>
   );
 
 /** Flushes the WAL, because a marker is not replicated until it is on disk. */
-export async function flushLog({ client }: OwnSession): Promise<void> {
+export async function flushWal({ client }: DedicatedSession): Promise<void> {
   await client.query("SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'rollgate', '')");
 }
 
@@ -82,7 +82,7 @@ const queryTimeoutMs = 15_000;
  * @param timeouts the server's timeout settings in milliseconds, which release the locks of a stalled worker
  * @throws SYSTEM_UNREACHABLE
  */
-export function openCutSession(server: Server, timeouts: Record<string, number>): Promise<OwnSession> {
+export function openCutSession(server: Server, timeouts: Record<string, number>): Promise<DedicatedSession> {
   const settings = { ...keepalives };
   for (const [name, ms] of Object.entries(timeouts)) settings[name] = `${Math.ceil(ms)}ms`;
   return server.open({ name: `${applicationName} cut`, config: { query_timeout: queryTimeoutMs }, settings });
@@ -92,7 +92,7 @@ export function openCutSession(server: Server, timeouts: Record<string, number>)
  * Opens a session for advisory locks, which the server terminates after `idleMs` of inactivity. It stays in a
  * transaction, because PostgreSQL 13 has no `idle_session_timeout`.
  */
-export async function openLockSession(server: Server, idleMs: number): Promise<OwnSession> {
+export async function openLockSession(server: Server, idleMs: number): Promise<DedicatedSession> {
   const session = await openCutSession(server, {
     idle_in_transaction_session_timeout: idleMs,
     transaction_timeout: 0,
@@ -121,7 +121,7 @@ const body = `BEGIN PERFORM pg_advisory_xact_lock_shared(${cutLock}, hashtext(NE
  * https://www.postgresql.org/docs/17/sql-altertable.html#SQL-ALTERTABLE-DESC-DISABLE-ENABLE-TRIGGER
  */
 export async function ensureCutTrigger(client: ClientBase, markers: string): Promise<void> {
-  const exists = await finds(
+  const exists = await yieldsRows(
     client,
     `SELECT FROM pg_trigger g JOIN pg_proc p ON p.oid = g.tgfoid
       WHERE g.tgrelid = to_regclass($1) AND g.tgname = $2 AND g.tgenabled = 'R' AND p.prosrc = $3`,
@@ -131,7 +131,7 @@ export async function ensureCutTrigger(client: ClientBase, markers: string): Pro
   const routine = `${bookkeeping}.stand_at_marker`;
   await client.query(`
     BEGIN;
-    ${passGuard};
+    ${bypassDdlGuard};
     SELECT pg_advisory_xact_lock(${cutLock}, 0);
     CREATE OR REPLACE FUNCTION ${routine}() RETURNS trigger LANGUAGE plpgsql AS ${escapeLiteral(body)};
     DROP TRIGGER IF EXISTS ${trigger} ON ${markers};

@@ -7,13 +7,13 @@ import {
 } from '../../../../core/index.js';
 import { sleep } from '../../../../util/poll.js';
 import { bookkeeping } from '../../server/objects.js';
-import { primaryOf, type Server } from '../../server/primary.js';
-import { columnOf, queryRows, scalar } from '../../server/query.js';
+import { locatePrimary, type Server } from '../../server/primary.js';
+import { queryValues, queryRows, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { holdPrefix, quotedName } from '../bookkeeping.js';
 import { importSnapshot } from '../held-snapshot.js';
 import { backendExists } from '../long-session.js';
-import { rowsIn, wasRewritten } from '../pages.js';
+import { rangeScanSql, wasRewritten } from '../pages.js';
 
 /*
  * Computes the table checksums with which a major upgrade validates its copy. Each server hashes its own rows
@@ -47,7 +47,7 @@ const firstUnstableOid = 10_000;
  * Returns the columns to compare, sorted by name. Generated columns are included, except `tsvector` ones,
  * because text search dictionaries change between versions.
  */
-export const columnsOf = (client: ClientBase, table: string): Promise<TableColumn[]> =>
+export const readColumns = (client: ClientBase, table: string): Promise<TableColumn[]> =>
   queryRows(
     client,
     `SELECT a.attname AS name, format_type(a.atttypid, -1) AS type,
@@ -210,13 +210,13 @@ const unreadableRange: RangeHash = { rows: 0, sum: '0', void: true };
  */
 export function createHashRange({ sessions }: { sessions: Sessions }): MigrationFacet['hashRange'] {
   return async (pair, cut, side, range, ctx) => {
-    const server = await primaryOf(sessions, pair[side]);
+    const server = await locatePrimary(sessions, pair[side]);
     return readSnapshot(server, cut.snapshots[side].id, ctx, async (client) => {
-      if (!(await isReadable(client, range.table))) return unreadableRange;
-      const columns = await columnsOf(client, range.table);
+      if (!(await lockIfReadable(client, range.table))) return unreadableRange;
+      const columns = await readColumns(client, range.table);
       const { rows } = await client.query<{ rows: string; sum: string }>(
         `SELECT count(*)::text AS rows, coalesce(sum(${rowHash(columns)}), 0)::text AS sum
-           FROM ${await rowsIn(client, range)}`,
+           FROM ${await rangeScanSql(client, range)}`,
       );
       return { rows: Number(rows[0]?.rows), sum: rows[0]?.sum ?? '' };
     });
@@ -229,7 +229,7 @@ export function createHashRange({ sessions }: { sessions: Sessions }): Migration
  * https://www.postgresql.org/docs/17/mvcc-caveats.html
  * @param table the quoted, qualified name
  */
-export async function isReadable(client: ClientBase, table: string): Promise<boolean> {
+export async function lockIfReadable(client: ClientBase, table: string): Promise<boolean> {
   if (!(await scalar<boolean>(client, 'SELECT to_regclass($1) IS NOT NULL', [table]))) return false;
   await client.query(`LOCK TABLE ONLY ${table} IN ACCESS SHARE MODE`);
   return !(await wasRewritten(client, table));
@@ -237,7 +237,7 @@ export async function isReadable(client: ClientBase, table: string): Promise<boo
 
 /** Returns the quoted names of the user tables in a publication. */
 export const publishedTables = (client: ClientBase, publication: string): Promise<string[]> =>
-  columnOf(
+  queryValues(
     client,
     `SELECT ${quotedName('schemaname', 'tablename')}
        FROM pg_publication_tables WHERE pubname = $1 AND schemaname <> $2 ORDER BY 1`,

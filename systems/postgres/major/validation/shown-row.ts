@@ -21,10 +21,10 @@ export interface ShownRow {
 /** The maximum number of characters reported for a value. */
 const shownLength = 200;
 
-export const cutShort = (text: string | null): string | null => text?.slice(0, shownLength) ?? null;
+export const truncateValue = (text: string | null): string | null => text?.slice(0, shownLength) ?? null;
 
 /** Fetches rows by CTID. */
-export async function rowsAt(
+export async function rowsByCtid(
   { client, table, columns }: TableScan,
   key: readonly string[],
   ctids: readonly string[],
@@ -105,11 +105,11 @@ function toShownRow(
 /**
  * Formats two different values. If their truncated texts are equal, their lengths and hashes are appended.
  */
-export function tellApart(
+export function formatDifference(
   first: ShownValue | undefined,
   second: ShownValue | undefined,
 ): [string | null, string | null] {
-  const [a, b] = [cutShort(first?.text ?? null), cutShort(second?.text ?? null)];
+  const [a, b] = [truncateValue(first?.text ?? null), truncateValue(second?.text ?? null)];
   return a === b ? [withHash(first), withHash(second)] : [a, b];
 }
 

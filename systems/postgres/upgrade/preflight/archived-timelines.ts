@@ -9,15 +9,15 @@ import {
   RollgateError,
 } from '../../../../core/index.js';
 import { hostUnreadable } from '../../../../core/plan/refusals.js';
-import { program } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../shell/load-script.js';
 import { DataDirectory } from '../../../data-directory.js';
 import { runScript } from '../../server/job.js';
-import { readTimeline } from '../../server/primary.js';
+import { timelineSql } from '../../server/primary.js';
 import { scalar } from '../../server/query.js';
 import type { ReplicaDependencies } from '../replica.js';
-import { toldBy } from './told.js';
+import { queryNodes } from './told.js';
 
-const fetchHistory = program(import.meta.url, './fetch-history.sh');
+const fetchHistory = loadScript(import.meta.url, './fetch-history.sh');
 
 type Dependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 
@@ -33,16 +33,16 @@ export async function foreignTimelines(
   nodes: readonly NodeId[],
   ctx: EffectContext,
 ): Promise<Obstacle[]> {
-  const commands = await toldBy(deps.sessions, cluster, nodes, (client) =>
+  const commands = await queryNodes(deps.sessions, cluster, nodes, (client) =>
     scalar<string>(client, 'SHOW restore_command'),
   );
   const restoring = commands.results.filter(([, command]) => command);
   if (restoring.length === 0) return [...commands.unreachable];
-  const timelines = await toldBy(
+  const timelines = await queryNodes(
     deps.sessions,
     cluster,
     cluster.nodes.map(({ id }) => id),
-    (client) => scalar<number>(client, `SELECT ${readTimeline} WHERE NOT pg_is_in_recovery()`),
+    (client) => scalar<number>(client, `SELECT ${timelineSql} WHERE NOT pg_is_in_recovery()`),
   );
   const current = timelines.results.find(([, timeline]) => timeline !== undefined)?.[1];
   // A cluster without a primary is rejected by another check.

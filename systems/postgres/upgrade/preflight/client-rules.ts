@@ -1,9 +1,9 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, listed, type Obstacle } from '../../../../core/index.js';
 import { endpointOf } from '../../server/conninfo.js';
-import { columnOf, scalar } from '../../server/query.js';
+import { queryValues, scalar } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
-import type { Answering } from './node.js';
+import type { PreflightNode } from './node.js';
 
 /* Compares `pg_hba.conf` between the primary and the promotion candidates before a switchover. */
 
@@ -57,10 +57,10 @@ const uncoveredQuery = `
  * Reports candidates that would reject clients that the primary accepts. This is common on Debian, where
  * `pg_hba.conf` is outside the data directory and `pg_basebackup` does not copy it.
  */
-export async function clientsTurnedAway(
+export async function clientRuleObstacles(
   sessions: Sessions,
   cluster: ClusterSpec,
-  nodes: readonly Answering[],
+  nodes: readonly PreflightNode[],
   candidateIds: readonly string[],
 ): Promise<readonly Obstacle[]> {
   const primaries = nodes.filter((n) => !n.isReplica);
@@ -72,7 +72,7 @@ export async function clientsTurnedAway(
   const obstacles = candidates.map(async ({ id, spec, hbaFile }): Promise<Obstacle[]> => {
     const values = [rules, endpointOf(spec).host];
     const missing = await sessions.on(cluster, id, (client) =>
-      columnOf<string>(client, uncoveredQuery, values),
+      queryValues<string>(client, uncoveredQuery, values),
     );
     if (missing.length === 0) return [];
     const file = isManaged(cluster)

@@ -1,20 +1,20 @@
-import type { ClusterSpec, EffectContext, RehearsalObstacle } from '../../../../core/index.js';
+import type { ClusterSpec, EffectContext, PreflightObstacle } from '../../../../core/index.js';
 import { hostUnreadable } from '../../../../core/plan/refusals.js';
 import type { Conninfo } from '../../server/conninfo.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
-import type { Answering } from './node.js';
-import { type LogInResult, type Psql, psqlOf, type Untried } from './psql.js';
-import { type Failure, remedyOf } from './remedy.js';
+import type { PreflightNode } from './node.js';
+import { type LoginResult, type Psql, createPsql, type UntestedLogin } from './psql.js';
+import { type LoginFailure, loginRemedy } from './remedy.js';
 
 /* A preflight check that tests the replication connections that a switchover will need. */
 
 /** A promotion candidate, and a node that would have to start streaming from it. */
-export interface Pair {
-  readonly follower: Answering;
-  readonly heir: Answering;
+export interface ReplicationPair {
+  readonly follower: PreflightNode;
+  readonly candidate: PreflightNode;
 }
 
-export interface LogIn extends Pair {
+export interface LoginTest extends ReplicationPair {
   readonly connection: {
     readonly conninfo: Conninfo;
     /**
@@ -30,20 +30,20 @@ export interface LogIn extends Pair {
  * system user, and with its own options. Only a real login is conclusive, because it depends on
  * `pg_hba.conf`, password files, certificates and name resolution.
  */
-export async function tryLogIns(
+export async function checkLogins(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
-  pairs: readonly Pair[],
-  connect: (follower: Answering, candidate: Answering) => Promise<LogIn['connection']>,
+  pairs: readonly ReplicationPair[],
+  connect: (follower: PreflightNode, candidate: PreflightNode) => Promise<LoginTest['connection']>,
   ctx: EffectContext,
-): Promise<readonly RehearsalObstacle[]> {
+): Promise<readonly PreflightObstacle[]> {
   const followers = [...new Set(pairs.map((p) => p.follower))];
   const obstacles = followers.map(async (follower) => {
-    const psql = await psqlOf(deps, cluster, follower, ctx);
-    const candidates = pairs.filter((p) => p.follower === follower).map((p) => p.heir);
+    const psql = await createPsql(deps, cluster, follower, ctx);
+    const candidates = pairs.filter((p) => p.follower === follower).map((p) => p.candidate);
     const results = await Promise.all(
       candidates.map(async (candidate) => {
-        const login = { follower, heir: candidate, connection: await connect(follower, candidate) };
+        const login = { follower, candidate, connection: await connect(follower, candidate) };
         return { logIn: login, problem: await testLogin(psql, login) };
       }),
     );
@@ -51,7 +51,7 @@ export async function tryLogIns(
       problem?.kind === 'failed' ? [loginObstacle(deps, cluster, login, problem)] : [],
     );
     const untried = results.flatMap(({ logIn: login, problem }) =>
-      problem?.kind === 'untried' ? [{ ...problem, heir: login.heir.id }] : [],
+      problem?.kind === 'untried' ? [{ ...problem, candidate: login.candidate.id }] : [],
     );
     return [...(await Promise.all(failed)), ...untestedObstacles(follower.id, untried)];
   });
@@ -68,23 +68,23 @@ const statements = ['IDENTIFY_SYSTEM', 'SHOW port', 'SHOW transaction_read_only'
  * Tests one login, and returns `undefined` if it found no problem. A failure is retried once, in case the
  * server was busy.
  */
-async function testLogin(psql: Psql, login: LogIn): Promise<Failure | Untried | undefined> {
+async function testLogin(psql: Psql, login: LoginTest): Promise<LoginFailure | UntestedLogin | undefined> {
   const { conninfo, ignoredErrors } = login.connection;
   const first = await psql(conninfo, statements);
   const result = first.kind === 'ended' && first.code !== 0 ? await psql(conninfo, statements) : first;
   if (result.kind === 'untried') return result;
-  if (result.code === 0) return detectWrongServer(result, login.heir);
-  return ignoredErrors?.test(result.words) === true ? undefined : { kind: 'failed', words: result.words };
+  if (result.code === 0) return detectWrongServer(result, login.candidate);
+  return ignoredErrors?.test(result.message) === true ? undefined : { kind: 'failed', message: result.message };
 }
 
 /**
  * Detects a connection that reached the wrong server. All nodes share a system identifier, so the port and
  * role are compared too.
  */
-function detectWrongServer({ stdout }: LogInResult, candidate: Answering): Failure | undefined {
+function detectWrongServer({ stdout }: LoginResult, candidate: PreflightNode): LoginFailure | undefined {
   const [system = '', port = '', readOnly = ''] = stdout.trim().split('\n');
   const identity = system.split('|')[0] ?? '';
-  const failure = (message: string): Failure => ({ kind: 'failed', words: message, elsewhere: true });
+  const failure = (message: string): LoginFailure => ({ kind: 'failed', message, elsewhere: true });
   if (identity !== candidate.identity) {
     return failure(
       `the connection reached a server with system identifier ${identity} (expected ${candidate.identity})`,
@@ -105,23 +105,23 @@ function detectWrongServer({ stdout }: LogInResult, candidate: Answering): Failu
 async function loginObstacle(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
-  login: LogIn,
-  failure: Failure,
-): Promise<RehearsalObstacle> {
-  const [follower, candidate] = [login.follower.id, login.heir.id];
-  const { node, remedy } = await remedyOf(deps.sessions, cluster, login, failure);
+  login: LoginTest,
+  failure: LoginFailure,
+): Promise<PreflightObstacle> {
+  const [follower, candidate] = [login.follower.id, login.candidate.id];
+  const { node, remedy } = await loginRemedy(deps.sessions, cluster, login, failure);
   return {
     code: 'REPLICATION_LOGIN',
     node,
     remedy,
-    message: `${follower} could not open a replication connection to ${candidate}, which is required when ${candidate} is the primary: ${failure.words}`,
+    message: `${follower} could not open a replication connection to ${candidate}, which is required when ${candidate} is the primary: ${failure.message}`,
   };
 }
 
 function untestedObstacles(
   follower: string,
-  untried: readonly (Untried & { readonly heir: string })[],
-): RehearsalObstacle[] {
+  untried: readonly (UntestedLogin & { readonly candidate: string })[],
+): PreflightObstacle[] {
   const reasons = [...new Set(untried.map((u) => u.reason))];
   if (reasons.length === 0) return [];
   return [
@@ -129,7 +129,7 @@ function untestedObstacles(
       code: 'REPLICATION_UNTRIED',
       ...(untried.some((u) => u.isHostError) && { cause: hostUnreadable }),
       node: follower,
-      message: `could not test the replication connection from ${follower} to ${untried.map((u) => u.heir).join(' and ')}: ${reasons.join('; ')}`,
+      message: `could not test the replication connection from ${follower} to ${untried.map((u) => u.candidate).join(' and ')}: ${reasons.join('; ')}`,
       remedy: `Install psql in the same directory as the postgres binary on ${follower}.`,
       acceptAs: 'replication-untried',
     },

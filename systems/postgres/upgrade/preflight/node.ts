@@ -1,10 +1,10 @@
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
 import { senders } from '../../server/objects.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from './told.js';
+import { queryNodes } from './told.js';
 
 /** The facts about a reachable server that the switchover preflight checks use. */
-export interface Answering {
+export interface PreflightNode {
   readonly id: string;
   readonly spec: NodeSpec;
   readonly isReplica: boolean;
@@ -44,13 +44,13 @@ const statement = `
  * Returns the facts of the reachable nodes, and a blocker for each unreachable one. Nodes on which the role
  * is not a superuser are omitted, because `PG_PRIVILEGES` reports them.
  */
-export async function askAll(
+export async function readPreflightNodes(
   sessions: Sessions,
   cluster: ClusterSpec,
-): Promise<{ readonly nodes: readonly Answering[]; readonly unreachable: readonly Obstacle[] }> {
+): Promise<{ readonly nodes: readonly PreflightNode[]; readonly unreachable: readonly Obstacle[] }> {
   const ids = cluster.nodes.map((n) => n.id);
-  const { results, unreachable } = await toldBy(sessions, cluster, ids, async (client) => {
-    const { rows } = await client.query<Omit<Answering, 'id' | 'spec'>>(statement);
+  const { results, unreachable } = await queryNodes(sessions, cluster, ids, async (client) => {
+    const { rows } = await client.query<Omit<PreflightNode, 'id' | 'spec'>>(statement);
     return rows[0];
   });
   const nodes = results.flatMap(([id, row]) => (row ? [{ ...row, id, spec: nodeSpec(cluster, id) }] : []));

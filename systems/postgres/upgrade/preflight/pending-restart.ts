@@ -1,6 +1,6 @@
 import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../../core/index.js';
 import type { Sessions } from '../../server/sessions.js';
-import { firstColumn, toldBy } from './told.js';
+import { firstColumn, queryNodes } from './told.js';
 
 /**
  * Settings that need a restart, and whose entry in the files has changed or was removed. A command-line option overrides
@@ -22,7 +22,7 @@ export async function pendingRestarts(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<Obstacle[]> {
-  const { results, unreachable } = await toldBy(sessions, cluster, nodes, firstColumn(statement));
+  const { results, unreachable } = await queryNodes(sessions, cluster, nodes, firstColumn(statement));
   const pending = results.filter(([, names]) => names.length > 0);
   return [
     ...unreachable,

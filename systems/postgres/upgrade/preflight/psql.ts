@@ -2,29 +2,29 @@ import { dirname, isAbsolute, join } from 'node:path';
 import { type ClusterSpec, type EffectContext, messageOf, RollgateError } from '../../../../core/index.js';
 import { DataDirectory } from '../../../data-directory.js';
 import { type Conninfo, formatConninfo } from '../../server/conninfo.js';
-import { serverProgram } from '../replica.js';
+import { findServerBinary } from '../replica.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
-import type { Answering } from './node.js';
+import type { PreflightNode } from './node.js';
 
 /* Opens test replication connections with `psql` on a node's host, for the switchover preflight checks. */
 
-export interface LogInResult {
+export interface LoginResult {
   readonly kind: 'ended';
   readonly code: number;
   readonly stdout: string;
   /** The error output of libpq, on one line. */
-  readonly words: string;
+  readonly message: string;
 }
 
 /** The result of a login that could not be attempted. */
-export interface Untried {
+export interface UntestedLogin {
   readonly kind: 'untried';
   readonly reason: string;
   readonly isHostError?: true;
 }
 
 /** Runs statements on a replication connection that is opened as the node's server would open it. */
-export type Psql = (conninfo: Conninfo, statements: readonly string[]) => Promise<LogInResult | Untried>;
+export type Psql = (conninfo: Conninfo, statements: readonly string[]) => Promise<LoginResult | UntestedLogin>;
 
 const connectTimeoutSeconds = 5;
 const timeoutMs = 20_000;
@@ -36,15 +36,15 @@ const cannotRunCodes = [125, 126, 127];
  * environment. The server connects to its primary through the same libpq, so the results match.
  * https://www.postgresql.org/docs/17/libpq-envars.html
  */
-export async function psqlOf(
+export async function createPsql(
   deps: Pick<SwitchoverDependencies, 'host' | 'launch'>,
   cluster: ClusterSpec,
-  { id, spec, pid }: Answering,
+  { id, spec, pid }: PreflightNode,
   ctx: EffectContext,
 ): Promise<Psql> {
   const host = deps.host(spec);
   try {
-    const { artifact, executable } = await serverProgram(deps, cluster, id, ctx);
+    const { artifact, executable } = await findServerBinary(deps, cluster, id, ctx);
     if (executable === '' || (artifact === '' && !isAbsolute(executable))) {
       return () =>
         Promise.resolve({ kind: 'untried', reason: 'the location of the PostgreSQL binaries is unknown' });
@@ -82,7 +82,7 @@ export async function psqlOf(
     env: Readonly<Record<string, string>>,
     conninfo: Conninfo,
     statements: readonly string[],
-  ): Promise<LogInResult | Untried> {
+  ): Promise<LoginResult | UntestedLogin> {
     const { password, sslpassword, ...publicOptions } = Object.fromEntries(conninfo);
     if (sslpassword !== undefined) {
       // `sslpassword` has no environment variable, and every user on the host can read command-line
@@ -119,13 +119,13 @@ export async function psqlOf(
       const message = formatError(stderr);
       return cannotRunCodes.includes(code)
         ? { kind: 'untried', reason: message }
-        : { kind: 'ended', code, stdout, words: message || `no response within ${timeoutMs} ms` };
+        : { kind: 'ended', code, stdout, message: message || `no response within ${timeoutMs} ms` };
     } catch (error) {
       return untried(error);
     }
   }
 
-  function untried(error: unknown): Untried {
+  function untried(error: unknown): UntestedLogin {
     ctx.signal.throwIfAborted();
     if (error instanceof RollgateError)
       return { kind: 'untried', reason: messageOf(error), isHostError: true };

@@ -1,7 +1,7 @@
-import type { ClusterSpec, RehearsalObstacle } from '../../../../core/index.js';
-import { counted, parseStandbyNames, type StandbyRule } from '../../server/standby-names.js';
+import type { ClusterSpec, PreflightObstacle } from '../../../../core/index.js';
+import { matchingStandbys, parseStandbyNames, type StandbyRule } from '../../server/standby-names.js';
 import { othersOf } from '../switchover/control-file.js';
-import type { Answering } from './node.js';
+import type { PreflightNode } from './node.js';
 
 /**
  * Reports candidates whose `synchronous_standby_names` could not be satisfied after a promotion, even with
@@ -9,12 +9,12 @@ import type { Answering } from './node.js';
  * which may follow the primary automatically; the operator who acknowledges the risk must verify that.
  * @param staying Replicas that keep their upstream after the switchover.
  */
-export function hangingCommits(
+export function quorumObstacles(
   cluster: ClusterSpec,
-  nodes: readonly Answering[],
+  nodes: readonly PreflightNode[],
   candidates: readonly string[],
   staying: readonly string[] = [],
-): RehearsalObstacle[] {
+): PreflightObstacle[] {
   const isNode = (name: string): boolean =>
     cluster.nodes.some((n) => n.id.toLowerCase() === name.toLowerCase());
   const unlisted = nodes.flatMap((upstream) =>
@@ -33,9 +33,9 @@ export function hangingCommits(
         ),
         ...unlisted.filter((s) => s.upstream === candidate.id || !s.applies).map((s) => s.name),
       ];
-      const eligible = counted(rule, available);
+      const eligible = matchingStandbys(rule, available);
       if (eligible.length >= rule.count) return [];
-      const missing = unlisted.filter((s) => s.applies && counted(rule, [s.name]).length > 0);
+      const missing = unlisted.filter((s) => s.applies && matchingStandbys(rule, [s.name]).length > 0);
       return [quorumObstacle(candidate, rule, eligible, missing)];
     });
 }
@@ -51,11 +51,11 @@ function tryParseRule(text: string): StandbyRule | undefined {
 }
 
 function quorumObstacle(
-  { id, standbyNames }: Answering,
+  { id, standbyNames }: PreflightNode,
   rule: StandbyRule,
   eligible: readonly string[],
   missing: readonly { readonly name: string; readonly upstream: string }[],
-): RehearsalObstacle {
+): PreflightObstacle {
   const details = missing.map(
     ({ name, upstream }) => `${name} streams from ${upstream} but is not in the cluster file`,
   );

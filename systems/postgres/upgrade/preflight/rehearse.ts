@@ -3,10 +3,10 @@ import { parseConninfo, targetsOf, withTargets } from '../../server/conninfo.js'
 import { connectionTo } from '../replica.js';
 import type { SwitchoverDependencies } from '../switchover/control-file.js';
 import { usesVirtualIp } from '../virtual-ip.js';
-import { clientsTurnedAway } from './client-rules.js';
-import { type LogIn, type Pair, tryLogIns } from './log-ins.js';
-import { type Answering, askAll } from './node.js';
-import { hangingCommits } from './quorum.js';
+import { clientRuleObstacles } from './client-rules.js';
+import { type LoginTest, type ReplicationPair, checkLogins } from './log-ins.js';
+import { type PreflightNode, readPreflightNodes } from './node.js';
+import { quorumObstacles } from './quorum.js';
 import { pairsToTry } from './sample.js';
 
 /**
@@ -14,15 +14,15 @@ import { pairsToTry } from './sample.js';
  * and client authentication rules.
  * @param staying Replicas that keep their upstream after the switchover.
  */
-export async function rehearse(
+export async function checkSwitchover(
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
   candidates: readonly string[],
   ctx: EffectContext,
   staying: readonly string[] = [],
 ): Promise<readonly Obstacle[]> {
-  const { nodes, unreachable } = await askAll(deps.sessions, cluster);
-  const connection = (follower: Answering, candidate: Answering): Promise<LogIn['connection']> => {
+  const { nodes, unreachable } = await readPreflightNodes(deps.sessions, cluster);
+  const connection = (follower: PreflightNode, candidate: PreflightNode): Promise<LoginTest['connection']> => {
     const options = follower.conninfo || candidate.conninfo;
     const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options));
     // Test only the first host of a list, because a fallback to another host would hide a failure.
@@ -33,24 +33,24 @@ export async function rehearse(
   const following = nodes
     .filter((n) => !staying.includes(n.id))
     .map((n) => ({ ...n, standbys: n.standbys.filter((s) => !indirect.includes(s.name.toLowerCase())) }));
-  const pairs = await pairsToTry(deps.sessions, cluster, pairsOf(following, candidates), candidates);
+  const pairs = await pairsToTry(deps.sessions, cluster, replicationPairs(following, candidates), candidates);
   const [logins, clients] = await Promise.all([
-    tryLogIns(deps, cluster, pairs, connection, ctx),
-    clientsTurnedAway(deps.sessions, cluster, nodes, candidates),
+    checkLogins(deps, cluster, pairs, connection, ctx),
+    clientRuleObstacles(deps.sessions, cluster, nodes, candidates),
   ]);
-  return [...unreachable, ...hangingCommits(cluster, nodes, candidates, staying), ...logins, ...clients];
+  return [...unreachable, ...quorumObstacles(cluster, nodes, candidates, staying), ...logins, ...clients];
 }
 
 /**
  * Pairs each candidate with every other node of its group, including the primary, unless that node already
  * streams from it.
  */
-export const pairsOf = (nodes: readonly Answering[], candidates: readonly string[]): Pair[] =>
+export const replicationPairs = (nodes: readonly PreflightNode[], candidates: readonly string[]): ReplicationPair[] =>
   nodes
     .filter((candidate) => candidates.includes(candidate.id))
     .flatMap((candidate) =>
       nodes
         .filter((n) => n.id !== candidate.id && n.spec.group === candidate.spec.group)
         .filter((n) => !candidate.standbys.some((s) => s.name.toLowerCase() === n.id.toLowerCase()))
-        .map((follower) => ({ follower, heir: candidate })),
+        .map((follower) => ({ follower, candidate })),
     );

@@ -1,31 +1,31 @@
 import { type ClusterSpec, RollgateError } from '../../../../core/index.js';
 import { type Conninfo, formatConninfo } from '../../server/conninfo.js';
-import { primaryIfThere } from '../../server/primary.js';
-import { columnOf } from '../../server/query.js';
+import { primaryOrError } from '../../server/primary.js';
+import { queryValues } from '../../server/query.js';
 import { isManaged, type Sessions } from '../../server/sessions.js';
-import type { Answering } from './node.js';
+import type { PreflightNode } from './node.js';
 
 /* Turns the error from a failed test of a replication login into instructions for the operator. */
 
 /** A failed login. `elsewhere` means that the connection succeeded but reached the wrong server. */
-export interface Failure {
+export interface LoginFailure {
   readonly kind: 'failed';
-  readonly words: string;
+  readonly message: string;
   readonly elsewhere?: true;
 }
 
 interface LoginAttempt {
   readonly connection: { readonly conninfo: Conninfo };
-  readonly follower: Pick<Answering, 'id'>;
-  readonly heir: Pick<Answering, 'id' | 'hbaFile'>;
+  readonly follower: Pick<PreflightNode, 'id'>;
+  readonly candidate: Pick<PreflightNode, 'id' | 'hbaFile'>;
 }
 
 /** Returns the fix and the node on which to apply it, based on the error message from libpq or the server. */
-export async function remedyOf(
+export async function loginRemedy(
   sessions: Sessions,
   cluster: ClusterSpec,
-  { follower, heir: candidate, connection: { conninfo } }: LoginAttempt,
-  { words: message, elsewhere }: Failure,
+  { follower, candidate, connection: { conninfo } }: LoginAttempt,
+  { message, elsewhere }: LoginFailure,
 ): Promise<{ readonly node: string; readonly remedy: string }> {
   const host = conninfo.get('host') ?? conninfo.get('hostaddr') ?? 'localhost';
   const port = conninfo.get('port') ?? '5432';
@@ -118,11 +118,11 @@ async function suggestHbaLine(
   const address = /\d+(?:\.\d+){3}|[0-9a-f]*:[0-9a-f:]+/.exec(detail)?.[0];
   if (address === undefined) return undefined;
   const user = conninfo.get('user') ?? /"([^"]+)"[^"]*$/.exec(detail)?.[1] ?? 'all';
-  const primary = await primaryIfThere(sessions, cluster);
+  const primary = await primaryOrError(sessions, cluster);
   const [rule = 'host scram-sha-256'] =
     primary instanceof RollgateError
       ? []
-      : await primary.on((client) => columnOf<string>(client, ruleQuery, [user, address]));
+      : await primary.on((client) => queryValues<string>(client, ruleQuery, [user, address]));
   const [type = 'host', ...method] = rule.split(' ');
   const isEncrypted = type === 'hostssl' && /SSL (encryption|on)/.test(detail);
   const mask = address.includes(':') ? 128 : 32;

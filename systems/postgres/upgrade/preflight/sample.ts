@@ -1,8 +1,8 @@
 import type { ClusterSpec } from '../../../../core/index.js';
 import { scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import type { Pair } from './log-ins.js';
-import { toldBy } from './told.js';
+import type { ReplicationPair } from './log-ins.js';
+import { queryNodes } from './told.js';
 
 /*
  * Limits the number of replication logins that the preflight checks test. A cluster of 30 nodes has 870 pairs
@@ -27,14 +27,14 @@ const fingerprintQuery = `
 export async function pairsToTry(
   sessions: Sessions,
   cluster: ClusterSpec,
-  pairs: readonly Pair[],
+  pairs: readonly ReplicationPair[],
   candidates: readonly string[],
-): Promise<readonly Pair[]> {
+): Promise<readonly ReplicationPair[]> {
   if (candidates.length <= exhaustiveLimit) return pairs;
-  const { results } = await toldBy(sessions, cluster, candidates, (client) =>
+  const { results } = await queryNodes(sessions, cluster, candidates, (client) =>
     scalar<string>(client, fingerprintQuery),
   );
-  return sampleOf(pairs, candidates.slice(0, preferredCount), new Map(results));
+  return samplePairs(pairs, candidates.slice(0, preferredCount), new Map(results));
 }
 
 /**
@@ -42,29 +42,29 @@ export async function pairsToTry(
  * least once. Candidates with the same rules accept the same followers.
  * @param fingerprints The rules of each candidate. A candidate without an entry counts as unique.
  */
-export function sampleOf<P extends Record<keyof Pair, { readonly id: string }>>(
+export function samplePairs<P extends Record<keyof ReplicationPair, { readonly id: string }>>(
   pairs: readonly P[],
   preferred: readonly string[],
   fingerprints: ReadonlyMap<string, string | undefined>,
 ): P[] {
   const [covered, tested, busy] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const chosen = new Set<P>();
-  const coverageKey = ({ follower, heir: candidate }: P): string =>
+  const coverageKey = ({ follower, candidate }: P): string =>
     `${follower.id} ${fingerprints.get(candidate.id) ?? candidate.id}`;
   const choose = (isWanted: (pair: P) => boolean): void => {
     for (const pair of pairs) {
       if (!isWanted(pair)) continue;
       chosen.add(pair);
       covered.add(coverageKey(pair));
-      tested.add(pair.heir.id);
+      tested.add(pair.candidate.id);
       busy.add(pair.follower.id);
     }
   };
-  choose(({ heir: candidate }) => preferred.includes(candidate.id));
+  choose(({ candidate }) => preferred.includes(candidate.id));
   choose((pair) => !covered.has(coverageKey(pair)));
   // Spread the remaining candidates across the followers, so that no single host performs all these logins.
   busy.clear();
-  choose(({ follower, heir: candidate }) => !tested.has(candidate.id) && !busy.has(follower.id));
-  choose(({ heir: candidate }) => !tested.has(candidate.id));
+  choose(({ follower, candidate }) => !tested.has(candidate.id) && !busy.has(follower.id));
+  choose(({ candidate }) => !tested.has(candidate.id));
   return pairs.filter((pair) => chosen.has(pair));
 }

@@ -5,16 +5,16 @@ import {
   type NodeSpec,
   nodeSpec,
   type Obstacle,
-  type Rehearsed,
+  type PreflightScope,
   RollgateError,
 } from '../../../../core/index.js';
 import { hostUnreadable } from '../../../../core/plan/refusals.js';
-import { program } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../shell/load-script.js';
 import { DataDirectory } from '../../../data-directory.js';
-import { type ReplicaDependencies, serverProgram } from '../replica.js';
-import { firstColumn, toldBy } from './told.js';
+import { type ReplicaDependencies, findServerBinary } from '../replica.js';
+import { firstColumn, queryNodes } from './told.js';
 
-const tryStart = program(import.meta.url, './try-start.sh');
+const tryStart = loadScript(import.meta.url, './try-start.sh');
 const timeoutMs = 20_000;
 /** These exit codes mean that the trial timed out (124), could not be set up (125), or was killed (137). */
 const inconclusiveCodes = [124, 125, 137];
@@ -23,10 +23,10 @@ const inconclusiveCodes = [124, 125, 137];
  * Checks with a trial start that each running node could restart. Its settings, libraries and certificates
  * may have changed since it started, and the target version may lack a library that the current one has.
  */
-export async function tryStarts(
+export async function checkRestarts(
   deps: ReplicaDependencies,
   cluster: ClusterSpec,
-  { nodes, versions }: Rehearsed,
+  { nodes, versions }: PreflightScope,
   ctx: EffectContext,
 ): Promise<readonly Obstacle[]> {
   const obstacles = nodes.map(async (id) => {
@@ -54,7 +54,7 @@ async function trialStart(
   const directory = DataDirectory.parse(spec.host);
   if (directory === undefined) return [];
   try {
-    const { artifact, executable, args } = await serverProgram(deps, cluster, spec.id, ctx);
+    const { artifact, executable, args } = await findServerBinary(deps, cluster, spec.id, ctx);
     const current = artifact === '' ? executable : `${artifact}/${executable}`;
     const shellArgs = ['-c', tryStart, 'sh', directory, target.path, current, ...args];
     const tool = { artifact: '/bin', executable: 'sh', args: shellArgs, timeoutMs };
@@ -112,7 +112,7 @@ async function checkHbaSyntax(
   node: string,
 ): Promise<readonly Obstacle[]> {
   const statement = `SELECT format('line %s of pg_hba.conf: %s', line_number, error) FROM pg_hba_file_rules WHERE error IS NOT NULL`;
-  const { results, unreachable } = await toldBy(sessions, cluster, [node], firstColumn(statement));
+  const { results, unreachable } = await queryNodes(sessions, cluster, [node], firstColumn(statement));
   const errors = results.flatMap(([, lines]) => lines);
   return errors.length === 0 ? unreachable : [wouldNotStart(node, 'again', errors.join('; '))];
 }

@@ -1,7 +1,7 @@
 import { type ClusterSpec, messageOf, notTried, type Obstacle } from '../../../../core/index.js';
 import type { ClientBase } from 'pg';
 import { isUnreachable } from '../../server/primary.js';
-import { columnOf, sqlState } from '../../server/query.js';
+import { queryValues, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 
 const insufficientPrivilege = '42501';
@@ -11,7 +11,7 @@ const insufficientPrivilege = '42501';
  * unreachable node is retried once, in case its host was busy, and then reported as a blocker. Nodes on which
  * the role lacks privileges are omitted, because `PG_PRIVILEGES` reports them.
  */
-export async function toldBy<T>(
+export async function queryNodes<T>(
   sessions: Sessions,
   cluster: ClusterSpec,
   nodes: readonly string[],
@@ -44,4 +44,4 @@ export async function toldBy<T>(
 export const firstColumn =
   <T = string>(statement: string) =>
   (client: ClientBase): Promise<T[]> =>
-    columnOf<T>(client, statement);
+    queryValues<T>(client, statement);

@@ -1,7 +1,7 @@
 import type { ClusterSpec, NodeId } from '../../../../core/index.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
 import type { Sessions } from '../../server/sessions.js';
-import { firstColumn, toldBy } from '../preflight/told.js';
+import { firstColumn, queryNodes } from '../preflight/told.js';
 
 const unsynchronized = `
   SELECT slot_name::text FROM pg_replication_slots s
@@ -18,7 +18,7 @@ export async function findAbandonedSlots(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<FollowUp[]> {
-  const { results, unreachable } = await toldBy(sessions, cluster, nodes, firstColumn(unsynchronized));
+  const { results, unreachable } = await queryNodes(sessions, cluster, nodes, firstColumn(unsynchronized));
   return [
     ...results.flatMap(([node, slots]) =>
       slots.map((slot) => ({

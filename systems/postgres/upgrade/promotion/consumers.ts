@@ -1,8 +1,8 @@
 import type { Consumer, ConsumersFacet } from '../../../../core/ports/consumers.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { repmgrConsumers, whyRepmgrIsBehind } from '../repmgr/checks.js';
-import { primaryOf, type Server } from '../../server/primary.js';
-import { columnOf, finds, scalar } from '../../server/query.js';
+import { locatePrimary, type Server } from '../../server/primary.js';
+import { queryValues, yieldsRows, scalar } from '../../server/query.js';
 import { findAbandonedSlots } from './abandoned-slots.js';
 import { isManaged, settingsOf } from '../../server/sessions.js';
 import { whyVirtualIpIsUnused } from '../virtual-ip.js';
@@ -87,12 +87,12 @@ async function watchSubscriber(
 export const createConsumers = ({ sessions, host }: ArchiveDependencies): ConsumersFacet => ({
   list: (cluster, primary) =>
     sessions.on(cluster, primary, async (client): Promise<Consumer[]> => {
-      const slots = await columnOf<string>(client, activeSlots);
+      const slots = await queryValues<string>(client, activeSlots);
       const subscribers = slots.map((slot) => ({ kind: 'subscriber', slot }) as const);
       const consumers: Consumer[] = [...subscribers, ...(await repmgrConsumers(sessions, cluster, primary))];
       if (settingsOf(cluster).primaryAddress !== undefined && !isManaged(cluster))
         consumers.push({ kind: 'virtual-ip' });
-      return (await finds(client, archivingWorks)) ? [{ kind: 'archive' }, ...consumers] : consumers;
+      return (await yieldsRows(client, archivingWorks)) ? [{ kind: 'archive' }, ...consumers] : consumers;
     }),
 
   findAbandoned: async (cluster, { nodes, accept }) => [
@@ -101,7 +101,7 @@ export const createConsumers = ({ sessions, host }: ArchiveDependencies): Consum
   ],
 
   async findStalled(cluster, consumers, { timeoutMs, accept }, ctx) {
-    const primary = await primaryOf(sessions, cluster);
+    const primary = await locatePrimary(sessions, cluster);
     const gap = consumers.some(({ kind }) => kind === 'archive')
       ? await archiveSaved({ sessions, host }, cluster, ctx)
       : undefined;

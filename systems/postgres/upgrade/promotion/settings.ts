@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../.
 import { describeValue, readSettings, type Setting } from '../../server/effective-settings.js';
 import { treatmentOf } from '../../server/reviewed-settings.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from '../preflight/told.js';
+import { queryNodes } from '../preflight/told.js';
 
 /*
  * Compares server settings between the primary and the promotion candidates. Depending on the setting, a
@@ -26,7 +26,7 @@ function differ(primary: Setting | undefined, candidate: Setting | undefined): b
 
 async function findDifferences(sessions: Sessions, cluster: ClusterSpec, candidates: readonly NodeId[]) {
   const ids = cluster.nodes.map((node) => node.id);
-  const { results, unreachable } = await toldBy(sessions, cluster, ids, readSettings);
+  const { results, unreachable } = await queryNodes(sessions, cluster, ids, readSettings);
   // A cluster without a primary is rejected by another check.
   const primary = results.find(([, node]) => node.isPrimary);
   if (!primary) return { differences: [], unreachable };

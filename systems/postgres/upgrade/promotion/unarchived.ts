@@ -9,12 +9,12 @@ import {
   RollgateError,
 } from '../../../../core/index.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
-import { program } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../shell/load-script.js';
 import { DataDirectory } from '../../../data-directory.js';
 import { runScript } from '../../server/job.js';
-import { columnOf, scalar } from '../../server/query.js';
+import { queryValues, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { firstColumn, toldBy } from '../preflight/told.js';
+import { firstColumn, queryNodes } from '../preflight/told.js';
 import type { ReplicaDependencies } from '../replica.js';
 
 /*
@@ -26,8 +26,8 @@ import type { ReplicaDependencies } from '../replica.js';
 
 export type ArchiveDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
 
-const save = program(import.meta.url, './save-unarchived.sh');
-const archive = program(import.meta.url, './archive-saved.sh');
+const save = loadScript(import.meta.url, './save-unarchived.sh');
+const archive = loadScript(import.meta.url, './archive-saved.sh');
 const notSavedExitCode = 44;
 
 const directory = 'pg_wal/rollgate-unarchived';
@@ -44,7 +44,7 @@ const backlog = `
 const allNodes = ({ nodes }: ClusterSpec): NodeId[] => nodes.map(({ id }) => id);
 
 export async function backlogObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const { results, unreachable } = await toldBy(
+  const { results, unreachable } = await queryNodes(
     sessions,
     cluster,
     allNodes(cluster),
@@ -94,7 +94,7 @@ export async function saveUnarchived(
 }
 
 const savedSegments = (client: ClientBase): Promise<string[]> =>
-  columnOf(
+  queryValues(
     client,
     `SELECT name FROM pg_ls_dir('${directory}', true, false) name WHERE name ~ '^[0-9A-F]{24}$' ORDER BY 1`,
   );
@@ -105,7 +105,7 @@ export async function archiveSaved(
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { results, unreachable } = await toldBy(sessions, cluster, allNodes(cluster), savedSegments);
+  const { results, unreachable } = await queryNodes(sessions, cluster, allNodes(cluster), savedSegments);
   for (const [node, name] of results.flatMap(([id, names]) => names.map((file) => [id, file] as const))) {
     const spec = nodeSpec(cluster, node);
     const path = `${directory}/${name}`;
@@ -133,7 +133,7 @@ export async function findUnarchived(
   cluster: ClusterSpec,
   nodes: readonly NodeId[],
 ): Promise<FollowUp[]> {
-  const { results, unreachable } = await toldBy(sessions, cluster, nodes, savedSegments);
+  const { results, unreachable } = await queryNodes(sessions, cluster, nodes, savedSegments);
   const unchecked = unreachable.map(({ node = '' }) => ({
     what: `The previous primary ${node} was unreachable. Check it for unarchived WAL`,
     command: `SELECT pg_ls_dir('${directory}', true, false);`,

@@ -1,8 +1,8 @@
 import { type ClusterSpec, listed, messageOf, type NodeId, type Obstacle } from '../../../../core/index.js';
 import { isUnreachable } from '../../server/primary.js';
-import { columnOf } from '../../server/query.js';
+import { queryValues } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
-import { firstColumn, toldBy } from '../preflight/told.js';
+import { firstColumn, queryNodes } from '../preflight/told.js';
 
 /* A preflight check for data that a switchover would lose because it is not written to the WAL. */
 
@@ -26,7 +26,7 @@ const acceptAs = 'unlogged-data-lost';
  */
 export async function unloggedObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
   const ids = cluster.nodes.map((node) => node.id);
-  const { results, unreachable } = await toldBy(sessions, cluster, ids, firstColumn(databases));
+  const { results, unreachable } = await queryNodes(sessions, cluster, ids, firstColumn(databases));
   const obstacles = results.map(([node, names]) => checkDatabases(sessions, cluster, node, names));
   return [...unreachable, ...(await Promise.all(obstacles)).flat()];
 }
@@ -40,7 +40,7 @@ async function checkDatabases(
   const [relations, unchecked]: [string[], string[]] = [[], []];
   for (const database of names) {
     const read = (): Promise<string[]> =>
-      sessions.on(inDatabase(cluster, database), node, (client) => columnOf(client, unlogged), {
+      sessions.on(inDatabase(cluster, database), node, (client) => queryValues(client, unlogged), {
         fresh: true,
       });
     try {

@@ -1,9 +1,9 @@
 import type { ClusterSpec, NodeId, Obstacle } from '../../../../core/index.js';
 import type { Consumer } from '../../../../core/ports/consumers.js';
 import type { Sessions } from '../../server/sessions.js';
-import { toldBy } from '../preflight/told.js';
+import { queryNodes } from '../preflight/told.js';
 import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
-import { corrections, findRepmgr, recordOf, type Repmgr } from './metadata.js';
+import { findCorrections, findRepmgr, recordOf, type Repmgr } from './metadata.js';
 
 /*
  * Checks a repmgr cluster. Before a switchover, its metadata must match the cluster file. Afterward, the
@@ -40,7 +40,7 @@ export async function repmgrObstacles(
 ): Promise<Obstacle[]> {
   const [node] = candidates;
   if (node === undefined) return [];
-  const { results, unreachable } = await toldBy(sessions, cluster, [node], () =>
+  const { results, unreachable } = await queryNodes(sessions, cluster, [node], () =>
     findRepmgr(sessions, cluster, node),
   );
   const problems = results.flatMap(([, repmgr]) => (repmgr ? mismatches(repmgr, candidates) : []));
@@ -56,7 +56,7 @@ export async function repmgrObstacles(
  */
 export async function repmgrNotes(sessions: Sessions, cluster: ClusterSpec): Promise<string[]> {
   const notes = cluster.nodes.map(async ({ id }) => {
-    const { results } = await toldBy(sessions, cluster, [id], async () => {
+    const { results } = await queryNodes(sessions, cluster, [id], async () => {
       const repmgr = await findRepmgr(sessions, cluster, id);
       if (!repmgr) return [];
       const { paused } = await readDaemon(sessions, repmgr, id);
@@ -96,7 +96,7 @@ export async function whyRepmgrIsBehind(
 ): Promise<string | undefined> {
   const repmgr = await findRepmgr(sessions, cluster, primary);
   if (!repmgr || !recordOf(repmgr, primary)) return `the primary ${primary} is not registered in repmgr`;
-  const [outdated] = await corrections(sessions, repmgr, primary);
+  const [outdated] = await findCorrections(sessions, repmgr, primary);
   if (outdated) return `repmgr.nodes has an outdated record for ${outdated.name}`;
   for (const node of daemons) {
     const daemon = await readDaemon(sessions, repmgr, node);

@@ -1,9 +1,9 @@
 import type { ClientBase } from 'pg';
-import { type ClusterSpec, type Done, type NodeId } from '../../../../core/index.js';
-import { takesWrites } from '../../server/primary.js';
-import { columnOf, finds, transaction } from '../../server/query.js';
+import { type ClusterSpec, type NodeChange, type NodeId } from '../../../../core/index.js';
+import { isPrimaryServer } from '../../server/primary.js';
+import { queryValues, yieldsRows, transaction } from '../../server/query.js';
 import { inDatabase, isManaged, type Sessions } from '../../server/sessions.js';
-import { toldBy } from '../preflight/told.js';
+import { queryNodes } from '../preflight/told.js';
 
 /*
  * Reads repmgr's table of nodes, and updates it after a switchover so that repmgr agrees with the actual
@@ -39,7 +39,7 @@ const databasesToSearch = `
    ORDER BY datname !~ 'repmgr', datname`;
 
 async function readRecords(client: ClientBase): Promise<NodeRecord[]> {
-  if (!(await finds(client, "SELECT FROM pg_extension WHERE extname = 'repmgr'"))) return [];
+  if (!(await yieldsRows(client, "SELECT FROM pg_extension WHERE extname = 'repmgr'"))) return [];
   const { rows } = await client.query<NodeRecord>(
     `SELECT node_id AS id, node_name AS name, type, active, upstream_node_id AS upstream, priority, slot_name AS slot
        FROM repmgr.nodes WHERE type IN ('primary', 'standby') ORDER BY node_id`,
@@ -55,7 +55,7 @@ export async function findRepmgr(
 ): Promise<Repmgr | undefined> {
   if (isManaged(cluster)) return undefined;
   for (const name of await sessions.on(cluster, node, (client) =>
-    columnOf<string>(client, databasesToSearch),
+    queryValues<string>(client, databasesToSearch),
   )) {
     const repmgrCluster = inDatabase(cluster, name);
     const records = await sessions.on(repmgrCluster, node, readRecords);
@@ -68,14 +68,14 @@ export const recordOf = ({ records }: Repmgr, node: string): NodeRecord | undefi
   records.find(({ name }) => name.toLowerCase() === node.toLowerCase());
 
 /** Returns the records that differ from the replication topology, with their correct values. */
-export async function corrections(
+export async function findCorrections(
   sessions: Sessions,
   repmgr: Repmgr,
   primary: NodeId,
 ): Promise<NodeRecord[]> {
   const { cluster, records } = repmgr;
   const ids = cluster.nodes.map((n) => n.id);
-  const { results } = await toldBy(sessions, cluster, ids, (client) =>
+  const { results } = await queryNodes(sessions, cluster, ids, (client) =>
     client.query<{ name: string; slot: string | null }>(
       `SELECT application_name AS name, slot_name AS slot FROM pg_stat_replication
          LEFT JOIN pg_replication_slots ON active_pid = pid AND NOT temporary WHERE slot_type IS DISTINCT FROM 'logical'`,
@@ -102,11 +102,11 @@ export async function registerTopology(
   sessions: Sessions,
   cluster: ClusterSpec,
   primary: NodeId,
-): Promise<Done[]> {
+): Promise<NodeChange[]> {
   const repmgr = await findRepmgr(sessions, cluster, primary);
   if (!repmgr || !recordOf(repmgr, primary)) return [];
-  if (!(await sessions.on(cluster, primary, takesWrites))) return [];
-  const changed = await corrections(sessions, repmgr, primary);
+  if (!(await sessions.on(cluster, primary, isPrimaryServer))) return [];
+  const changed = await findCorrections(sessions, repmgr, primary);
   if (changed.length === 0) return [];
   await sessions.on(repmgr.cluster, primary, (client) =>
     transaction(client, async () => {

@@ -1,5 +1,5 @@
 import { type ClusterSpec, type NodeId, RollgateError, type SettingsFacet } from '../../../../core/index.js';
-import type { BorrowRequest } from '../../../../core/view.js';
+import type { OverrideRequest } from '../../../../core/view.js';
 import { waitUntil } from '../../../../util/poll.js';
 import type { Sessions } from '../../server/sessions.js';
 import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
@@ -23,7 +23,7 @@ export async function pauseRequests(
   sessions: Sessions,
   cluster: ClusterSpec,
   primary: NodeId,
-): Promise<BorrowRequest[]> {
+): Promise<OverrideRequest[]> {
   const repmgr = await findRepmgr(sessions, cluster, primary);
   return (repmgr ? await readDaemons(sessions, repmgr) : [])
     .filter(({ paused }) => paused === false)

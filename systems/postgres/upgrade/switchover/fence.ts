@@ -1,7 +1,7 @@
 import type { ClusterSpec, FencedSwitchover } from '../../../../core/index.js';
 import { fenceFrom, nodeSpec, RollgateError } from '../../../../core/index.js';
-import { readTimeline } from '../../server/primary.js';
-import { readPidFile, whyNotOnHost } from '../../server/same-server.js';
+import { timelineSql } from '../../server/primary.js';
+import { pidFileSql, whyNotOnHost } from '../../server/same-server.js';
 import { standbySignal } from '../replica.js';
 import type { ControlFile, SwitchoverDependencies } from './control-file.js';
 import { describeControl, hostUnknown, readControl } from './control-file.js';
@@ -87,9 +87,9 @@ async function requirePrimary(
     async (client) => {
       const { rows } = await client.query<{ replica: boolean; timeline: number | null; pidFile: string }>(
         `SELECT pg_is_in_recovery() AS replica,
-                ${readPidFile} AS "pidFile",
+                ${pidFileSql} AS "pidFile",
                 CASE WHEN NOT pg_is_in_recovery()
-                     THEN ${readTimeline} END AS timeline`,
+                     THEN ${timelineSql} END AS timeline`,
       );
       return rows[0];
     },

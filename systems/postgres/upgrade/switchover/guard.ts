@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { EffectContext, Guard, NodeHost } from '../../../../core/index.js';
-import { jsonIn } from '../../../../util/json.js';
+import { tryParseJson } from '../../../../util/json.js';
 import { standbySignal } from '../replica.js';
 
 /*
@@ -33,23 +33,23 @@ export async function readSignal(
  */
 const resumeFile = 'rollgate.resume';
 
-export async function readResuming(host: NodeHost, ctx: EffectContext): Promise<Guard | undefined> {
+export async function readResumeGuard(host: NodeHost, ctx: EffectContext): Promise<Guard | undefined> {
   return parse((await host.files.read(resumeFile, ctx))?.toString('utf8') ?? '');
 }
 
-export const writeResuming = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
+export const writeResumeGuard = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
   host.files.write(resumeFile, `${JSON.stringify(guard)}\n`, ctx);
 
-export const liftResuming = (host: NodeHost, ctx: EffectContext): Promise<void> =>
+export const clearResumeGuard = (host: NodeHost, ctx: EffectContext): Promise<void> =>
   host.files.remove(resumeFile, ctx);
 
 /** Returns `undefined` for content that rollgate did not write. */
 const parse = (text: string): Guard | undefined =>
-  text.startsWith('{') ? GuardSchema.safeParse(jsonIn(text)).data : undefined;
+  text.startsWith('{') ? GuardSchema.safeParse(tryParseJson(text)).data : undefined;
 
 export const writeGuard = (host: NodeHost, guard: Guard, ctx: EffectContext): Promise<void> =>
   host.files.write(standbySignal, `${JSON.stringify(guard)}\n`, ctx);
 
 /** Clears the guard but keeps `standby.signal`, which leaves an ordinary replica. */
-export const liftGuard = (host: NodeHost, ctx: EffectContext): Promise<void> =>
+export const clearGuard = (host: NodeHost, ctx: EffectContext): Promise<void> =>
   host.files.write(standbySignal, '', ctx);

@@ -12,13 +12,13 @@ import {
   RollgateError,
 } from '../../../../core/index.js';
 import { connectedTo, leadsTo, parseConninfo, targetsOf } from '../../server/conninfo.js';
-import { parseLsn, readTimeline, takesWrites } from '../../server/primary.js';
+import { parseLsn, timelineSql, isPrimaryServer } from '../../server/primary.js';
 import { queryInTime } from '../../server/response-times.js';
-import { readPidFile, whyNotOnHost } from '../../server/same-server.js';
+import { pidFileSql, whyNotOnHost } from '../../server/same-server.js';
 import { isVirtualIp } from '../virtual-ip.js';
 import type { ControlFile, SwitchoverDependencies } from './control-file.js';
 import { describeControl, hostUnknown, readControl } from './control-file.js';
-import { readResuming, readSignal } from './guard.js';
+import { readResumeGuard, readSignal } from './guard.js';
 
 /*
  * Determines each node's state for the switchover state machine, from a status query and from the files on
@@ -34,7 +34,7 @@ const quickMs = 200;
  * Observes all nodes of a group. The cached states in `known` save round trips to hosts while writes are
  * blocked.
  */
-export const look =
+export const observeNodes =
   (deps: SwitchoverDependencies): FencedSwitchover['look'] =>
   async (cluster, group, { quick, known = [] }, ctx) => {
     const nodes = cluster.nodes.filter((n) => n.group === group);
@@ -126,7 +126,7 @@ async function inspectHost(
     host.lifecycle.status(launch(cluster, spec.id), ctx),
     readControl(host, ctx),
     readSignal(host, ctx),
-    readResuming(host, ctx),
+    readResumeGuard(host, ctx),
   ]);
   // A promotion first writes the next timeline's history file.
   // https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
@@ -207,11 +207,11 @@ function queryStatus(
   return sessions.on(cluster, node, async (client) => {
     const { rows } = await client.query<ServerStatus>(
       `SELECT r.replica, pg_last_wal_replay_lsn()::text AS replayed, current_setting('primary_conninfo') AS conninfo,
-              ${readPidFile} AS "pidFile", ARRAY(SELECT lower(application_name) FROM pg_stat_replication) AS standbys,
+              ${pidFileSql} AS "pidFile", ARRAY(SELECT lower(application_name) FROM pg_stat_replication) AS standbys,
               (SELECT json_build_object('host', sender_host, 'port', sender_port::text)
                  FROM pg_stat_wal_receiver WHERE status = 'streaming') AS sender,
               CASE WHEN NOT r.replica
-                   THEN ${readTimeline} ELSE 0 END AS timeline
+                   THEN ${timelineSql} ELSE 0 END AS timeline
          FROM (SELECT pg_is_in_recovery() AS replica) r`,
     );
     const [row] = rows;
@@ -246,7 +246,7 @@ async function isPrimary(
   ctx: EffectContext,
 ): Promise<boolean> {
   const server = await queryInTime(cluster, id, quickMs, () =>
-    deps.sessions.on(cluster, id, async (client) => ({ primary: await takesWrites(client) })),
+    deps.sessions.on(cluster, id, async (client) => ({ primary: await isPrimaryServer(client) })),
   );
   if (typeof server !== 'string') return server.primary;
   const spec = nodeSpec(cluster, id);

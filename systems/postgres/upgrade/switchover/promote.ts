@@ -4,8 +4,8 @@ import type { ClusterSpec, EffectContext, Fence, FencedSwitchover, Limits } from
 import { nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { senders } from '../../server/objects.js';
-import { parseLsn, timelineOf } from '../../server/primary.js';
-import { finds, scalar } from '../../server/query.js';
+import { parseLsn, queryTimeline } from '../../server/primary.js';
+import { yieldsRows, scalar } from '../../server/query.js';
 import { repoint } from '../replica.js';
 import type { Candidate, SwitchoverDependencies } from './control-file.js';
 import { describeControl, othersOf, readControl, requireIdentity } from './control-file.js';
@@ -71,7 +71,7 @@ export const promote =
         requirePromotedAtFence(candidate, before?.replayed ?? null, fence);
         repointing = repointOthers(client);
       }
-      const timeline = (await timelineOf(client)) ?? 0;
+      const timeline = (await queryTimeline(client)) ?? 0;
       const isNext = timeline === fence.epoch + 1 || (options.begun && timeline > fence.epoch);
       if (!isNext) {
         throw new RollgateError(
@@ -150,7 +150,7 @@ async function removeSignalFile(
   { id, client }: Candidate,
   ctx: EffectContext,
 ): Promise<void> {
-  if (!(await finds(client, `SELECT WHERE ${signalFileExists}`))) return;
+  if (!(await yieldsRows(client, `SELECT WHERE ${signalFileExists}`))) return;
   const spec = nodeSpec(cluster, id);
   await deps.host(spec).files.remove(signalFile, ctx);
 }

@@ -1,15 +1,15 @@
 import type { ClusterSpec, EffectContext, FencedSwitchover, Limits } from '../../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
-import { finds } from '../../server/query.js';
-import { tidy } from '../carry-slots.js';
-import { commitsPass } from '../commits.js';
+import { yieldsRows } from '../../server/query.js';
+import { cleanUpSlots } from '../carry-slots.js';
+import { canCommit } from '../commits.js';
 import { saveUnarchived } from '../promotion/unarchived.js';
 import { pauseSlotSync, repoint, startAsReplica, streamsFrom } from '../replica.js';
 import { registerTopology } from '../repmgr/metadata.js';
 import { hostUnknown, type SwitchoverDependencies } from './control-file.js';
-import { liftGuard, liftResuming } from './guard.js';
-import { answersAs, awaitRole, end } from './resume.js';
+import { clearGuard, clearResumeGuard } from './guard.js';
+import { respondsAs, awaitRole, ensureStopped } from './resume.js';
 
 /**
  * Makes a node stream from `upstream` after a switchover. A running replica is repointed. Any other node is
@@ -25,18 +25,18 @@ export const rejoin =
     const launch = deps.launch(cluster, node);
     const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(node, status.reason);
-    if (status.kind === 'running' && (await answersAs(deps, cluster, node, 'replica'))) {
+    if (status.kind === 'running' && (await respondsAs(deps, cluster, node, 'replica'))) {
       await sessions.on(cluster, upstream, (client) =>
         repoint(sessions, cluster, node, { id: upstream, client }),
       );
     } else {
       const isNeeded = (): Promise<boolean> =>
-        sessions.on(cluster, upstream, async (client) => !(await commitsPass(client)));
+        sessions.on(cluster, upstream, async (client) => !(await canCommit(client)));
       // Each repmgrd rereads the metadata when the former primary returns. After a failure, `reconcile` tries again.
       await registerTopology(sessions, cluster, upstream).catch((error: unknown) =>
         ctx.warn?.(`could not update repmgr.nodes: ${messageOf(error)}`),
       );
-      await end(deps, cluster, node, { ...limits, lingerMs: stopMs, isNeeded }, ctx);
+      await ensureStopped(deps, cluster, node, { ...limits, lingerMs: stopMs, isNeeded }, ctx);
       await saveUnarchived(deps, cluster, { node, upstream }, ctx);
       await startAsReplica(deps, cluster, node, upstream, ctx);
       await pauseSlotSync(deps, cluster, { node, upstream }, ctx);
@@ -45,11 +45,11 @@ export const rejoin =
     }
     // A delayed replica does not reconnect until it has replayed the WAL that it already has.
     const delayQuery = "SELECT FROM pg_settings WHERE name = 'recovery_min_apply_delay' AND setting <> '0'";
-    if (!(await sessions.on(cluster, node, (client) => finds(client, delayQuery))))
+    if (!(await sessions.on(cluster, node, (client) => yieldsRows(client, delayQuery))))
       await awaitStream(deps, cluster, node, upstream, limits, ctx);
-    await tidy(sessions, cluster, node, staying);
-    await liftGuard(host, ctx);
-    await liftResuming(host, ctx);
+    await cleanUpSlots(sessions, cluster, node, staying);
+    await clearGuard(host, ctx);
+    await clearResumeGuard(host, ctx);
   };
 
 /**

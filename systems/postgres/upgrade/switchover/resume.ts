@@ -3,7 +3,7 @@ import { nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { standbySignal, startAsReplica } from '../replica.js';
 import { hostUnknown, othersOf, readControl, type SwitchoverDependencies } from './control-file.js';
-import { liftResuming, writeGuard, writeResuming } from './guard.js';
+import { clearResumeGuard, writeGuard, writeResumeGuard } from './guard.js';
 import { requireNoPrimary } from './node-state.js';
 
 /*
@@ -27,7 +27,7 @@ export const resume =
     const launch = deps.launch(cluster, primary);
     const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(primary, status.reason);
-    const isPrimary = status.kind === 'running' && (await answersAs(deps, cluster, primary, 'primary'));
+    const isPrimary = status.kind === 'running' && (await respondsAs(deps, cluster, primary, 'primary'));
     if (!isPrimary) {
       const others = othersOf(cluster, primary);
       await requireNoPrimary(
@@ -39,18 +39,18 @@ export const resume =
       );
       // An operator may have started the node as a standby. It has written nothing since the fence, so it can
       // still resume.
-      await end(deps, cluster, primary, { ...options, lingerMs, isNeeded: never }, ctx);
+      await ensureStopped(deps, cluster, primary, { ...options, lingerMs, isNeeded: never }, ctx);
     }
     // Keep a guard until the node responds, so that a retry starts it again after a failed start or a worker
     // crash.
     if (!isPrimary)
-      await writeResuming(host, { runId: ctx.runId, was: 'primary', at: new Date().toISOString() }, ctx);
+      await writeResumeGuard(host, { runId: ctx.runId, was: 'primary', at: new Date().toISOString() }, ctx);
     await host.files.remove(standbySignal, ctx);
     if (!isPrimary) {
       await host.lifecycle.start(launch, ctx);
       await awaitRole(deps, cluster, primary, 'primary', options, ctx);
     }
-    await liftResuming(host, ctx);
+    await clearResumeGuard(host, ctx);
   };
 
 /** The timeout of an immediate shutdown. PostgreSQL kills backends that have not exited 5 s after SIGQUIT. */
@@ -117,7 +117,7 @@ export const restrain =
  * @param limits.isNeeded Returns whether commits are blocked until this node rejoins, which ends the wait
  * early.
  */
-export async function end(
+export async function ensureStopped(
   { host: hostOf, launch: launchOf }: SwitchoverDependencies,
   cluster: ClusterSpec,
   node: string,
@@ -143,7 +143,7 @@ export async function end(
 type StopLimits = Limits & { readonly lingerMs: number; readonly isNeeded: () => Promise<boolean> };
 
 /** Returns whether the node is reachable and has the given role. */
-export const answersAs = (
+export const respondsAs = (
   deps: SwitchoverDependencies,
   cluster: ClusterSpec,
   id: string,
@@ -169,7 +169,7 @@ export async function awaitRole(
 ): Promise<void> {
   const spec = nodeSpec(cluster, id);
   const launch = deps.launch(cluster, id);
-  const hasRole = (): Promise<boolean> => answersAs(deps, cluster, id, role);
+  const hasRole = (): Promise<boolean> => respondsAs(deps, cluster, id, role);
   // Stop waiting if the server has exited, for example because its port is in use, so that the start is
   // retried promptly.
   const hasExited = async (): Promise<boolean> =>

@@ -3,13 +3,13 @@ import { serverOf } from '../../server/primary.js';
 import { limitSlots } from '../../server/slot-limit.js';
 import { registerTopology } from '../repmgr/metadata.js';
 import { pauseRequests } from '../repmgr/pause.js';
-import { awaitCopies, ensureSlot, primarySlotName, slotOf, slotsOfOthers, tidy } from '../carry-slots.js';
-import { rehearse } from '../preflight/rehearse.js';
+import { awaitSlotSync, ensureSlot, primarySlotName, slotOf, listExternalSlots, cleanUpSlots } from '../carry-slots.js';
+import { checkSwitchover } from '../preflight/rehearse.js';
 
 import { bypassVirtualIp, restoreVirtualIp } from '../virtual-ip.js';
 import type { SwitchoverDependencies } from './control-file.js';
 import { fence } from './fence.js';
-import { look } from './node-state.js';
+import { observeNodes } from './node-state.js';
 import { promote } from './promote.js';
 import { rejoin } from './rejoin.js';
 import { abandon, restrain, resume, revive } from './resume.js';
@@ -22,8 +22,8 @@ import { abandon, restrain, resume, revive } from './resume.js';
  */
 export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover => ({
   kind: 'fence',
-  look: look(deps),
-  rehearse: (...input) => rehearse(deps, ...input),
+  look: observeNodes(deps),
+  rehearse: (...input) => checkSwitchover(deps, ...input),
   prepare: (...input) => prepare(deps, ...input),
   callsBeforeStop: true,
   fence: fence(deps),
@@ -33,7 +33,7 @@ export const createSwitchover = (deps: SwitchoverDependencies): FencedSwitchover
   resume: resume(deps),
   restrain: restrain(deps),
   rejoin: rejoin(deps),
-  tidy: (cluster, node, _ctx, staying) => tidy(deps.sessions, cluster, node, staying),
+  tidy: (cluster, node, _ctx, staying) => cleanUpSlots(deps.sessions, cluster, node, staying),
   overrides: (cluster, primary) => pauseRequests(deps.sessions, cluster, primary),
   async reconcile(cluster, primary, ctx) {
     const registered = await registerTopology(deps.sessions, cluster, primary);
@@ -59,9 +59,9 @@ async function prepare(
   ctx: EffectContext,
   staying: readonly NodeId[] = [],
 ): Promise<void> {
-  await Promise.all(candidates.map((candidate) => awaitCopies(sessions, cluster, { from, candidate }, ctx)));
+  await Promise.all(candidates.map((candidate) => awaitSlotSync(sessions, cluster, { from, candidate }, ctx)));
   await bypassVirtualIp(sessions, cluster, from, ctx);
-  const externalSlots = await slotsOfOthers(sessions, cluster, from);
+  const externalSlots = await listExternalSlots(sessions, cluster, from);
   const { group } = cluster.nodes.find((n) => n.id === from) ?? {};
   const members = cluster.nodes.filter((n) => n.group === group && !staying.includes(n.id)).map((n) => n.id);
   const configured = await Promise.all(

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeAll, expect, test } from 'vitest';
 import { loadSpecs } from '../../../../client/spec/index.js';
 import { type NodeId, NodeSpec } from '../../../../core/index.js';
-import { processFacts } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../../hosts/local/process-facts.js';
 import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { createEtcdSampleCluster, type EtcdSampleClusterOptions } from '../../../../lab/etcd/cluster.js';
 import { inspectMembers } from '../../../../lab/etcd/inspect.js';
@@ -31,7 +31,7 @@ async function sampleOf(options: EtcdSampleClusterOptions): Promise<EtcdSampleCl
 }
 
 /** Returns false for a zombie, which remains until this test process reaps it. */
-const isAlive = async (pid: number): Promise<boolean> => (await processFacts(pid)) !== undefined;
+const isAlive = async (pid: number): Promise<boolean> => (await inspectProcess(pid)) !== undefined;
 
 const facts = async (sample: EtcdSampleCluster, node: NodeId) =>
   (await inspectMembers(sample)).find((each) => each.node === node);

@@ -3,10 +3,10 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ClusterSpec, type NextStart, nodeSpec } from '../../../../core/index.js';
-import { keepCondaProgram } from '../../../../lab/conda-forge.js';
+import { installCondaBinary } from '../../../../lab/conda-forge.js';
 import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { freePort } from '../../../../lab/free-port.js';
-import { keepArtifact, newReachableDirectory } from '../../../../lab/kept-artifact.js';
+import { cacheArtifact, newReachableDirectory } from '../../../../lab/kept-artifact.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
@@ -272,8 +272,8 @@ test('R-PLAN-2: checks the current content of the configuration file', async () 
 });
 
 test('R-PLAN-2: rejects a member that is too old to upgrade, and links the upstream guide', async () => {
-  const { directory: old } = await keepArtifact('etcd-3.4', (to) =>
-    keepCondaProgram('etcd=3.4.16', 'etcd', join(to, 'etcd'), (line) => console.error(line)),
+  const { directory: old } = await cacheArtifact('etcd-3.4', (to) =>
+    installCondaBinary('etcd=3.4.16', 'etcd', join(to, 'etcd'), (line) => console.error(line)),
   );
   const cluster = await startMember('older', { program: join(old, 'etcd') });
   const { obstacles } = await system.observe(cluster, ctx);

@@ -7,7 +7,7 @@ import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { freePort } from '../../../../lab/free-port.js';
 import { newReachableDirectory } from '../../../../lab/kept-artifact.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { lookAtMachine } from '../../../../hosts/installed/discover.js';
+import { discoverHost } from '../../../../hosts/installed/discover.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { ctx } from './fixture.js';
 
@@ -88,7 +88,7 @@ test('R-HOST-2, R-HOST-3: discovers, upgrades and downgrades a manually installe
   const status = await host(node).lifecycle.status(launch, ctx);
   if (status.kind !== 'running') throw new Error(`it is ${status.kind}`);
   const process = { pid: status.pid, program: 'etcd', file: 'member/snap/db' };
-  const found = await lookAtMachine({ kind: 'local' }, { id: 'e1', version: running, process }, ctx);
+  const found = await discoverHost({ kind: 'local' }, { id: 'e1', version: running, process }, ctx);
   expect(found.host).toMatchObject({ package: node.host['package'], dataDir: node.host['dataDir'] });
   const { [running]: kept } = found.artifacts;
   expect(kept?.path).toBe(`/var/cache/rollgate/etcd-${running}`);

@@ -4,7 +4,7 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ClusterSpec, nodeSpec } from '../../../../core/index.js';
-import type { WantedGrowth } from '../../../../core/ports/growth.js';
+import type { GrowthRequest } from '../../../../core/ports/growth.js';
 import { prepareEtcd } from '../../../../lab/etcd/binaries.js';
 import { getAt, isHealthy, membersAt, putAt } from '../../../../lab/etcd/inspect.js';
 import { freePort } from '../../../../lab/free-port.js';
@@ -64,7 +64,7 @@ const configure = (id: string, more: Record<string, unknown> = {}): string =>
     }),
   );
 
-async function refusals(more: Partial<WantedGrowth> = {}, of = cluster): Promise<string> {
+async function refusals(more: Partial<GrowthRequest> = {}, of = cluster): Promise<string> {
   const wanted = { members: ['e1'], rebuild: [], add: ['e2', 'e3'], begun: [], version: '3.6.16', ...more };
   const { obstacles } = await growth.inspect(of, wanted, ctx);
   return obstacles.map((o) => `${o.code}: ${o.message}. ${o.remedy}`).join('\n');

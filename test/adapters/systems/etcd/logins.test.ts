@@ -3,7 +3,7 @@ import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { encode } from '../../../../systems/etcd/client.js';
+import { toBase64 } from '../../../../systems/etcd/client.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 import { ctx } from './fixture.js';
 
@@ -18,7 +18,7 @@ beforeAll(async () => {
   sample = await createEtcdSampleCluster({ version: '3.5.35', artifacts: ['3.5.35'] });
   for (const name of ['root', 'app']) await call('/v3/auth/user/add', { name, password });
   for (const name of ['root', 'of-a-prefix']) await call('/v3/auth/role/add', { name });
-  const perm = { permType: 'READWRITE', key: encode('rollgate/'), range_end: encode('rollgate0') };
+  const perm = { permType: 'READWRITE', key: toBase64('rollgate/'), range_end: toBase64('rollgate0') };
   await call('/v3/auth/role/grant', { name: 'of-a-prefix', perm });
   await call('/v3/auth/user/grant', { user: 'root', role: 'root' });
   await call('/v3/auth/user/grant', { user: 'app', role: 'of-a-prefix' });

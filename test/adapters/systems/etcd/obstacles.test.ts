@@ -7,7 +7,7 @@ import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
-import { encode } from '../../../../systems/etcd/client.js';
+import { toBase64 } from '../../../../systems/etcd/client.js';
 import { launch } from '../../../../systems/etcd/launch.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 import { ctx, etcdSystem, nodeIn } from './fixture.js';
@@ -145,5 +145,5 @@ test('R-PLAN-2: with authentication enabled, reports missing credentials and wor
     reason: expect.stringContaining('user name is empty') as string,
   });
   expect(JSON.stringify([refused, view, refusedWrite])).not.toContain(password);
-  expect(JSON.stringify(view)).not.toContain(encode(password));
+  expect(JSON.stringify(view)).not.toContain(toBase64(password));
 });

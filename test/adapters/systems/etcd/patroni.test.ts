@@ -5,7 +5,7 @@ import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { encode } from '../../../../systems/etcd/client.js';
+import { toBase64 } from '../../../../systems/etcd/client.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
 import { startOn } from '../../../support/etcd/by-hand.js';
 import { ctx, etcdSystem } from './fixture.js';
@@ -37,8 +37,8 @@ async function call<T = unknown>({ cluster }: EtcdSampleCluster, path: string, b
 
 const put = (sample: EtcdSampleCluster, key: string, value: string, lease?: string): Promise<unknown> =>
   call(sample, '/v3/kv/put', {
-    key: encode(key),
-    value: encode(value),
+    key: toBase64(key),
+    value: toBase64(value),
     ...(lease !== undefined && { lease }),
   });
 

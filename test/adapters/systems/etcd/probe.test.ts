@@ -11,7 +11,7 @@ import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import type { EtcdSampleCluster } from '../../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { ctx, etcdSystem, followersOf } from './fixture.js';
-import { switchoverBy } from '../../../../activities/effect.js';
+import { requireSwitchover } from '../../../../activities/effect.js';
 
 const system = etcdSystem();
 const probe = probeOf();
@@ -106,7 +106,7 @@ test('R-PROOF-2: reports write outcomes correctly during repeated leadership tra
     const { term } = await sample.status(from);
     const candidates = followersOf(sample, from);
     const options = { candidates, group: 'default', epoch: term, timeoutMs: 10_000, pollMs: 20 };
-    const promotion = await switchoverBy('transfer', system).transfer(sample.cluster, from, options, ctx);
+    const promotion = await requireSwitchover('transfer', system).transfer(sample.cluster, from, options, ctx);
     expect(promotion.epoch).toBeGreaterThan(term);
   }
   over = true;

@@ -10,7 +10,7 @@ import { createEtcdClient } from '../../../../systems/etcd/client.js';
 import { createScratch } from '../../../../systems/etcd/scratch.js';
 import { codeOf, ctx, etcdSystem, followersOf, nodeIn, noSecrets } from './fixture.js';
 import { flapping } from './flapping.js';
-import { switchoverBy } from '../../../../activities/effect.js';
+import { requireSwitchover } from '../../../../activities/effect.js';
 
 const system = etcdSystem();
 let sample: EtcdSampleCluster;
@@ -38,7 +38,7 @@ const transfer = (
   timeoutMs = 10_000,
 ): Promise<Promotion> => {
   const options = { candidates, group: 'default', epoch, timeoutMs, pollMs: 50 };
-  return switchoverBy('transfer', system).transfer(sample.cluster, from, options, ctx);
+  return requireSwitchover('transfer', system).transfer(sample.cluster, from, options, ctx);
 };
 
 test('R-ROLL-7: transfers leadership to the candidate in a later term, idempotently', async () => {

@@ -7,10 +7,10 @@ import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { launch } from '../../../../systems/etcd/launch.js';
 import { ctx, etcdSystem, groupIn, nodeIn } from './fixture.js';
-import { switchoverBy, versionSwitchBy } from '../../../../activities/effect.js';
+import { requireSwitchover, requireVersionSwitch } from '../../../../activities/effect.js';
 
 const system = etcdSystem();
-const versionSwitch = versionSwitchBy('by-last-node', system);
+const versionSwitch = requireVersionSwitch('by-last-node', system);
 let sample: EtcdSampleCluster;
 
 beforeAll(async () => {
@@ -89,7 +89,7 @@ test('R-SWITCH-3: detects and cancels a partial downgrade under a leader that do
   if (before !== 'etcd-1') {
     const { term } = await sample.status(before);
     const options = { candidates: ['etcd-1'], group: 'default', epoch: term, timeoutMs: 10_000, pollMs: 50 };
-    await switchoverBy('transfer', system).transfer(sample.cluster, before, options, ctx);
+    await requireSwitchover('transfer', system).transfer(sample.cluster, before, options, ctx);
   }
   expect(await sample.leader()).toBe('etcd-1');
   expect(await level()).toEqual({ active: known('3.5'), downgrade: known('3.5') });

@@ -2,14 +2,14 @@ import { copyFile, chmod, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { dataOf } from '../../../../lab/postgres/storage.js';
-import { without } from '../../../../systems/postgres/clone/members.js';
+import { omitNodes } from '../../../../systems/postgres/clone/members.js';
 import { realCluster } from './fixture.js';
 
 it('R-PLAN-2: the history file of a promoted copy in the WAL archive blocks until it is removed', async () => {
   const real = await realCluster({ artifacts: [] });
   onTestFinished(() => real.dispose());
   const check = async () =>
-    real.system.rehearse?.(without(real.cluster, 'pg-3'), { nodes: ['pg-2'], versions: [] }, real.ctx);
+    real.system.rehearse?.(omitNodes(real.cluster, 'pg-3'), { nodes: ['pg-2'], versions: [] }, real.ctx);
   const restoreWith = async (command: string): Promise<void> => {
     await real.sql('pg-2', `ALTER SYSTEM SET restore_command = '${command}'`);
     await real.sql('pg-2', 'SELECT pg_reload_conf()');

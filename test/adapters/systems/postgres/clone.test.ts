@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
-import { needed } from '../../../../activities/effect.js';
+import { requireFacet } from '../../../../activities/effect.js';
 import { createStage, ctx } from './standby/stage.js';
 import { changing, pair } from './storage/changing.js';
 
@@ -8,7 +8,7 @@ import { changing, pair } from './storage/changing.js';
 
 test('R-FORM-5: growth rebuilds a replica from a clone of the primary', async () => {
   const { real, data } = await pair({ synchronous: null });
-  const growth = needed(real.system, 'growth');
+  const growth = requireFacet(real.system, 'growth');
   const wanted = { members: ['pg-1'], add: [], rebuild: ['pg-2'], begun: [], version: '' };
   const { before, obstacles } = await growth.inspect(real.cluster, wanted, real.ctx);
   expect(obstacles).toEqual([]);

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { switchoverBy } from '../../../../activities/effect.js';
+import { requireSwitchover } from '../../../../activities/effect.js';
 import { Client } from 'pg';
 import {
   type ClusterSpec,
@@ -54,7 +54,7 @@ export async function realCluster(
   const { cluster } = sample;
   const host = createLocalHost({ startGraceMs: 20 });
   const system = createPostgresSystem({ host, secrets: createSecretResolver() });
-  const switchover = switchoverBy('fence', system);
+  const switchover = requireSwitchover('fence', system);
   const ctx: EffectContext = {
     signal: new AbortController().signal,
     heartbeat: () => undefined,

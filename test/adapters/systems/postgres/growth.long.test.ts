@@ -15,10 +15,10 @@ import {
 import { dirname, join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
-import type { GrowthFacet, WantedGrowth } from '../../../../core/ports/growth.js';
-import { loseLog } from '../../../../lab/postgres/lose-log.js';
+import type { GrowthFacet, GrowthRequest } from '../../../../core/ports/growth.js';
+import { invalidateSlot } from '../../../../lab/postgres/lose-log.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
-import { without } from '../../../../systems/postgres/clone/members.js';
+import { omitNodes } from '../../../../systems/postgres/clone/members.js';
 import { codesOf, type Real, realCluster, until } from './fixture.js';
 
 let real: Real;
@@ -36,8 +36,8 @@ const rules = async (...ids: string[]) =>
 const slots = () => column('pg-1', 'SELECT slot_name FROM pg_replication_slots ORDER BY 1');
 const leaving = { suffix: 'out', forGood: true, stopMs: 30_000 };
 
-function inspect({ add = [], rebuild = [] }: Partial<WantedGrowth>, cluster = real.cluster) {
-  const members = without(cluster, ...add, ...rebuild).nodes.map((n) => n.id);
+function inspect({ add = [], rebuild = [] }: Partial<GrowthRequest>, cluster = real.cluster) {
+  const members = omitNodes(cluster, ...add, ...rebuild).nodes.map((n) => n.id);
   return facet().inspect(cluster, { members, add, rebuild, begun: [], version: '' }, real.ctx);
 }
 
@@ -71,7 +71,7 @@ function ownedDirectory(path: string): string {
 it('R-FORM-5: enables synchronous replication with the second replica, and reverts it on removal', async () => {
   real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2', 'pg-3']);
   const { cluster, ctx } = real;
-  const two = without(cluster, 'pg-3');
+  const two = omitNodes(cluster, 'pg-3');
   // These leftovers of an earlier restore would make a cloned standby promote itself.
   await real.sql('pg-1', "ALTER SYSTEM SET recovery_target = 'immediate'");
   await real.sql('pg-1', "ALTER SYSTEM SET recovery_target_action = 'promote'");
@@ -111,7 +111,7 @@ it('R-FORM-5: extends synchronous_standby_names, and rebuilds a replica in place
   real = await realCluster({ nodes: 2, version: '18.4', artifacts: [], synchronous: former }, ['pg-3']);
   const { cluster, ctx } = real;
   const rebuilding = { ...leaving, forGood: false };
-  const two = without(cluster, 'pg-3');
+  const two = omitNodes(cluster, 'pg-3');
   const alone = await inspect({ rebuild: ['pg-2'] }, two);
   expect(alone.obstacles).toMatchObject([{ code: 'COMMITS_WOULD_WAIT' }]);
   await expect(
@@ -133,7 +133,7 @@ it('R-FORM-5: extends synchronous_standby_names, and rebuilds a replica in place
     symlinkSync(to, from);
   }
   appendFileSync(join(disk, 'data/postgresql.conf'), "work_mem = '7MB'\n");
-  await loseLog((statement) => real.sql('pg-1', statement), 'pg_2');
+  await invalidateSlot((statement) => real.sql('pg-1', statement), 'pg_2');
   await real.start('pg-2');
   await expect
     .poll(async () => (await real.observe()).obstacles, { timeout: 60_000 })
@@ -196,7 +196,7 @@ it('R-FORM-5: a running base backup survives its worker, never acts as a replica
 it('R-FORM-5: preflight rejects conditions that would break the base backup or the new node', async () => {
   real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2']);
   const { cluster } = real;
-  const refusals = async (of = cluster, wanted: Partial<WantedGrowth> = { add: ['pg-2'] }): Promise<string> =>
+  const refusals = async (of = cluster, wanted: Partial<GrowthRequest> = { add: ['pg-2'] }): Promise<string> =>
     (await inspect(wanted, of)).obstacles.map((o) => `${o.code}: ${o.message} ${o.remedy}`).join('\n');
   expect(await refusals({ ...cluster, artifacts: {} })).toMatch(/^PG_JOINER_SOFTWARE: .* pg_basebackup/);
   const ownRole = { ...cluster, settings: { ...cluster.settings, replication: undefined } };

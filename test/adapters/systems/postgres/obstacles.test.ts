@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { createIcuUse, unlikeCollations } from '../../../../systems/postgres/upgrade/collations.js';
-import { type Answer, readFacts } from '../../../../systems/postgres/upgrade/facts.js';
-import { obstaclesOf } from '../../../../systems/postgres/upgrade/obstacles.js';
+import { createIcuUse, collationObstacles } from '../../../../systems/postgres/upgrade/collations.js';
+import { type NodeReport, readFacts } from '../../../../systems/postgres/upgrade/facts.js';
+import { clusterObstacles } from '../../../../systems/postgres/upgrade/obstacles.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { codesOf, type Real, realCluster, startByOthers, until } from './fixture.js';
 
@@ -28,9 +28,9 @@ async function setting(node: string, change: string): Promise<void> {
 }
 
 /** Reads each node's facts, which tests edit to simulate conditions that one host cannot reproduce. */
-function allFacts(): Promise<Answer[]> {
+function allFacts(): Promise<NodeReport[]> {
   const sessions = createSessions(createSecretResolver());
-  const ask = async (spec: NodeSpec): Promise<Answer> => ({
+  const ask = async (spec: NodeSpec): Promise<NodeReport> => ({
     spec,
     facts: await sessions.on(real.cluster, spec.id, readFacts),
   });
@@ -299,12 +299,12 @@ describe('R-PLAN-2: detects each blocker on real servers, without false positive
 
   it('PG_MIXED_MAJORS: one node reports a different major version', async () => {
     const answers = await allFacts();
-    expect(obstaclesOf(answers)).toEqual([]);
+    expect(clusterObstacles(answers)).toEqual([]);
     const mixed = answers.map(({ spec, facts }) => ({
       spec,
       ...(facts && { facts: spec.id === 'pg-3' ? { ...facts, version: '16.9' } : facts }),
     }));
-    expect(obstaclesOf(mixed)).toMatchObject([
+    expect(clusterObstacles(mixed)).toMatchObject([
       { code: 'PG_MIXED_MAJORS', message: expect.stringMatching(/17, 16/) as string },
     ]);
     // Mixed minor versions are normal during a rolling upgrade.
@@ -312,19 +312,19 @@ describe('R-PLAN-2: detects each blocker on real servers, without false positive
       spec,
       ...(facts && { facts: { ...facts, version: `17.${spec.id.at(-1) ?? ''}` } }),
     }));
-    expect(obstaclesOf(minor)).toEqual([]);
+    expect(clusterObstacles(minor)).toEqual([]);
   });
 
   it('PG_COLLATIONS: a node has a different version of a collation library that is in use', async () => {
     const answers = await allFacts();
     const sessions = createSessions(createSecretResolver());
     const seen = (library?: string): Promise<Obstacle[]> => {
-      const other = answers.map(({ spec, facts }): Answer => {
+      const other = answers.map(({ spec, facts }): NodeReport => {
         if (spec.id !== 'pg-3' || library === undefined || !facts?.start) return { spec, facts };
         const collations = { ...facts.start.collations, [library]: '1.2' };
         return { spec, facts: { ...facts, start: { ...facts.start, collations } } };
       });
-      return unlikeCollations(createIcuUse(sessions), real.cluster, other);
+      return collationObstacles(createIcuUse(sessions), real.cluster, other);
     };
     const held = [
       {

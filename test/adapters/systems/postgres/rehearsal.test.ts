@@ -14,9 +14,9 @@ import { sampleUser } from '../../../../lab/kept-artifact.js';
 import { writeOwned } from '../../../../lab/postgres/first-node.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
-import { ownerOf } from '../../../../hosts/local/run-as.js';
+import { resolveOwner } from '../../../../hosts/local/run-as.js';
 import { createNoRouter } from '../../../../routers/none.js';
-import { passwordOf } from '../../../../systems/postgres/patroni/rehearse.js';
+import { findPassword } from '../../../../systems/postgres/patroni/rehearse.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster, startByOthers } from './fixture.js';
@@ -166,7 +166,7 @@ describe('R-PLAN-2: preflight tests a replication login from each node to each c
       ['REPLICATION_LOGIN', 'pg-2'],
     ]);
     expect(found[0]?.remedy).toContain(`${file} on the host of pg-1`);
-    const password = passwordOf(was, 'replicator') ?? '';
+    const password = findPassword(was, 'replicator') ?? '';
     expect(JSON.stringify(found)).not.toContain(password);
     for (const { remedy } of found) await appendFile(file, lineOf(remedy).replace('PASSWORD', password));
     expect(await preflight()).toEqual([]);
@@ -175,7 +175,7 @@ describe('R-PLAN-2: preflight tests a replication login from each node to each c
 
   it("checks the password file of a service defined in the server's PGSERVICEFILE", async () => {
     const { directory } = real.sample;
-    const owner = await ownerOf(layoutOf(nodeSpec(real.cluster, 'pg-3')));
+    const owner = await resolveOwner(layoutOf(nodeSpec(real.cluster, 'pg-3')));
     const passfile = join(directory, 'of-service.pgpass');
     const all = await readFile(join(directory, 'replication.pgpass'), 'utf8');
     const { address } = nodeSpec(real.cluster, 'pg-1');
@@ -213,7 +213,7 @@ describe('R-PLAN-2: preflight tests a replication login from each node to each c
     ]);
     await appendFile(
       passfile,
-      lineOf(found[0]?.remedy).replace('PASSWORD', passwordOf(all, 'replicator') ?? ''),
+      lineOf(found[0]?.remedy).replace('PASSWORD', findPassword(all, 'replicator') ?? ''),
     );
     expect(await preflight(cluster, system)).toEqual([]);
 
@@ -233,7 +233,7 @@ describe('R-PLAN-2: preflight tests a replication login from each node to each c
       await mkdir(directory);
       await promisify(execFile)(program, [directory]);
     }
-    const owner = await ownerOf(layoutOf(nodeSpec(real.cluster, 'pg-1')));
+    const owner = await resolveOwner(layoutOf(nodeSpec(real.cluster, 'pg-1')));
     for (const name of ['server', 'client']) {
       await writeOwned(join(known, `own-${name}.key`), await readFile(join(known, `${name}.key`)), owner);
     }

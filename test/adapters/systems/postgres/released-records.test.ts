@@ -5,11 +5,11 @@ import { nodeSpec } from '../../../../core/index.js';
 import { createSampleCluster } from '../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { machineOf } from '../../../../systems/postgres/clone/machine.js';
+import { createHostContext } from '../../../../systems/postgres/clone/machine.js';
 import { readSideState } from '../../../../systems/postgres/major/cutover/side-state.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
-import { notesOf } from '../../../../systems/postgres/standby/work.js';
-import { readDisks, siteOf } from '../../../../systems/postgres/storage/disks.js';
+import { syncHostState } from '../../../../systems/postgres/standby/work.js';
+import { readDisks, storageServerFor } from '../../../../systems/postgres/storage/disks.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { ofRelease } from '../../../releases/release.js';
 
@@ -24,7 +24,7 @@ afterAll(() => sample.destroy());
 
 /** Copies a recorded directory next to the data directory of the sample node. */
 function restore(node: string, suffix: string) {
-  const machine = machineOf(createLocalHost()(nodeSpec(sample.cluster, 'pg-1')), ctx);
+  const machine = createHostContext(createLocalHost()(nodeSpec(sample.cluster, 'pg-1')), ctx);
   cpSync(recorded(`${node}/data.${suffix}`), `${machine.dataDir}.${suffix}`, { recursive: true });
   return machine;
 }
@@ -43,7 +43,7 @@ describe('R-KEEP-2: PostgreSQL records of 7f9897c1', () => {
 
   it('the checkpoints of a standby start', async () => {
     const machine = restore('standby-start/nodes/destination/new-1', 'rollgate-major');
-    expect(await notesOf(machine)).toMatchObject({
+    expect(await syncHostState(machine)).toMatchObject({
       position: '0/503CAA8',
       promoted: 'yes',
       whole: 'asynchronous',
@@ -54,7 +54,7 @@ describe('R-KEEP-2: PostgreSQL records of 7f9897c1', () => {
     const { host, dataDir } = restore('storage-change/nodes/pg-2', 'rollgate-storage');
     // The recording omits data directories, and with them this marker.
     writeFileSync(`${dataDir}/rollgate-new`, '');
-    const site = siteOf(
+    const site = storageServerFor(
       { host: () => host, sessions: createSessions(createSecretResolver()) },
       sample.cluster,
       'pg-1',

@@ -1,12 +1,12 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { needed } from '../../../../activities/effect.js';
+import { requireFacet } from '../../../../activities/effect.js';
 import { type ClusterSpec, nodeSpec } from '../../../../core/index.js';
 import { writeOwned } from '../../../../lab/postgres/first-node.js';
 import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
-import { ownerOf } from '../../../../hosts/local/run-as.js';
+import { resolveOwner } from '../../../../hosts/local/run-as.js';
 import { settingsOf } from '../../../../systems/postgres/server/sessions.js';
 import { makeCertificates } from '../../../support/etcd/tls.js';
 import { realCluster } from './fixture.js';
@@ -19,7 +19,7 @@ async function enableTls(
 ) {
   const { server } = await makeCertificates(join(directory, 'tls'));
   const key = `${server.key}.owned`;
-  await writeOwned(key, await readFile(server.key), await ownerOf(layoutOf(nodeSpec(cluster, 'pg-1'))));
+  await writeOwned(key, await readFile(server.key), await resolveOwner(layoutOf(nodeSpec(cluster, 'pg-1'))));
   for (const [name, value] of Object.entries({ ssl_cert_file: server.cert, ssl_key_file: key, ssl: 'on' }))
     await sql(`ALTER SYSTEM SET ${name} = '${value}'`);
   await sql('SELECT pg_reload_conf()');
@@ -38,7 +38,7 @@ it('the first replica verifies the primary, and the plan reports a CA file that 
   const real = await realCluster({ nodes: 1, synchronous: null, artifacts: [] }, ['pg-2']);
   onTestFinished(() => real.dispose());
   const { verified, otherCa } = await enableTls(real.sample, (statement) => real.sql('pg-1', statement));
-  const growth = needed(real.system, 'growth');
+  const growth = requireFacet(real.system, 'growth');
   const inspect = (cluster: ClusterSpec) =>
     growth.inspect(cluster, { members: ['pg-1'], add: ['pg-2'], rebuild: [], begun: [], version: '' }, ctx);
 

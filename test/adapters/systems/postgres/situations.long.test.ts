@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from 'pg';
 import { afterEach, describe, expect, it } from 'vitest';
 import { settlePrimary } from '../../../../activities/settle-primary.js';
-import { nodeSpec, type NodeSpec, type NodeState, type SettledPrimary } from '../../../../core/index.js';
+import { nodeSpec, type NodeSpec, type NodeState, type ReconcileResult } from '../../../../core/index.js';
 import { loseNode } from '../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createNoRouter } from '../../../../routers/none.js';
@@ -28,7 +28,7 @@ const limits = { timeoutMs: 20_000, pollMs: 5 };
 async function reconcile(
   move?: { from: string; candidates: readonly string[]; timeoutMs?: number },
   epoch = 1,
-): Promise<SettledPrimary> {
+): Promise<ReconcileResult> {
   const deps = { system: () => real.system, router: createNoRouter };
   const target = { cluster: real.cluster, runId: real.ctx.runId, group: 'default' };
   const wanted = move && { move: { epoch, timeoutMs: 10_000, ...move } };

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { needed } from '../../../../activities/effect.js';
+import { requireFacet } from '../../../../activities/effect.js';
 import { nodeSpec } from '../../../../core/index.js';
-import { noteBefore } from '../../../../systems/postgres/growth/before.js';
+import { encodeBaseline } from '../../../../systems/postgres/growth/before.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type Real, realCluster } from './fixture.js';
@@ -19,11 +19,11 @@ it('the slot of a node that never starts is invalidated at the limit, which last
   const nearlyFull = overrideHost(real.host, () => ({
     data: { inspect: () => Promise.resolve({ path: '', bytes: 0, freeBytes: 128 * 2 ** 20, empty: false }) },
   }));
-  const growth = needed(
+  const growth = requireFacet(
     createPostgresSystem({ host: nearlyFull, secrets: createSecretResolver() }),
     'growth',
   );
-  const joining = { node: 'pg-2', before: noteBefore({ added: ['pg-2'], becomesSynchronous: false }) };
+  const joining = { node: 'pg-2', before: encodeBaseline({ added: ['pg-2'], becomesSynchronous: false }) };
   await real
     .host(nodeSpec(cluster, 'pg-2'))
     .software.install('17.5', cluster.artifacts['17.5'], real.system.launch(cluster, 'pg-2'), ctx);

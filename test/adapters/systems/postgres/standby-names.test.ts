@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findNode, type StopSafety } from '../../../../core/index.js';
-import { counted, parseStandbyNames } from '../../../../systems/postgres/server/standby-names.js';
+import { matchingStandbys, parseStandbyNames } from '../../../../systems/postgres/server/standby-names.js';
 import { type Real, realCluster, until } from './fixture.js';
 
 const replicas = ['pg-2', 'pg-3'];
@@ -38,7 +38,7 @@ const syncStates = async (): Promise<Record<string, string>> => {
 function expectedStates(text: string): Record<string, string> {
   const rule = parseStandbyNames(text);
   if (!rule) return { 'pg-2': 'async', 'pg-3': 'async' };
-  const counts = counted(rule, replicas);
+  const counts = matchingStandbys(rule, replicas);
   const rank = (id: string): number => rule.names.findIndex((n) => n === '*' || n.toLowerCase() === id);
   const ranked = [...counts].sort((a, b) => rank(a) - rank(b));
   const stateOf = (id: string): string => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { ClusterSpec } from '../../../../core/index.js';
 import { createHosts } from '../../../../registry/hosts.js';
-import { askAdapter } from '../../../../systems/program/adapter.js';
+import { invokeAdapter } from '../../../../systems/program/adapter.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-adapter-'));
@@ -47,7 +47,7 @@ async function runScript(script: string, { verb = 'erase' as const, runs = 'work
     ],
   });
   const { signal } = new AbortController();
-  const answer = await askAdapter(deps, cluster, 'n1', verb, { prefix: 'rollgate/' }, { signal });
+  const answer = await invokeAdapter(deps, cluster, 'n1', verb, { prefix: 'rollgate/' }, { signal });
   return JSON.stringify(answer);
 }
 
@@ -119,7 +119,7 @@ it('names a missing adapter executable', async () => {
     nodes: [{ id: 'n1', address: '127.0.0.1:7001', host: { kind: 'installed' } }],
   });
   const { signal } = new AbortController();
-  await expect(askAdapter(deps, cluster, 'n1', 'observe', {}, { signal })).rejects.toThrow(
+  await expect(invokeAdapter(deps, cluster, 'n1', 'observe', {}, { signal })).rejects.toThrow(
     'spawn /nowhere/adapter ENOENT',
   );
 });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { checkTrain, loadSpecs, parseSpecs, SpecError } from '../../../../client/spec/index.js';
-import { documentsOf } from '../../../../client/train/start.js';
+import { validateAndPack } from '../../../../client/train/start.js';
 import { clusterText, fiveClusters, trainExample } from '../../../support/client/train-files.js';
 
 const five = fiveClusters.map((name) => clusterText(name));
@@ -32,7 +32,7 @@ const windows = (from: string, to: string): string =>
 describe('R-SPEC-2: parsing a ReleaseTrain', () => {
   test('the eight-line example covers five clusters', () => {
     expect(eightLines.trim().split('\n')).toHaveLength(8);
-    const { fleet } = documentsOf(checkTrain(parse(eightLines, five.toReversed())));
+    const { fleet } = validateAndPack(checkTrain(parse(eightLines, five.toReversed())));
     expect(fleet.clusters.map((c) => c.name)).toEqual(fiveClusters);
   });
 
@@ -43,7 +43,7 @@ describe('R-SPEC-2: parsing a ReleaseTrain', () => {
       clusterText('trial', { team: 'payments', env: 'staging' }),
       clusterText('theirs', { team: 'search' }),
     ];
-    const { spec, fleet } = documentsOf(checkTrain(parse(trainExample('fleet.yaml'), clusters)));
+    const { spec, fleet } = validateAndPack(checkTrain(parse(trainExample('fleet.yaml'), clusters)));
     expect(fleet.clusters.map((c) => `${c.wave} ${c.name}`)).toEqual([
       'canary trial',
       'small tiny',
@@ -102,11 +102,11 @@ describe('R-SPEC-2: parsing a ReleaseTrain', () => {
 
   test("checks programmatic specs for duplicates and Temporal's payload limit", () => {
     const { train, clusters } = checkTrain(parse(eightLines, five));
-    expect(() => documentsOf({ train, clusters: [...clusters, ...clusters] })).toThrow(
+    expect(() => validateAndPack({ train, clusters: [...clusters, ...clusters] })).toThrow(
       /staging .*more than once/,
     );
     const heavy = clusters.map((c) => ({ ...c, settings: { text: randomBytes(250_000).toString('hex') } }));
-    expect(() => documentsOf({ train, clusters: heavy })).toThrow(/5 clusters .* KiB.* 1536/);
+    expect(() => validateAndPack({ train, clusters: heavy })).toThrow(/5 clusters .* KiB.* 1536/);
   });
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Progress } from '../../../../core/index.js';
-import { outlookOf, progressText } from '../../../../core/kinds/major-upgrade/progress.js';
-import { rangesOf, workOf } from '../../../../core/kinds/major-upgrade/ranges.js';
+import { estimateProgress, progressText } from '../../../../core/kinds/major-upgrade/progress.js';
+import { splitIntoRanges, estimateWork } from '../../../../core/kinds/major-upgrade/ranges.js';
 import { running } from '../../../support/status.js';
 import { at } from '../../report/fixture.js';
 import { copyingRun, differingRun, migratedRun } from '../../report/migration-fixture.js';
@@ -22,7 +22,7 @@ const progress = (changes: Partial<Progress> = {}): Progress => {
 
 describe('R-MIG-3: the time estimate for a copy or validation', () => {
   it('extrapolates from the measured rate', () => {
-    expect(outlookOf(progress(), at(20))).toEqual({
+    expect(estimateProgress(progress(), at(20))).toEqual({
       rowsPerSecond: 400,
       bytesPerSecond: 204.8,
       leftMs: 30_000,
@@ -35,11 +35,11 @@ describe('R-MIG-3: the time estimate for a copy or validation', () => {
     ['when it has ended', progress({ endedAt: at(20) }), 21],
     ['when no time has passed', progress(), 0],
   ])('is unavailable %s', (_, found, seconds) => {
-    expect(outlookOf(found, at(seconds))).toBeUndefined();
+    expect(estimateProgress(found, at(seconds))).toBeUndefined();
   });
 
   it('omits the byte rate if bytes are not counted', () => {
-    expect(outlookOf(progress({ bytes: 0 }), at(20))).toEqual({ rowsPerSecond: 400, leftMs: 30_000 });
+    expect(estimateProgress(progress({ bytes: 0 }), at(20))).toEqual({ rowsPerSecond: 400, leftMs: 30_000 });
   });
 
   it('weights ranges by size, so that many tiny tables do not dominate', () => {
@@ -47,12 +47,12 @@ describe('R-MIG-3: the time estimate for a copy or validation', () => {
       { table: 'large', pages: 4 * 4096, bytes: 0 },
       ...Array.from({ length: 96 }, (_, i) => ({ table: `tiny-${i}`, pages: 1, bytes: 0 })),
     ];
-    const ranges = rangesOf(tables);
+    const ranges = splitIntoRanges(tables);
     const half = progress({ ranges: ranges.length, done: 2 });
-    const [work, worked] = [workOf(ranges, tables), workOf(ranges.slice(0, 2), tables)];
+    const [work, worked] = [estimateWork(ranges, tables), estimateWork(ranges.slice(0, 2), tables)];
     expect([work, worked]).toEqual([22_528, 8192]);
-    expect(outlookOf({ ...half, work, worked }, at(8192))?.leftMs).toBeCloseTo(14_336_000, 0);
-    expect(outlookOf(half, at(8192))?.leftMs).toBeCloseTo(401_408_000, 0);
+    expect(estimateProgress({ ...half, work, worked }, at(8192))?.leftMs).toBeCloseTo(14_336_000, 0);
+    expect(estimateProgress(half, at(8192))?.leftMs).toBeCloseTo(401_408_000, 0);
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { meaningOfApproval } from '../../../../core/kinds/major-upgrade/undo.js';
+import { explainApproval } from '../../../../core/kinds/major-upgrade/undo.js';
 import { describeUndo } from '../../../../core/run/undo.js';
 import { asking } from '../../../support/status.js';
 import { at } from '../../report/fixture.js';
@@ -7,13 +7,13 @@ import { copyingRun, waitingRun } from '../../report/migration-fixture.js';
 
 describe('R-SAGA-6: approval and rollback descriptions', () => {
   it('states the new active cluster and the maximum write pause for the first cutover', () => {
-    expect(meaningOfApproval(waitingRun('cutover'))).toMatch(
+    expect(explainApproval(waitingRun('cutover'))).toMatch(
       /fences orders .* writes on orders-18.* 1s.* loses no acknowledged writes[.].* 1h /,
     );
   });
 
   it('states the previous write pause for a repeated cutover', () => {
-    const text = meaningOfApproval(waitingRun('cutover/2'));
+    const text = explainApproval(waitingRun('cutover/2'));
     expect(text).toMatch(/fences orders /);
     expect(text).toContain('39 ms');
   });
@@ -22,20 +22,20 @@ describe('R-SAGA-6: approval and rollback descriptions', () => {
     const run = waitingRun('cutover');
     const { migration } = run.spec;
     const observe = { ...migration.observe, synchronousReverse: false };
-    const text = meaningOfApproval({ ...run, spec: { ...run.spec, migration: { ...migration, observe } } });
+    const text = explainApproval({ ...run, spec: { ...run.spec, migration: { ...migration, observe } } });
     expect(text).toContain('as long as orders-18 is available');
     expect(text).not.toContain('loses no acknowledged writes.');
   });
 
   it('warns that finalizing rules out a rollback', () => {
-    expect(meaningOfApproval(waitingRun('accept'))).toContain('no longer roll back');
+    expect(explainApproval(waitingRun('accept'))).toContain('no longer roll back');
   });
 
   it('describes nothing for other steps or if no approval is pending', () => {
     const run = waitingRun('cutover');
     const start = { step: 'prepare', title: 'Prepare', since: at(1), expiresAt: at(2) };
-    expect(meaningOfApproval({ ...run, status: asking(start) })).toBeUndefined();
-    expect(meaningOfApproval(copyingRun())).toBeUndefined();
+    expect(explainApproval({ ...run, status: asking(start) })).toBeUndefined();
+    expect(explainApproval(copyingRun())).toBeUndefined();
   });
 
   it('describes a rollback as deleting the copy before cutover, and as a failback after it', () => {

@@ -5,7 +5,7 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
-import { lookAtMachine } from '../../../../hosts/installed/discover.js';
+import { discoverHost } from '../../../../hosts/installed/discover.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
 import { createRandom } from '../../core/random.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
@@ -36,7 +36,7 @@ afterEach(() => {
   stub.remove();
 });
 const found = (pid = server.pid) =>
-  lookAtMachine(
+  discoverHost(
     stub.machine,
     { id: 'n-1', version: '1.2.3', process: { program: 'cat', file: 'server.lock', ...(pid && { pid }) } },
     ctx,
@@ -103,7 +103,7 @@ test('R-HOST-2: queries the repositories for the target version', async () => {
   stub.stand('apt-cache', `[ ! -e "$desk/heard" ] || echo 'thing-17 | 17.10-1 | http://x'`);
   const process = { program: 'cat', file: 'server.lock', ...(server.pid && { pid: server.pid }) };
   const offered = async (to?: string) => {
-    const found = await lookAtMachine(stub.machine, { id: 'n-1', process, to }, ctx);
+    const found = await discoverHost(stub.machine, { id: 'n-1', process, to }, ctx);
     return [Object.keys(found.artifacts), found.decide.length];
   };
   expect(await offered()).toEqual([['17.5'], 0]);
@@ -159,7 +159,7 @@ test('R-HOST-2: without sudo, discovers public details and reports what needs pe
   stub.stand('systemctl', `[ "$3" != MainPID ] || echo ${server.pid}`);
   const process = { program: 'cat', file: 'server.lock', ...(server.pid && { pid: server.pid }) };
   const at = (more: object) =>
-    lookAtMachine(stub.machine, { id: 'n-1', process: { ...process, ...more } }, ctx);
+    discoverHost(stub.machine, { id: 'n-1', process: { ...process, ...more } }, ctx);
   const { host, decide } = await at({ dataDir: data() });
   expect(decide).toEqual([]);
   expect(host).toMatchObject({ dataDir: data(), package: { kind: 'apt', name: 'thing-17' } });
@@ -176,7 +176,7 @@ test('R-HOST-2: without sudo, finds the data directory in a flag, variable or co
     const thing = spawn('/bin/sh', ['-c', 'echo begun; read x', 'thing', ...args]);
     await once(thing.stdout, 'data');
     const process = { program: 'sh', file: 'server.lock', dataDirBy, ...(thing.pid && { pid: thing.pid }) };
-    const seen = await lookAtMachine(stub.machine, { id: 'n-1', process }, ctx);
+    const seen = await discoverHost(stub.machine, { id: 'n-1', process }, ctx);
     thing.stdin.end();
     return seen.host.dataDir;
   };
@@ -201,7 +201,7 @@ test('R-HOST-2: points to Patroni discovery for a server that Patroni manages', 
 
 test('leaves undiscoverable settings for the operator to fill in', async () => {
   const gone = { id: 'n-1', process: { program: 'no-such-program', file: 'x' } };
-  const { decide } = await lookAtMachine(stub.machine, gone, ctx);
+  const { decide } = await discoverHost(stub.machine, gone, ctx);
   expect(decide).toEqual(expect.arrayContaining([expect.stringMatching(/^(?!.*sudo).*host\.dataDir/)]));
 });
 
@@ -214,6 +214,6 @@ test('R-HOST-2: without sudo, the package of a binary is found through a symboli
   stub.stand('dpkg', 'case $2 in */versions/17/cat) echo "thing-17: $2" ;; *) exit 1 ;; esac');
   for (const name of ['systemctl', 'dpkg-query', 'apt-cache']) stub.stand(name);
   const process = { program: 'cat', file: 'server.lock', pid: server.pid ?? 0, supervised: true } as const;
-  const { host } = await lookAtMachine(stub.machine, { id: 'n-1', process }, ctx);
+  const { host } = await discoverHost(stub.machine, { id: 'n-1', process }, ctx);
   expect(host.package).toEqual({ kind: 'apt', name: 'thing-17' });
 });

@@ -3,7 +3,7 @@ import { identityKey } from '../../../../core/identity.js';
 import type { EffectContext, NodeSpec } from '../../../../core/index.js';
 import { floatingObstacles } from '../../../../hosts/installed/floating.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createMachines } from '../../../../hosts/installed/machine.js';
+import { createNodeBinder } from '../../../../hosts/installed/machine.js';
 import { pacemakerObstacles } from '../../../../hosts/installed/pacemaker.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
@@ -66,7 +66,7 @@ test.each([
     stub.stand('uname', 'echo pg-master');
     stub.stand('getent', 'case $2 in [a-z]*) echo 192.0.2.1 STREAM ;; esac');
     stub.stand('cat', `echo '${keepalived}'`);
-    expect(await floatingObstacles(createMachines()(node, ctx), `${address}:5432`)).toMatchObject(
+    expect(await floatingObstacles(createNodeBinder()(node, ctx), `${address}:5432`)).toMatchObject(
       floats ? [{ code: 'FLOATING_ADDRESS', remedy: /192\.0\.2\.1\b/ }] : [],
     );
   },
@@ -81,6 +81,6 @@ test.each([
 ])('R-PLAN-5: a Pacemaker that %s', async (_, cibadmin, isRejected) => {
   stub.stand('systemctl');
   stub.stand('cibadmin', cibadmin);
-  const found = await pacemakerObstacles(createMachines()(node, ctx));
+  const found = await pacemakerObstacles(createNodeBinder()(node, ctx));
   expect(found.map((o) => [o.code, o.acceptAs])).toEqual(isRejected ? [['RESOURCE_MANAGER', undefined]] : []);
 });

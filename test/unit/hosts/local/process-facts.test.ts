@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { processFacts, processFactsFromPs } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess, inspectProcessWithPs } from '../../../../hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 
 test.each([
-  ['the native lookup', processFacts],
-  ['ps', processFactsFromPs],
+  ['the native lookup', inspectProcess],
+  ['ps', inspectProcessWithPs],
 ])('R-SAGA-1: %s identifies a process and its binary, and detects its exit', async (_way, look) => {
   const began = Date.now();
   const first = spawn('sleep', ['61']);

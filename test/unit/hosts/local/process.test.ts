@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { cp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { processFacts } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../../hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { nobody, serverFixture, type ServerFixture } from './server-fixture.js';
@@ -123,7 +123,7 @@ test('R-SAGA-1: detects a reused PID', async () => {
     expect(await status()).toMatchObject({ kind: 'stopped' });
     await stop();
     expect(other.exitCode ?? other.signalCode).toBeNull();
-    expect(await processFacts(other.pid ?? 0)).toBeDefined();
+    expect(await inspectProcess(other.pid ?? 0)).toBeDefined();
   } finally {
     other.kill('SIGKILL');
   }
@@ -131,14 +131,14 @@ test('R-SAGA-1: detects a reused PID', async () => {
 
 test("R-SAGA-1: sends no signal if the PID file points to another node's server", async () => {
   const other = f.spawnForeign('serve', f.directory);
-  await until('it runs', async () => (await processFacts(other.pid ?? 0)) !== undefined);
+  await until('it runs', async () => (await inspectProcess(other.pid ?? 0)) !== undefined);
   await writeFile(pidFile(), `${String(other.pid)}\n`);
   expect(await status()).toMatchObject({ kind: 'unknown' });
   await expect(stop()).rejects.toMatchObject({ code: 'HOST_UNKNOWN' });
   await expect(f.host(f.node).lifecycle.start(f.launch(), f.ctx)).rejects.toMatchObject({
     code: 'HOST_UNKNOWN',
   });
-  expect(await processFacts(other.pid ?? 0)).toBeDefined();
+  expect(await inspectProcess(other.pid ?? 0)).toBeDefined();
 
   // A PID file that predates the process cannot belong to it.
   await utimes(pidFile(), 1_000_000, 1_000_000);
@@ -160,7 +160,7 @@ test('a zombie counts as stopped', async () => {
     const pid = await new Promise<number>((resolve) =>
       parent.stdout.once('data', (chunk: Buffer) => resolve(Number(chunk.toString()))),
     );
-    await until('it is seen as gone', async () => (await processFacts(pid)) === undefined);
+    await until('it is seen as gone', async () => (await inspectProcess(pid)) === undefined);
     expect(process.kill(pid, 0)).toBe(true);
     await writeFile(pidFile(), `${pid}\n`);
     expect(await status()).toMatchObject({ kind: 'stopped' });

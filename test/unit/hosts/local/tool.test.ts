@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { processFacts } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../../hosts/local/process-facts.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { nobody, serverFixture, type ServerFixture } from './server-fixture.js';
 
@@ -60,7 +60,7 @@ async function hanging(): Promise<{ path: string; pid: () => Promise<number> }> 
   };
   return { path, pid };
 }
-const isGone = async (pid: number) => (await processFacts(pid)) === undefined;
+const isGone = async (pid: number) => (await inspectProcess(pid)) === undefined;
 
 test('R-SAFE-2: passes arguments verbatim and returns the exit code and output', async () => {
   const text = '$(id) "a b" ; *';
@@ -144,7 +144,7 @@ test("R-SAGA-1: waits for a previous worker's tool before starting another", asy
   await mkdir(directory, { recursive: true });
   const earlier = spawn('sleep', ['60'], { stdio: 'ignore' });
   try {
-    const facts = await processFacts(earlier.pid ?? 0);
+    const facts = await inspectProcess(earlier.pid ?? 0);
     const record = { pid: earlier.pid, token: facts?.token, program: 'restore' };
     await writeFile(join(directory, `${String(earlier.pid)}.json`), JSON.stringify(record));
     await expect(run(['say', 'x'], { timeoutMs: 300 })).rejects.toThrow(/restore.*process \d+/);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { obstaclesIn } from '../../../../routers/pgbouncer/obstacles.js';
+import { pgbouncerObstacles } from '../../../../routers/pgbouncer/obstacles.js';
 import { PgbouncerSettings } from '../../../../routers/pgbouncer/settings.js';
 
 const settings = PgbouncerSettings.parse({
@@ -22,7 +22,7 @@ const blockers = (lines: readonly string[], migrates = false) => {
     'config pool_mode transaction',
     'config query_wait_timeout 120',
   ].filter((line) => !instead.has(line.split(' ').slice(0, 2).join(' ')));
-  return obstaclesIn('PgBouncer', settings, nodes, [...usual, ...lines].join('\n'), { migrates });
+  return pgbouncerObstacles('PgBouncer', settings, nodes, [...usual, ...lines].join('\n'), { migrates });
 };
 
 test('R-ROUTE-2: reports no blocker for a correctly configured PgBouncer', () => {
@@ -124,7 +124,7 @@ test('R-ROUTE-2: allows the fallback entry in writes', () => {
   expect(PgbouncerSettings.safeParse({ kind: 'pgbouncer', writes, reads: ['*'] }).success).toBe(false);
   const byFallback = { ...settings, writes: ['*'], sockets: ['/run/a'], reads: [] };
   const found = (...lines: readonly string[]) =>
-    obstaclesIn('PgBouncer', byFallback, nodes, ['config pool_mode transaction', ...lines].join('\n'));
+    pgbouncerObstacles('PgBouncer', byFallback, nodes, ['config pool_mode transaction', ...lines].join('\n'));
   expect(found('entry * db-1:5432 0 -', 'entry shop db-1:5432 0 -')).toEqual([]);
   expect(found('entry * db-1:5432 0 -', 'entry shop db-1:5432 1 -')).toMatchObject([
     { code: 'ROUTER_PAUSED' },
@@ -135,7 +135,7 @@ test('R-ROUTE-2: allows the fallback entry in writes', () => {
 test('R-ROUTE-2: requires a colocated PgBouncer to point to its node, by any address', () => {
   const beside = { ...settings, beside: 'n1', sockets: ['/run/a'], reads: [] };
   const found = (at: string, more: object = {}, ...lines: readonly string[]) =>
-    obstaclesIn(
+    pgbouncerObstacles(
       'PgBouncer',
       beside,
       nodes,

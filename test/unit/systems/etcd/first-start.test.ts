@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, HostLookup, NextStart } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { firstStartOn } from '../../../../systems/etcd/growth/first-start.js';
-import { settingOf, unitStartOf } from '../../../../systems/etcd/growth/unit-settings.js';
+import { initialSyncOn } from '../../../../systems/etcd/growth/first-start.js';
+import { settingOf, readUnitConfig } from '../../../../systems/etcd/growth/unit-settings.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
@@ -23,7 +23,7 @@ const unit = {
 
 let stub: Desk;
 let host: HostLookup;
-const first = (token = 5) => firstStartOn(host(installedNode(stub, 'data', 'etcd')), ctx(token));
+const first = (token = 5) => initialSyncOn(host(installedNode(stub, 'data', 'etcd')), ctx(token));
 const at = (path: string): string => join(stub.directory, 'data', path);
 const begun = async (): Promise<void> => {
   await first().begin('7', unit, 'e1=a,e2=b');
@@ -67,7 +67,7 @@ test("R-FORM-5: parses a unit's settings as etcd does, or fails if they are unkn
   symlinkSync('/bin/true', at('etcd'));
   const of = (command: string, unread: NextStart['unread'] = []) => {
     const nextStart = () => Promise.resolve({ command: command.split(' '), env: { ETCD_NAME: 'v' }, unread });
-    return unitStartOf(
+    return readUnitConfig(
       overrideHost(host, () => ({ lifecycle: { nextStart } }))(installedNode(stub, 'data', 'etcd')),
       ctx(5),
     );

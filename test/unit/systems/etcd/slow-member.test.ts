@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
 import { createEtcdClient } from '../../../../systems/etcd/client.js';
-import { readAsPrimary } from '../../../../systems/etcd/membership/change.js';
+import { readLeaderView } from '../../../../systems/etcd/membership/change.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { serveTcp } from '../../../support/tcp-server.js';
 
@@ -16,7 +16,7 @@ test('the error for a member that does not answer in time names the timeout and 
   const client = createEtcdClient(createSecretResolver());
   onTestFinished(() => client.close());
   const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
-  await expect(readAsPrimary({ client, cluster, ctx })).rejects.toMatchObject({
+  await expect(readLeaderView({ client, cluster, ctx })).rejects.toMatchObject({
     code: 'SYSTEM_UNREACHABLE',
     message: expect.stringMatching(/e1.*timeout/i) as unknown,
     remedy: expect.stringContaining('requestTimeout') as unknown,

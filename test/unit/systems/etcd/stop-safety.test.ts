@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { known, unknown } from '../../../../core/index.js';
-import { type Answer, lagOf } from '../../../../systems/etcd/answer.js';
+import { type MemberReport, lagOf } from '../../../../systems/etcd/answer.js';
 import type { ListedMember } from '../../../../systems/etcd/member-list.js';
 import { stopSafety } from '../../../../systems/etcd/observe.js';
 import type { MemberStatus } from '../../../../systems/etcd/status.js';
@@ -22,7 +22,7 @@ const status = (id: string, change: Partial<MemberStatus> = {}): MemberStatus =>
   ...change,
 });
 
-function answer(id: string, change: Partial<MemberStatus> = {}, more: Partial<Answer> = {}): Answer {
+function answer(id: string, change: Partial<MemberStatus> = {}, more: Partial<MemberReport> = {}): MemberReport {
   const said = status(id, change);
   return {
     spec: { id: `etcd-${id}`, group: 'default', address: `h:${id}`, host: { kind: 'local' } },
@@ -35,7 +35,7 @@ function answer(id: string, change: Partial<MemberStatus> = {}, more: Partial<An
   };
 }
 
-const silent = (id: string): Answer => ({
+const silent = (id: string): MemberReport => ({
   spec: { id: `etcd-${id}`, group: 'default', address: `h:${id}`, host: { kind: 'local' } },
   failure: 'no answer',
   clusterLevel: unknown('no answer'),
@@ -54,7 +54,7 @@ const list = (count: number, learners: readonly string[] = []): ListedMember[] =
     clientUrls: [],
   }));
 
-const judge = (id: number, answers: readonly Answer[], members = list(answers.length)) => {
+const judge = (id: number, answers: readonly MemberReport[], members = list(answers.length)) => {
   const one = answers[id - 1];
   if (!one) throw new Error('no such node');
   return stopSafety(one, answers, known(members), 1000);

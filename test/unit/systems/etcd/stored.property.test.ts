@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { databaseOf, readStored } from '../../../../systems/etcd/formation/stored.js';
+import { databasePath, readStoredState } from '../../../../systems/etcd/formation/stored.js';
 import { createRandom } from '../../core/random.js';
 
 const seed = Number(process.env['ROLLGATE_SEED'] ?? 7);
@@ -86,7 +86,7 @@ function database(
 it('R-FORM-2: reads members from a bbolt file, and does not hang on a corrupt one', async () => {
   const { pick, chance, next } = createRandom(seed);
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-stored-'));
-  const file = databaseOf(directory);
+  const file = databasePath(directory);
   mkdirSync(dirname(file), { recursive: true });
   // Write a WAL metadata record whose field 1, the member ID, is 0x7b.
   mkdirSync(join(directory, 'member', 'wal'));
@@ -114,7 +114,7 @@ it('R-FORM-2: reads members from a bbolt file, and does not hang on a corrupt on
       );
       const told = `seed ${seed}, round ${round}`;
       writeFileSync(file, bytes);
-      expect(await readStored(directory), told).toEqual({
+      expect(await readStoredState(directory), told).toEqual({
         members,
         alone: members.length === 1,
         series: version.length === 0 ? undefined : '3.6',
@@ -124,7 +124,7 @@ it('R-FORM-2: reads members from a bbolt file, and does not hang on a corrupt on
         for (let i = 0; i < 20; i++) bytes[Math.floor(next() * bytes.length)] = Math.floor(next() * 256);
         writeFileSync(file, bytes);
       }
-      const read = await readStored(directory).then(
+      const read = await readStoredState(directory).then(
         () => 'read',
         (error: unknown) => error,
       );

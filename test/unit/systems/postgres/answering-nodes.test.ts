@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../../core/spec.js';
-import { answeringNodes } from '../../../../systems/postgres/server/primary.js';
+import { findRespondingNodes } from '../../../../systems/postgres/server/primary.js';
 
 test('R-MIG-2: a server that rejects TLS counts as reachable, but a closed port does not', async () => {
   const refusing = createServer((socket) => socket.once('data', () => socket.end('N')));
@@ -18,7 +18,7 @@ test('R-MIG-2: a server that rejects TLS counts as reachable, but a closed port 
     return Promise.resolve({ host, port: Number(at), user: 'u', ssl: { rejectUnauthorized: false } });
   };
   try {
-    expect(await answeringNodes({ config } as never, cluster)).toEqual(['refuses']);
+    expect(await findRespondingNodes({ config } as never, cluster)).toEqual(['refuses']);
   } finally {
     refusing.close();
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { settingsFor } from '../../../../systems/postgres/discover.js';
+import { negotiateTls } from '../../../../systems/postgres/discover.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { serveTcp } from '../../../support/tcp-server.js';
 
@@ -27,7 +27,7 @@ test.each([
     );
     const sessions = createSessions({ resolve: () => Promise.resolve(''), redact: (text) => text });
     const settings = { user: 'postgres', password: 'env:PGPASSWORD', connectTimeout: '1m' };
-    await expect(settingsFor(sessions, settings, address, 'prefer')).rejects.toThrow(message);
+    await expect(negotiateTls(sessions, settings, address, 'prefer')).rejects.toThrow(message);
     expect(requests.includes(sslRequestCode)).toBe(triesTls);
   },
 );

@@ -4,9 +4,9 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { program } from '../../../../shell/load-script.js';
+import { loadScript } from '../../../../shell/load-script.js';
 
-const script = program(import.meta.url, '../../../../systems/postgres/upgrade/preflight/fetch-history.sh');
+const script = loadScript(import.meta.url, '../../../../systems/postgres/upgrade/preflight/fetch-history.sh');
 const value = `it's "quoted" $HOME`;
 
 it.each([

@@ -5,20 +5,20 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LaunchSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { configurationOf } from '../../../../systems/postgres/growth/configuration.js';
+import { predictConfiguration } from '../../../../systems/postgres/growth/configuration.js';
 import {
   discardCopy,
-  endBackups,
-  endWork,
-  keepConfiguration,
-  lookAtDisks,
-  makeCopy,
-  putInPlace,
-  setAside,
+  killBaseBackups,
+  removeWorkDir,
+  saveConfigFiles,
+  inspectDiskLayout,
+  stageBaseBackup,
+  installBaseBackup,
+  moveDirectoriesAside,
 } from '../../../../systems/postgres/growth/directory.js';
-import { type Machine, machineOf } from '../../../../systems/postgres/clone/machine.js';
+import { type HostContext, createHostContext } from '../../../../systems/postgres/clone/machine.js';
 import type { Member } from '../../../../systems/postgres/clone/members.js';
-import { placeObstacles } from '../../../../systems/postgres/clone/prerequisites.js';
+import { cloneDirectoryObstacles } from '../../../../systems/postgres/clone/prerequisites.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
@@ -31,12 +31,12 @@ const launch: LaunchSpec = {
   pidFile: 'postmaster.pid',
 };
 let stub: Desk;
-let machine: Machine;
+let machine: HostContext;
 const at = (path: string): string => join(stub.directory, path);
 
 beforeEach(() => {
   stub = createDesk();
-  machine = machineOf(createInstalledHost()(installedNode(stub, 'data', 'unit')), ctx);
+  machine = createHostContext(createInstalledHost()(installedNode(stub, 'data', 'unit')), ctx);
   stub.stand('systemctl', 'echo 0');
   stub.stand(
     'pg_basebackup',
@@ -51,8 +51,8 @@ afterEach(() => stub.remove());
 
 async function copy(): Promise<void> {
   const tablespaces = [{ link: 'pg_tblspc/7', location: at('theirs') }];
-  const { places } = await lookAtDisks(machine, tablespaces);
-  await makeCopy(machine, { bin: at('bin'), options: [], env: {}, tablespaces, places });
+  const { directories: places } = await inspectDiskLayout(machine, tablespaces);
+  await stageBaseBackup(machine, { bin: at('bin'), options: [], env: {}, tablespaces, directories: places });
 }
 const leftOver = (): string[] => readdirSync(stub.directory).filter((name) => name.endsWith('-growth'));
 
@@ -72,14 +72,14 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
   symlinkSync('../wal', at('data/pg_wal'));
   symlinkSync(at('space'), at('data/pg_tblspc/7'));
   for (let attempt = 0; attempt < 2; attempt++) {
-    await keepConfiguration(machine);
-    expect(await setAside(() => machine.host, machine, 'was', launch)).toEqual({ kept: at('data.was') });
+    await saveConfigFiles(machine);
+    expect(await moveDirectoriesAside(() => machine.host, machine, 'was', launch)).toEqual({ kept: at('data.was') });
     await copy();
   }
   expect(stub.calls('pg_basebackup')).toHaveLength(1);
   expect(readdirSync(at('data'))).toEqual([]);
-  await putInPlace(machine, 'follow');
-  await endWork(machine);
+  await installBaseBackup(machine, 'follow');
+  await removeWorkDir(machine);
   expect(readdirSync(at('data')).sort().join(' ')).toBe(
     'PG_VERSION conf.d pg_tblspc pg_wal postgresql.auto.conf postgresql.conf standby.signal',
   );
@@ -95,25 +95,25 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
 it('R-FORM-5: a copy that fails verification is not installed and is removed from all disks', async () => {
   stub.stand('pg_verifybackup', 'echo checksum mismatch >&2; exit 1');
   await expect(copy()).rejects.toThrow('checksum mismatch');
-  await expect(putInPlace(machine, '')).rejects.toThrow('complete base backup');
+  await expect(installBaseBackup(machine, '')).rejects.toThrow('complete base backup');
   expect(existsSync(at('data'))).toBe(false);
   expect(leftOver()).toHaveLength(2);
   await discardCopy(machine);
-  await endWork(machine);
+  await removeWorkDir(machine);
   expect(leftOver()).toEqual([]);
 });
 
 it('R-FORM-5: a copy does not overwrite data that appeared in the meantime', async () => {
   await copy();
   stub.write('data/PG_VERSION', 'of somebody');
-  await expect(putInPlace(machine, '')).rejects.toThrow(/into place.*not empty/);
+  await expect(installBaseBackup(machine, '')).rejects.toThrow(/into place.*not empty/);
   expect(stub.read('data/PG_VERSION')).toBe('of somebody');
 });
 
 it('R-FORM-5: rejects a location that is too small, has no parent or is a mount point', async () => {
   const refusals = async (bytes: number, location = at('space')): Promise<string> => {
-    const { places } = await lookAtDisks(machine, [{ link: 'pg_tblspc/7', location }]);
-    return placeObstacles(machine, places, new Map([['.', bytes]]))
+    const { directories: places } = await inspectDiskLayout(machine, [{ link: 'pg_tblspc/7', location }]);
+    return cloneDirectoryObstacles(machine, places, new Map([['.', bytes]]))
       .map((o) => o.message)
       .join();
   };
@@ -132,7 +132,7 @@ it("R-FORM-5: reads settings from the Debian unit's configuration and postgresql
   );
   const command = '/usr/bin/pg_ctlcluster --skip-systemctl-redirect 17-my-db start'.split(' ');
   const primary = { spec: machine.spec, settings: {} } as Member;
-  const { settings } = await configurationOf(machine, primary, {
+  const { settings } = await predictConfiguration(machine, primary, {
     bin: at('bin'),
     configDir: at('data'),
     next: { command, env: {}, unread: [] },
@@ -149,7 +149,7 @@ it('R-FORM-5: kills only the pg_basebackup that writes to the data directory', a
     spawn(at('bin/pg_basebackup'), [`--pgdata=${at(into)}`], { env: { desk: stub.directory } }),
   );
   const signals = backups.map((backup) => once(backup, 'exit').then(() => backup.signalCode));
-  await endBackups(machine);
+  await killBaseBackups(machine);
   for (const backup of backups) backup.kill();
   expect(await Promise.all(signals)).toEqual(['SIGKILL', 'SIGTERM']);
 });

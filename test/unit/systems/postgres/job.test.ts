@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { EffectContext, NodeSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { processFacts } from '../../../../hosts/local/process-facts.js';
+import { inspectProcess } from '../../../../hosts/local/process-facts.js';
 import { endJob, type Job, runJob } from '../../../../systems/postgres/server/job.js';
 import { createDesk, type Desk } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
@@ -43,7 +43,7 @@ describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (k
 
   const begun = (): number[] => stub.read('begun').split('\n').slice(0, -1).map(Number);
   const untilBegun = () => expect.poll(begun, { timeout: 20_000 }).toHaveLength(1);
-  const lives = async () => (await processFacts(Number(begun()[0]))) !== undefined;
+  const lives = async () => (await inspectProcess(Number(begun()[0]))) !== undefined;
   async function leave(reason: string): Promise<void> {
     const first = new AbortController();
     const running = runJob(host(node), job, attempt(1, first.signal));

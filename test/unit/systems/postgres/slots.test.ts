@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { NodeSpec } from '../../../../core/spec.js';
-import type { Answer, NodeFacts } from '../../../../systems/postgres/upgrade/facts.js';
+import type { NodeReport, NodeFacts } from '../../../../systems/postgres/upgrade/facts.js';
 import { slotObstacles } from '../../../../systems/postgres/upgrade/slots.js';
 
 type Slot = NodeFacts['logicalSlots'][number];
@@ -11,7 +11,7 @@ function answer(
   id: string,
   slot: Partial<Slot> | undefined,
   sync: Partial<NodeFacts['slotSync']> = {},
-): Answer {
+): NodeReport {
   const slotSync = { on: false, feedback: true, extension: false, waitsFor: '', ownSlot: '', ...sync };
   const logicalSlots = slot ? [{ ...cdc, ...slot }] : [];
   const isPrimary = id === 'a';

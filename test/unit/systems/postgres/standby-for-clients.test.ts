@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { linesFor } from '../../../../systems/postgres/growth/host-rules.js';
-import { noticedRules } from '../../../../systems/postgres/standby/for-clients.js';
+import { formatHbaRules } from '../../../../systems/postgres/growth/host-rules.js';
+import { offlineHbaObstacles } from '../../../../systems/postgres/standby/for-clients.js';
 
 const ofSource =
   'local all postgres peer\nhostssl shop app 10.0.0.0/24 md5\nhostssl all dba 10.0.0.0/8 md5\n';
 const compare = (text: string) =>
-  noticedRules('new-1', { text, place: 'its file' }, { node: 'pg-1', settings: {} }, ofSource, 'dba');
+  offlineHbaObstacles('new-1', { text, place: 'its file' }, { node: 'pg-1', settings: {} }, ofSource, 'dba');
 
 it('reports pg_hba.conf client rules that differ between a target node and the source', () => {
   expect(compare('local all postgres peer\nhost shop app 10.0.0.0/24 md5\n')).toMatchObject([
@@ -28,7 +28,7 @@ it('ignores formatting and the rules for rollgate and replication', () => {
 });
 
 it('suggests hostssl for clients that currently use TLS', () => {
-  expect(linesFor([{ database: 'shop', user: 'app', from: '10.0.0.1', isEncrypted: true }])).toBe(
+  expect(formatHbaRules([{ database: 'shop', user: 'app', from: '10.0.0.1', isEncrypted: true }])).toBe(
     '"hostssl shop app 10.0.0.1/32"',
   );
 });

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ToolRun } from '../../../../core/index.js';
 import { ClusterSpec } from '../../../../core/spec.js';
 import type { ReplicaDependencies } from '../../../../systems/postgres/upgrade/replica.js';
-import { tryStarts } from '../../../../systems/postgres/upgrade/preflight/starts.js';
+import { checkRestarts } from '../../../../systems/postgres/upgrade/preflight/starts.js';
 import { fakeHost } from '../../../support/hosts/overrides.js';
 
 let directory: string;
@@ -55,7 +55,7 @@ async function preflight(major: string, versions: readonly string[], pid = proce
     artifacts: { '17.10': { path: at('17.10') }, '17.9': { path: at('nowhere') } },
   });
   const deps = { host, sessions: { on: () => Promise.resolve([]) } };
-  return tryStarts(
+  return checkRestarts(
     deps as unknown as ReplicaDependencies,
     cluster,
     { nodes: ['pg-1'], versions },

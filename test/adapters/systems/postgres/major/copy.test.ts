@@ -7,7 +7,7 @@ import type { ExportCut, Pair } from '../../../../../core/index.js';
 import { sampleContext, sampleLaunch, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../../hosts/local/host.js';
 import { dropBookkeeping } from '../../../../../systems/postgres/major/bookkeeping.js';
-import { findHeld } from '../../../../../systems/postgres/major/held-snapshot.js';
+import { findHeldSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
 import { copyRoles } from '../../../../../systems/postgres/major/roles.js';
 import { serverOf } from '../../../../../systems/postgres/server/primary.js';
 import {
@@ -108,7 +108,7 @@ describe('R-MIG-1: copying a live source from its exported snapshot', () => {
       'SELECT slot_name AS name, confirmed_flush_lsn AS at FROM pg_replication_slots',
     );
     expect(slots).toEqual([{ name: 'rollgate_forward', at: cut.position.text }]);
-    expect(await findHeld(serverOf(real.sessions, real.pair.source, nodeOf.source), 'export')).toBe(
+    expect(await findHeldSnapshot(serverOf(real.sessions, real.pair.source, nodeOf.source), 'export')).toBe(
       cut.snapshot.id,
     );
 

@@ -17,7 +17,7 @@ import { createCopyRange } from '../../../../../systems/postgres/major/copy.js';
 import { createExport } from '../../../../../systems/postgres/major/export.js';
 import { prepareClusters } from '../../../../../systems/postgres/major/migration.js';
 import { createSchema, finishSchema } from '../../../../../systems/postgres/major/schema.js';
-import { createTables } from '../../../../../systems/postgres/major/tables.js';
+import { createListTables } from '../../../../../systems/postgres/major/tables.js';
 import { createSessions, type Sessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
 
@@ -75,7 +75,7 @@ export async function createCopyingPair(options: SamplePairOptions = {}): Promis
       await client.end();
     }
   };
-  const tables = () => createTables(sessions)(pair, 'source', undefined, ctx);
+  const tables = () => createListTables(sessions)(pair, 'source', undefined, ctx);
   return {
     sample,
     pair,

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext } from '../../../../../lab/postgres/sample-cluster.js';
 import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
-import { passGuard } from '../../../../../systems/postgres/server/objects.js';
+import { bypassDdlGuard } from '../../../../../systems/postgres/server/objects.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
 
@@ -157,15 +157,15 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: the DDL guard on PostgreSQL 
   });
 
   it('rejects a drop that would cascade from a temporary object to a permanent one', async () => {
-    await client.query(`CREATE TEMP TABLE t (id int); BEGIN; ${passGuard};
+    await client.query(`CREATE TEMP TABLE t (id int); BEGIN; ${bypassDdlGuard};
       CREATE FUNCTION public.of_t(t) RETURNS int LANGUAGE sql RETURN 1; COMMIT`);
     await expect(client.query('DROP TABLE t CASCADE')).rejects.toThrow(refused);
-    await client.query(`BEGIN; ${passGuard}; DROP FUNCTION public.of_t(t); COMMIT`);
+    await client.query(`BEGIN; ${bypassDdlGuard}; DROP FUNCTION public.of_t(t); COMMIT`);
     await client.query('DROP TABLE t');
   });
 
   it("allows DDL in rollgate's sessions", async () => {
-    await client.query(`BEGIN; ${passGuard}; CREATE TABLE ours (id int); DROP TABLE ours; COMMIT`);
+    await client.query(`BEGIN; ${bypassDdlGuard}; CREATE TABLE ours (id int); DROP TABLE ours; COMMIT`);
     const ours = new Client({ ...sample.connection('pg-1'), options: '-c rollgate.migration=on' });
     await ours.connect();
     await ours.query('CREATE TABLE ours (id int); DROP TABLE ours');
@@ -187,7 +187,7 @@ describe.each(['17.10', '18.4'] as const)('R-MIG-4: the DDL guard on PostgreSQL 
     await client.query('ALTER EVENT TRIGGER rollgate_ddl_guard DISABLE');
     await setDdlGuard(sessions, sample.cluster, { ...ctx, runId: 'another' });
     await expect(client.query("COMMENT ON TABLE t IS 'x'")).rejects.toThrow('run another)');
-    await client.query(`BEGIN; ${passGuard}; DROP TABLE t; COMMIT`);
+    await client.query(`BEGIN; ${bypassDdlGuard}; DROP TABLE t; COMMIT`);
   });
 
   it('allows DDL after its removal, which is idempotent', async () => {

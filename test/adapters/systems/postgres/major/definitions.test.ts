@@ -2,10 +2,10 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sampleContext } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePair } from '../../../../../lab/postgres/sample-pair.js';
-import { makeBookkeeping } from '../../../../../systems/postgres/major/bookkeeping.js';
+import { createBookkeeping } from '../../../../../systems/postgres/major/bookkeeping.js';
 import {
   createCompareDefinitions,
-  differences,
+  diffDefinitions,
 } from '../../../../../systems/postgres/major/definitions/definitions.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
@@ -35,7 +35,7 @@ beforeAll(async () => {
     await withClient(side, makeTablespace);
     await run(side, richSchema);
     // The comparison must ignore rollgate's objects, whether they exist on one cluster or both.
-    await makeBookkeeping(sessions, sample.pair[side]);
+    await createBookkeeping(sessions, sample.pair[side]);
   }
   await run('source', 'CREATE PUBLICATION rollgate_forward');
 });
@@ -335,8 +335,8 @@ describe('R-MIG-4: schema comparison between PostgreSQL 17 and 18', () => {
     const of = (version: string) => [
       { parent: null, object: 'extension x', aspects: { version, 'default version': '1.8' } },
     ];
-    expect(differences(of('1.7'), of('1.8'), [])).toEqual([]);
-    expect(differences(of('1.8'), of('1.7'), [])).toEqual([
+    expect(diffDefinitions(of('1.7'), of('1.8'), [])).toEqual([]);
+    expect(diffDefinitions(of('1.8'), of('1.7'), [])).toEqual([
       'extension x, version: 1.8 on source, 1.7 on target',
     ]);
   });

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterSpec, EffectContext } from '../../../../../core/index.js';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../../lab/postgres/sample-cluster.js';
-import { findHeld, holdSnapshot, releaseHeld } from '../../../../../systems/postgres/major/held-snapshot.js';
+import { findHeldSnapshot, holdSnapshot, releaseSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
 import { serverOf } from '../../../../../systems/postgres/server/primary.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
@@ -84,23 +84,23 @@ describe('R-MIG-3: snapshots held on the server', () => {
     await ended;
     await withClient((client) => client.query('INSERT INTO item VALUES (2)'));
 
-    expect(await findHeld(serverOf(sessions, cluster, node), 'export')).toBe(id);
+    expect(await findHeldSnapshot(serverOf(sessions, cluster, node), 'export')).toBe(id);
     expect(await rowsAt(id)).toBe(1);
     expect(await holdSnapshot(serverOf(sessions, cluster, node), 'export', ctx)).toBe(id);
 
-    await releaseHeld(serverOf(sessions, cluster, node), 'export');
-    expect(await findHeld(serverOf(sessions, cluster, node), 'export')).toBeUndefined();
+    await releaseSnapshot(serverOf(sessions, cluster, node), 'export');
+    expect(await findHeldSnapshot(serverOf(sessions, cluster, node), 'export')).toBeUndefined();
     await expect(rowsAt(id)).rejects.toThrow(/snapshot/);
     expect(await holders()).toBe(0);
-    await releaseHeld(serverOf(sessions, cluster, node), 'export');
+    await releaseSnapshot(serverOf(sessions, cluster, node), 'export');
   });
 
   test('holding a snapshot does not prevent the process from exiting', async () => {
     const { child, id } = await holdElsewhere('short', 'once');
     const [code] = child.exitCode === null ? ((await once(child, 'exit')) as [number]) : [child.exitCode];
     expect(code).toBe(0);
-    expect(await findHeld(serverOf(sessions, cluster, node), 'short')).toBe(id);
-    await releaseHeld(serverOf(sessions, cluster, node), 'short');
+    expect(await findHeldSnapshot(serverOf(sessions, cluster, node), 'short')).toBe(id);
+    await releaseSnapshot(serverOf(sessions, cluster, node), 'short');
   });
 
   test('an imported snapshot outlives its exporter, and an expired one is rejected', async () => {
@@ -120,7 +120,7 @@ describe('R-MIG-3: snapshots held on the server', () => {
     await expect(
       holdSnapshot(serverOf(sessions, cluster, node), 'late', ctx, { import: before.exported }),
     ).rejects.toMatchObject({ code: 'CUT_LOST' });
-    await releaseHeld(serverOf(sessions, cluster, node), 'imported');
+    await releaseSnapshot(serverOf(sessions, cluster, node), 'imported');
     expect(await holders()).toBe(0);
   });
 
@@ -131,9 +131,9 @@ describe('R-MIG-3: snapshots held on the server', () => {
     expect(new Set(ids).size).toBe(1);
     expect(await holders()).toBe(1);
     // Names must match exactly, not by prefix.
-    expect(await findHeld(serverOf(sessions, cluster, node), 'share')).toBeUndefined();
-    await releaseHeld(serverOf(sessions, cluster, node), 'share');
-    expect(await findHeld(serverOf(sessions, cluster, node), 'shared')).toBe(ids[0]);
-    await releaseHeld(serverOf(sessions, cluster, node), 'shared');
+    expect(await findHeldSnapshot(serverOf(sessions, cluster, node), 'share')).toBeUndefined();
+    await releaseSnapshot(serverOf(sessions, cluster, node), 'share');
+    expect(await findHeldSnapshot(serverOf(sessions, cluster, node), 'shared')).toBe(ids[0]);
+    await releaseSnapshot(serverOf(sessions, cluster, node), 'shared');
   });
 });

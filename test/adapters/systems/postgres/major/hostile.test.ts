@@ -4,10 +4,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Side } from '../../../../../core/index.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
-import { dropCopiers, makeCopier } from '../../../../../systems/postgres/major/copier.js';
+import { dropCopyRoles, createCopyRole } from '../../../../../systems/postgres/major/copier.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
-import { refuseCodeOfOthers } from '../../../../../systems/postgres/major/obstacles/code.js';
-import { forceAgain, unforce } from '../../../../../systems/postgres/major/row-security.js';
+import { requireTrustedCode } from '../../../../../systems/postgres/major/obstacles/code.js';
+import { restoreForcedRls, suspendForcedRls } from '../../../../../systems/postgres/major/row-security.js';
 import { transaction } from '../../../../../systems/postgres/server/query.js';
 import { type CopyingPair, createCopyingPair, nodeOf, rangesOf } from './copying-pair.js';
 import { validated } from './cutover/two-sides.js';
@@ -183,7 +183,7 @@ it.each(early)(
     expect(obstacles.map((o) => o.code)).toContain(
       trap.includes('ENABLE ALWAYS') ? 'PG_REPLICA_TRIGGERS' : 'PG_CODE_OF_OTHERS',
     );
-    await expect(refuseCodeOfOthers(sessions, pair.source)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
+    await expect(requireTrustedCode(sessions, pair.source)).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
     expect(await trapped()).toEqual([]);
     await as('mallory', 'source', 'DROP OWNED BY mallory CASCADE');
     await copying.sql('source', 'GRANT CREATE, USAGE ON SCHEMA public TO mallory');
@@ -220,8 +220,8 @@ it('R-SAFE-2: an autoanalyze stuck in a user function does not keep a cluster fe
     await client.query("SET statement_timeout = '10s'; CREATE SCHEMA rollgate_migration");
     await client.query('CREATE TABLE rollgate_migration.fact (name text PRIMARY KEY, value jsonb NOT NULL)');
     await client.query("COMMENT ON SCHEMA rollgate_migration IS 'rollgate migration'");
-    await transaction(client, () => unforce(client));
-    await transaction(client, () => forceAgain(client));
+    await transaction(client, () => suspendForcedRls(client));
+    await transaction(client, () => restoreForcedRls(client));
     await client.query('DROP SCHEMA rollgate_migration CASCADE');
     await client.query('ALTER SYSTEM RESET autovacuum_naptime');
     await client.query('SELECT pg_reload_conf()');
@@ -258,7 +258,7 @@ it('R-SAFE-2: a migration gives no extra privileges to a role that can create ob
     await made;
   });
   await step('another log-in as who copies', async () => {
-    const login = await copying.withClient('destination', (client) => makeCopier(client, 'mallory'));
+    const login = await copying.withClient('destination', (client) => createCopyRole(client, 'mallory'));
     const clients = [1, 2].map(
       () => new Client({ ...copying.sample.destination.connection(nodeOf.destination), ...login }),
     );
@@ -266,7 +266,7 @@ it('R-SAFE-2: a migration gives no extra privileges to a role that can create ob
     await first?.connect();
     await expect(second?.connect()).rejects.toThrow('too many connections');
     await first?.end();
-    await copying.withClient('destination', (client) => dropCopiers(client));
+    await copying.withClient('destination', (client) => dropCopyRoles(client));
   });
   await step('copy', () => copying.copyAll(cut));
   await step('keys', () => facet.finishSchema(pair, ctx));

@@ -4,14 +4,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Direction, Obstacle, Side } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { createObstacles } from '../../../../../systems/postgres/major/obstacles/again.js';
+import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
 import { twoSides, type TwoSides } from './cutover/two-sides.js';
 
 let two: TwoSides;
 const nodes: Record<Side, string> = { source: 'pg-1', destination: 'new-1' };
 
 const findBlockers = (direction: Direction): Promise<readonly Obstacle[]> =>
-  createObstacles(two.sessions)(two.pair, direction, two.ctx);
+  createRecheck(two.sessions)(two.pair, direction, two.ctx);
 
 /** Runs each line as a separate statement, as a superuser who bypasses the DDL guard. */
 async function runUnguarded(side: Side, statements: string): Promise<void> {

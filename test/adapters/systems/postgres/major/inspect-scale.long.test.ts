@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { sourceQuestions } from '../../../../../systems/postgres/major/inspect.js';
-import { type Look, withLook } from '../../../../../systems/postgres/major/obstacles/look.js';
+import { sourceChecks } from '../../../../../systems/postgres/major/inspect.js';
+import { type Inspected, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/look.js';
 import { twoSides, type TwoSides } from './cutover/two-sides.js';
 
 const tables = 3000;
@@ -37,8 +37,8 @@ const mostRows = (node: PlanNode): number =>
     ...(node.Plans ?? []).map(mostRows),
   );
 
-const onSource = <T>(body: (look: Look) => Promise<T>) =>
-  withLook(two.sessions, 'source', two.pair.source, body);
+const onSource = <T>(body: (look: Inspected) => Promise<T>) =>
+  inspectPrimary(two.sessions, 'source', two.pair.source, body);
 
 it('no check of the source processes more than 100 catalog rows per table', async () => {
   const work: { check: string; rows: number }[] = [];
@@ -53,8 +53,8 @@ it('no check of the source processes more than 100 catalog rows per table', asyn
       for (const row of rows) work.push({ check, rows: mostRows(row['QUERY PLAN'][0].Plan) });
       return look.client.query(config);
     };
-    const explained = { ...look, client: { query } as unknown as Look['client'] };
-    for (const { what, run } of sourceQuestions(two.sessions, explained, explained)) {
+    const explained = { ...look, client: { query } as unknown as Inspected['client'] };
+    for (const { what, run } of sourceChecks(two.sessions, explained, explained)) {
       check = what;
       await run();
     }

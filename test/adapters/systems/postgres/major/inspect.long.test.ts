@@ -12,11 +12,11 @@ import {
 import { sampleContext, startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePair } from '../../../../../lab/postgres/sample-pair.js';
 import { createInspect } from '../../../../../systems/postgres/major/inspect.js';
-import { refuseOrphans } from '../../../../../systems/postgres/major/obstacles/foreign-keys.js';
-import { askAll, withLook } from '../../../../../systems/postgres/major/obstacles/look.js';
-import { oldSourceQuestions } from '../../../../../systems/postgres/major/obstacles/old-source.js';
-import { versions, walOfSource } from '../../../../../systems/postgres/major/obstacles/server.js';
-import { primaryOf } from '../../../../../systems/postgres/server/primary.js';
+import { requireNoOrphans } from '../../../../../systems/postgres/major/obstacles/foreign-keys.js';
+import { runChecks, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/look.js';
+import { oldSourceChecks } from '../../../../../systems/postgres/major/obstacles/old-source.js';
+import { checkVersions, checkSourceWalSpace } from '../../../../../systems/postgres/major/obstacles/server.js';
+import { locatePrimary } from '../../../../../systems/postgres/server/primary.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
 
@@ -756,18 +756,18 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
 
   it('PG_SOURCE_TOO_OLD: checks simulated version numbers against the supported range', () => {
     const of = (version: string, versionNumber: number, side: Side) =>
-      ({ version, versionNumber, side, node: nodes[side] }) as Parameters<typeof versions>[0];
+      ({ version, versionNumber, side, node: nodes[side] }) as Parameters<typeof checkVersions>[0];
     const b = of('18.4', 180004, 'destination');
-    expect(versions(of('13.0', 130000, 'source'), b)).toEqual([]);
-    const [found] = versions(of('12.22', 120022, 'source'), b);
+    expect(checkVersions(of('13.0', 130000, 'source'), b)).toEqual([]);
+    const [found] = checkVersions(of('12.22', 120022, 'source'), b);
     expect(found).toMatchObject({ code: 'PG_SOURCE_TOO_OLD', node: 'pg-1' });
     expect(found?.message).toContain('12.22');
     expect(found?.remedy).toContain('pg_upgrade');
-    expect(versions(of('17.10', 170010, 'source'), of('17.9', 170009, 'destination'))).toMatchObject([
+    expect(checkVersions(of('17.10', 170010, 'source'), of('17.9', 170009, 'destination'))).toMatchObject([
       { code: 'PG_DESTINATION_OLDER' },
     ]);
-    expect(versions(of('17.10', 170010, 'source'), of('17.10', 170010, 'destination'))).toEqual([]);
-    expect(versions(of('14.23', 140023, 'source'), of('15.18', 150018, 'destination'))).toMatchObject([
+    expect(checkVersions(of('17.10', 170010, 'source'), of('17.10', 170010, 'destination'))).toEqual([]);
+    expect(checkVersions(of('14.23', 140023, 'source'), of('15.18', 150018, 'destination'))).toMatchObject([
       { code: 'PG_DESTINATION_OLDER', remedy: expect.stringContaining('16 or later') as string },
     ]);
   });
@@ -780,9 +780,9 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
     [17, 5],
   ])('PG_SOURCE_MINOR: the source reports a version before %i.%i', async (major, least) => {
     const at = (minor: number) =>
-      withLook(sessions, 'source', sample.pair.source, async (real) => {
+      inspectPrimary(sessions, 'source', sample.pair.source, async (real) => {
         const old = { ...real, version: `${major}.${minor}`, versionNumber: major * 10_000 + minor };
-        return askAll(old, oldSourceQuestions(old, real));
+        return runChecks(old, oldSourceChecks(old, real));
       });
     expect(await at(least)).toEqual([]);
     const found = await at(least - 1);
@@ -888,7 +888,7 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
   });
 
   it('detects foreign key violations before the copy', async () => {
-    const find = (): Promise<void> => refuseOrphans(sessions, sample.pair.source, sampleContext);
+    const find = (): Promise<void> => requireNoOrphans(sessions, sample.pair.source, sampleContext);
     await run(
       'source',
       'CREATE TABLE owners (id int PRIMARY KEY); CREATE TABLE owned (id int PRIMARY KEY, owner int CONSTRAINT whose REFERENCES owners, other int REFERENCES owners); INSERT INTO owned VALUES (1, NULL, NULL)',
@@ -940,14 +940,14 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
   });
 
   it('PG_WAL_ROOM: the source lacks disk space for the retained WAL', async () => {
-    const source = await primaryOf(sessions, sample.pair.source);
+    const source = await locatePrimary(sessions, sample.pair.source);
     const withFree = (freeBytes: number) => () =>
       ({ data: { inspect: () => Promise.resolve({ freeBytes }) } }) as never;
-    const found = await walOfSource(source, withFree(20 * 1024 ** 2), sampleContext);
+    const found = await checkSourceWalSpace(source, withFree(20 * 1024 ** 2), sampleContext);
     expect(found.obstacles).toMatchObject([
       { code: 'PG_WAL_ROOM', message: expect.stringContaining('× 256.0 MiB') as string },
     ]);
-    const { obstacles, routineNotes } = await walOfSource(source, withFree(2 * 1024 ** 3), sampleContext);
+    const { obstacles, routineNotes } = await checkSourceWalSpace(source, withFree(2 * 1024 ** 3), sampleContext);
     expect([obstacles, routineNotes]).toEqual([[], [expect.stringContaining('up to 1.0 GiB')]]);
   });
 

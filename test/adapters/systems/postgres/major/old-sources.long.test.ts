@@ -3,16 +3,16 @@ import type { Cut, Obstacle, Side } from '../../../../../core/index.js';
 import { majorOfSample } from '../../../../../lab/postgres/binaries.js';
 import {
   createCompareDefinitions,
-  notUtf8,
+  findNonUtf8Objects,
 } from '../../../../../systems/postgres/major/definitions/definitions.js';
 import { holdSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
 import { createInspect } from '../../../../../systems/postgres/major/inspect.js';
-import { createObstacles } from '../../../../../systems/postgres/major/obstacles/again.js';
-import { rowsIn } from '../../../../../systems/postgres/major/pages.js';
+import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
+import { rangeScanSql } from '../../../../../systems/postgres/major/pages.js';
 import { createLocate } from '../../../../../systems/postgres/major/validation/locate.js';
 import { createHashRange } from '../../../../../systems/postgres/major/validation/row-hash.js';
-import { passGuard } from '../../../../../systems/postgres/server/objects.js';
-import { primaryOf } from '../../../../../systems/postgres/server/primary.js';
+import { bypassDdlGuard } from '../../../../../systems/postgres/server/objects.js';
+import { locatePrimary } from '../../../../../systems/postgres/server/primary.js';
 import { type CopyingPair, createCopyingPair, rangesOf } from './copying-pair.js';
 import { makeTablespace, respelledSchema, richSchemaOf } from './rich-schema.js';
 
@@ -35,7 +35,7 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a PostgreSQL %s so
   const major = majorOfSample(version);
   let real: CopyingPair;
   const run = (side: Side, statements: string) =>
-    real.withClient(side, (client) => client.query(`BEGIN; ${passGuard}; ${statements}; COMMIT`));
+    real.withClient(side, (client) => client.query(`BEGIN; ${bypassDdlGuard}; ${statements}; COMMIT`));
   const obstacles = async (): Promise<readonly Obstacle[]> =>
     (await createInspect(real.sessions)(real.pair, real.ctx)).obstacles;
   /** Returns the blockers reported while the change `make` is in place on the source. */
@@ -116,9 +116,9 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a PostgreSQL %s so
 
   it('completes every check on a schema with all kinds of object', async () => {
     await run('source', [richSchemaOf(major), respelledSchema(major), roles, rows].join(';\n'));
-    const again = await createObstacles(real.sessions)(real.pair, 'forward', real.ctx);
+    const again = await createRecheck(real.sessions)(real.pair, 'forward', real.ctx);
     expect([...(await obstacles()), ...again].filter((o) => o.code === 'PG_UNKNOWN')).toEqual([]);
-    expect(await real.withClient('source', notUtf8)).toEqual([]);
+    expect(await real.withClient('source', findNonUtf8Objects)).toEqual([]);
   });
 
   it('is copied with an equal schema', async () => {
@@ -182,7 +182,7 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a PostgreSQL %s so
   it('has the same row hashes as the target, and a differing row is located', async () => {
     const { pair, ctx, sessions } = real;
     const hold = async (side: Side) => ({
-      id: await holdSnapshot(await primaryOf(sessions, pair[side]), 'old', ctx),
+      id: await holdSnapshot(await locatePrimary(sessions, pair[side]), 'old', ctx),
     });
     await run('destination', "UPDATE public.kinds SET t = 'other' WHERE id = 500");
     const cut = {
@@ -212,7 +212,7 @@ describe.each(['13.23', '14.23', '15.18'] as const)('R-MIG-4: a PostgreSQL %s so
   it('reads a page range without a full table scan', () =>
     real.withClient('source', async (client) => {
       await client.query('CREATE TEMP TABLE long WITH (fillfactor = 10) AS SELECT generate_series(1, 9000)');
-      const range = await rowsIn(client, { table: 'long', from: 2, below: 4 });
+      const range = await rangeScanSql(client, { table: 'long', from: 2, below: 4 });
       expect(JSON.stringify((await client.query(`EXPLAIN SELECT FROM ${range}`)).rows)).toMatch(
         /Tid (Range )?Scan/,
       );

@@ -4,8 +4,8 @@ import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { readResidue } from '../../../../../systems/postgres/major/closing-down.js';
 import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
-import { holdSnapshot, releaseHeld } from '../../../../../systems/postgres/major/held-snapshot.js';
-import { passGuard } from '../../../../../systems/postgres/server/objects.js';
+import { holdSnapshot, releaseSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
+import { bypassDdlGuard } from '../../../../../systems/postgres/server/objects.js';
 import { serverOf } from '../../../../../systems/postgres/server/primary.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
@@ -83,9 +83,9 @@ describe('R-MIG-5: the residue report lists exactly the objects left by rollgate
     ];
     expect(await residue()).toEqual(objects);
 
-    await releaseHeld(serverOf(sessions, sample.cluster, 'pg-1'), 'export');
+    await releaseSnapshot(serverOf(sessions, sample.cluster, 'pg-1'), 'export');
     await run(
-      `BEGIN; ${passGuard}; ALTER SUBSCRIPTION rollgate_back SET (slot_name = NONE); DROP SUBSCRIPTION rollgate_back;
+      `BEGIN; ${bypassDdlGuard}; ALTER SUBSCRIPTION rollgate_back SET (slot_name = NONE); DROP SUBSCRIPTION rollgate_back;
        DROP PUBLICATION rollgate_forward, rollgate_back; COMMIT`,
       "SELECT pg_drop_replication_slot('rollgate_forward')",
       "SELECT pg_replication_origin_drop('rollgate_lost')",

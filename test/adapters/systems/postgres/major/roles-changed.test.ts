@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Direction } from '../../../../../core/index.js';
 import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { createObstacles } from '../../../../../systems/postgres/major/obstacles/again.js';
+import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
 import { logIns, twoSides, type TwoSides, validated } from './cutover/two-sides.js';
 
@@ -29,7 +29,7 @@ describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the e
       expect.stringMatching(/^role late: only on source .*CREATE ROLE … NOLOGIN on the target/),
     ]);
     const codes = async (): Promise<string[]> =>
-      (await createObstacles(two.sessions)(two.pair, 'forward', two.ctx)).map((o) => o.code);
+      (await createRecheck(two.sessions)(two.pair, 'forward', two.ctx)).map((o) => o.code);
     await two.sql('destination', 'CREATE ROLE late LOGIN');
     expect(await codes()).toEqual(['PG_DESTINATION_OPEN']);
     await two.sql('destination', 'ALTER ROLE late NOLOGIN');

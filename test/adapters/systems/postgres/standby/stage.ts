@@ -1,10 +1,10 @@
 import { Client } from 'pg';
-import { needed } from '../../../../../activities/effect.js';
+import { requireFacet } from '../../../../../activities/effect.js';
 import type { EffectContext, HostLookup, MigrationFacet, Pair } from '../../../../../core/index.js';
 import { nodeSpec } from '../../../../../core/index.js';
 import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { createSampleCluster, type SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
-import { createEmptyDestination, workOf } from '../../../../../lab/postgres/empty-destination.js';
+import { createEmptyDestination, upgradeWorkDir } from '../../../../../lab/postgres/empty-destination.js';
 import { type SampleCluster, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../../hosts/local/host.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
@@ -55,7 +55,7 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
   const pair = { source: source.cluster, destination: destination.cluster };
   const host = createLocalHost({ startGraceMs: 20 });
   const systemOn = (on: HostLookup) => createPostgresSystem({ host: on, secrets: createSecretResolver() });
-  const [standby, migration] = [needed(systemOn(host), 'standbyStart'), needed(systemOn(host), 'migration')];
+  const [standby, migration] = [requireFacet(systemOn(host), 'standbyStart'), requireFacet(systemOn(host), 'migration')];
   await systemOn(host).scratch.create(pair.source, ctx);
   const clients: Client[] = [];
   const connect = async (node: string, database?: string): Promise<Client> => {
@@ -81,7 +81,7 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
       const altered = overrideHost(host, ({ exec }) => ({
         exec: { run: (tool, at) => exec.run({ ...tool, args: tool.args.map(change) }, at) },
       }));
-      return needed(systemOn(altered), 'standbyStart');
+      return requireFacet(systemOn(altered), 'standbyStart');
     },
     async ask(node, statements) {
       const client = await connect(node);
@@ -103,7 +103,7 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
       });
     },
     dataOf: (node) => layoutOf(nodeSpec(pair.destination, node)).dataDir,
-    workOf: (node) => workOf(nodeSpec(pair.destination, node)),
+    workOf: (node) => upgradeWorkDir(nodeSpec(pair.destination, node)),
     async dispose() {
       await Promise.all(clients.map((client) => client.end()));
       await Promise.all([destination.destroy(), source.destroy()]);

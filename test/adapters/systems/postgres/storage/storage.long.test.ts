@@ -14,7 +14,7 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { checkPages, leftOfChange } from '../../../../../lab/postgres/storage.js';
+import { checkPages, findStorageLeftovers } from '../../../../../lab/postgres/storage.js';
 import { codesOf, until } from '../fixture.js';
 import { changing, node, pair } from './changing.js';
 
@@ -36,7 +36,7 @@ test('R-MIG-6: reports corruption in the new copy, and the node keeps its storag
   await expect(change.drop('old')).rejects.toMatchObject({ code: 'SYSTEM_REFUSED' });
   await change.drop('new');
   expect(await change.look()).toEqual({ serves: 'old', name: `${data}, without checksums`, hasOther: false });
-  expect(await leftOfChange(real.sample, node)).toEqual([]);
+  expect(await findStorageLeftovers(real.sample, node)).toEqual([]);
   expect(existsSync(join(disk, node))).toBe(false);
 });
 
@@ -94,7 +94,7 @@ test('R-MIG-6: keeps all acknowledged commits across a cutover and a rollback fr
   await has(410);
   await change.drop('new');
   expect([await realpath(data), await ask('SHOW data_checksums')]).toEqual([data, 'off']);
-  expect(await leftOfChange(real.sample, node)).toEqual([]);
+  expect(await findStorageLeftovers(real.sample, node)).toEqual([]);
 });
 
 test('R-MIG-6: detects partially deleted old storage and finishes deleting it', async () => {
@@ -114,7 +114,7 @@ test('R-MIG-6: detects partially deleted old storage and finishes deleting it', 
   expect(await change.obstacles()).toEqual([]);
   await change.drop('old');
   expect(await change.look()).toEqual({ serves: 'new', name: `${data}, with checksums`, hasOther: false });
-  expect(await leftOfChange(real.sample, node)).toEqual([]);
+  expect(await findStorageLeftovers(real.sample, node)).toEqual([]);
 });
 
 test('R-MIG-6: reports each condition that would make a storage change fail', async () => {
@@ -151,5 +151,5 @@ test('R-MIG-6: reports each condition that would make a storage change fail', as
   await symlink(join(data, '../current/bin/pg_controldata'), join(disk, 'pg_controldata'));
   await writeFile(join(data, 'postmaster.opts'), `${disk}/postgres "-D" "${data}"\n`);
   expect(await refused({ checksums: true })).toMatch(/^PG_STORAGE_PROGRAMS: .*pg_checksums/m);
-  expect(await leftOfChange(real.sample, node)).toEqual([]);
+  expect(await findStorageLeftovers(real.sample, node)).toEqual([]);
 });

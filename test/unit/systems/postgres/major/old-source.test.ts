@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { ClusterSpec } from '../../../../../core/index.js';
-import type { Look } from '../../../../../systems/postgres/major/obstacles/look.js';
-import { oldSourceQuestions } from '../../../../../systems/postgres/major/obstacles/old-source.js';
+import type { Inspected } from '../../../../../systems/postgres/major/obstacles/look.js';
+import { oldSourceChecks } from '../../../../../systems/postgres/major/obstacles/old-source.js';
 
 /** Creates a fake server that returns no rows for any query. */
-const server = (versionNumber: number, tls?: object): Look => ({
+const server = (versionNumber: number, tls?: object): Inspected => ({
   side: 'source',
   node: 'n',
   version: '',
@@ -16,7 +16,7 @@ const server = (versionNumber: number, tls?: object): Look => ({
     settings: { user: 'u', tls },
     nodes: [{ id: 'n', address: 'n:1', host: { kind: 'model' } }],
   }),
-  client: { query: () => Promise.resolve({ rows: [] }) } as unknown as Look['client'],
+  client: { query: () => Promise.resolve({ rows: [] }) } as unknown as Inspected['client'],
 });
 
 it.each([
@@ -27,7 +27,7 @@ it.each([
   [160_014, {}, []],
 ])('R-MIG-4: source version %i with target TLS settings %j reports %j', async (version, tls, codes) => {
   const found = await Promise.all(
-    oldSourceQuestions(server(version), server(180_004, tls)).map((q) => q.run()),
+    oldSourceChecks(server(version), server(180_004, tls)).map((q) => q.run()),
   );
   expect(found.flat().map((o) => o.code)).toEqual(codes);
 });

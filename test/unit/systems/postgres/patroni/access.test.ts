@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { tryAccess } from '../../../../../systems/postgres/patroni/access.js';
+import { checkAccess } from '../../../../../systems/postgres/patroni/access.js';
 import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
-import { SharedSettings } from '../../../../../systems/postgres/patroni/status.js';
+import { DynamicConfig } from '../../../../../systems/postgres/patroni/status.js';
 import { answersOf } from './answers.js';
 import { type RestApi, restApi } from './rest-api.js';
 import { fakeHost } from '../../../../support/hosts/overrides.js';
@@ -32,8 +32,8 @@ async function blockers(options: {
   const host = fakeHost(() => ({
     exec: { run: () => Promise.resolve({ code: 0, stdout: '', stderr: '', ...options.tool }) },
   }));
-  const deps = { client, host } as unknown as Parameters<typeof tryAccess>[0];
-  return tryAccess(deps, api.cluster, answersOf(options.state ?? {}), ctx);
+  const deps = { client, host } as unknown as Parameters<typeof checkAccess>[0];
+  return checkAccess(deps, api.cluster, answersOf(options.state ?? {}), ctx);
 }
 const login = (user: string) => ({ login: { user, password: 'env:SECRET' } });
 
@@ -90,7 +90,7 @@ describe('R-PLAN-2: the preflight check of Patroni access', () => {
 it('treats a DCS without configuration as a temporary failure, not a format error', async () => {
   api = await restApi({ get: (node) => (node === 'p1' ? 502 : 404) });
   const { cluster } = api;
-  const settingsOf = (node: string) => client.get(cluster, node, '/config', SharedSettings);
+  const settingsOf = (node: string) => client.get(cluster, node, '/config', DynamicConfig);
   await expect(settingsOf('p1')).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
   await expect(settingsOf('p2')).rejects.toMatchObject({ code: 'FORMAT_UNKNOWN' });
 });

@@ -1,5 +1,5 @@
 import type { PatroniFacts } from '../../../../../systems/postgres/patroni/facts.js';
-import { ClusterStatus, NodeStatus, SharedSettings } from '../../../../../systems/postgres/patroni/status.js';
+import { ClusterStatus, NodeStatus, DynamicConfig } from '../../../../../systems/postgres/patroni/status.js';
 
 /*
  * REST API responses recorded from Patroni 4.1.5. p1 is the leader, p2 is an asynchronous replica, and p3 is
@@ -118,7 +118,7 @@ export function answersOf(change: {
         scope: 'demo',
         ...change.cluster,
       }),
-      settings: SharedSettings.parse({ ...settings, ...change.settings }),
+      settings: DynamicConfig.parse({ ...settings, ...change.settings }),
     },
   };
 }

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { program } from '../../../../../shell/load-script.js';
+import { loadScript } from '../../../../../shell/load-script.js';
 import { createScripts } from '../../../../../shell/scripts.js';
-import { endMaintenanceErrand } from '../../../../../systems/postgres/patroni/watchdog.js';
-import { tryTool } from '../../../../../systems/postgres/patroni/tool.js';
+import { maintenanceWatchdog } from '../../../../../systems/postgres/patroni/watchdog.js';
+import { checkPatronictlScript } from '../../../../../systems/postgres/patroni/tool.js';
 import { createDesk, type Desk } from '../../../../support/machines/desk.js';
 
 const onLinux = test.runIf(process.platform === 'linux');
@@ -58,7 +58,7 @@ const beginPatroni = (dataDir: string): Promise<void> =>
 const run = async (script: string, args: readonly string[]): Promise<number> =>
   (await createScripts()(stub.machine).asLogin()(script, args, ctx)).code;
 const runWatchdog = async (): Promise<string[]> => {
-  const { script, args } = endMaintenanceErrand('orders', 'p1', at('data'));
+  const { script, args } = maintenanceWatchdog('orders', 'p1', at('data'));
   await run(script, args);
   return stub.calls('patronictl').map((call) => call.split(' ').slice(2).join(' '));
 };
@@ -66,12 +66,12 @@ const runWatchdog = async (): Promise<string[]> => {
 onLinux('R-SAGA-1: identifies Patroni by its exact data directory', async () => {
   stub.write('woken', '');
   await beginPatroni(`'${at('orders-archive')}/' # theirs`);
-  expect(await run(tryTool, [at('orders-archive'), 'orders', 'p1'])).toBe(0);
-  expect(await run(tryTool, [at('orders'), 'orders', 'p1'])).toBe(1);
+  expect(await run(checkPatronictlScript, [at('orders-archive'), 'orders', 'p1'])).toBe(0);
+  expect(await run(checkPatronictlScript, [at('orders'), 'orders', 'p1'])).toBe(1);
 });
 
 onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async () => {
-  const script = program(import.meta.url, '../../../../../systems/postgres/patroni/own-rewind.sh');
+  const script = loadScript(import.meta.url, '../../../../../systems/postgres/patroni/own-rewind.sh');
   const file = (more: string): string =>
     stub.write(
       'config.yml',
@@ -88,13 +88,13 @@ onLinux('R-MIG-6: detects use_pg_rewind only in the postgresql section', async (
 onLinux('R-PLAN-2: detects a REST API that rejects patronictl', async () => {
   await beginPatroni(at('data'));
   stub.stand('patronictl', 'echo "p1: failed to get version: certificate verify failed"');
-  expect(await run(tryTool, [at('data'), 'orders', 'p1'])).toBe(1);
+  expect(await run(checkPatronictlScript, [at('data'), 'orders', 'p1'])).toBe(1);
 });
 
 onLinux('R-SAFE-2: does not execute a path injected into a process title', async () => {
   const config = stub.write('config.yml', `postgresql:\n  data_dir: ${at('orders')}\n`);
   await begin('cat', [], { argv0: `postgres: x\n${at('bin/patroni')}\n${config}` });
-  expect(await run(tryTool, [at('orders')])).toBe(1);
+  expect(await run(checkPatronictlScript, [at('orders')])).toBe(1);
 });
 
 onLinux("R-SAGA-1: patronictl inherits Patroni's environment", async () => {
@@ -102,7 +102,7 @@ onLinux("R-SAGA-1: patronictl inherits Patroni's environment", async () => {
   const env = { PATRONI_POSTGRESQL_DATA_DIR: at('data'), PATRONI_RESTAPI_PASSWORD: password };
   await begin(at('bin/patroni'), [stub.write('config.yml', 'scope: orders\n')], { env });
   stub.stand('patronictl', 'printenv PATRONI_RESTAPI_PASSWORD >"$desk/password"; echo "p1: Patroni 4.1.5"');
-  expect(await run(tryTool, [at('data')])).toBe(0);
+  expect(await run(checkPatronictlScript, [at('data')])).toBe(0);
   expect(stub.read('password')).toBe(`${password}\n`);
 });
 

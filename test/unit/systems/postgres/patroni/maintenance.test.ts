@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { ClusterSpec, type EffectContext, RollgateError } from '../../../../../core/index.js';
 import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { createMaintenance } from '../../../../../systems/postgres/patroni/maintenance.js';
-import { lead, wakeWhenEnded } from '../../../../../systems/postgres/patroni/lead.js';
+import { transferLeaderLock, wakeAfterExit } from '../../../../../systems/postgres/patroni/lead.js';
 import { fakeHost } from '../../../../support/hosts/overrides.js';
 
 const cluster = ClusterSpec.parse({
@@ -70,7 +70,7 @@ test('R-ROLL-7: requests no promotion while the watchdog restarts the old primar
     },
     maintenance: maintenanceWhere({ ends: true }),
   };
-  const promoted = lead(
+  const promoted = transferLeaderLock(
     deps as never,
     cluster,
     { id: 'p2' } as never,
@@ -97,7 +97,7 @@ test.each([
     launch: () => ({}),
     maintenance: { wake: () => seen.push('woken') },
   };
-  expect(await wakeWhenEnded(deps as never, cluster, 'p1', ctx)).toBe(last.includes('woken'));
+  expect(await wakeAfterExit(deps as never, cluster, 'p1', ctx)).toBe(last.includes('woken'));
   expect(seen.slice(-last.length)).toEqual(last);
 });
 

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { passwordOf } from '../../../../../systems/postgres/patroni/rehearse.js';
+import { findPassword } from '../../../../../systems/postgres/patroni/rehearse.js';
 
 it('reads the password of a role from the file that Patroni writes', () => {
   const file = String.raw`10.0.0.1:5432:*:postgres:other
 10.0.0.1:5432:*:replicator:sec\:ret\\
 `;
-  expect(passwordOf(file, 'replicator')).toBe(String.raw`sec:ret\ `.trim());
-  expect(passwordOf(file, 'postgres')).toBe('other');
-  expect(passwordOf(file, 'nobody')).toBeUndefined();
+  expect(findPassword(file, 'replicator')).toBe(String.raw`sec:ret\ `.trim());
+  expect(findPassword(file, 'postgres')).toBe('other');
+  expect(findPassword(file, 'nobody')).toBeUndefined();
 });

@@ -3,10 +3,10 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, 
 import { RollgateError, type Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../../../hosts/local/host.js';
-import { lockOut } from '../../../../../../systems/postgres/major/cutover/clients.js';
+import { blockWriters } from '../../../../../../systems/postgres/major/cutover/clients.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import { fence, type FenceStep } from '../../../../../../systems/postgres/major/cutover/fence.js';
-import { findHeld } from '../../../../../../systems/postgres/major/held-snapshot.js';
+import { findHeldSnapshot } from '../../../../../../systems/postgres/major/held-snapshot.js';
 import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
 import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
@@ -32,7 +32,7 @@ const open = async (side: Side) => (await two.change.open(two.pair, two.ctx))[si
 const count = async (side: Side): Promise<number> =>
   (await two.sql<{ n: number }>(side, 'SELECT count(*)::int AS n FROM events'))[0]?.n ?? -1;
 const held = async (side: Side): Promise<boolean> =>
-  (await findHeld(
+  (await findHeldSnapshot(
     serverOf(two.sessions, two.pair[side], two.pair[side].nodes[0]?.id ?? ''),
     'fence-forward',
   )) !== undefined;
@@ -347,7 +347,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
   it('FENCE_LATE: takes no locks after the deadline, even if they are available', async () => {
     const client = await two.login('source', 'owner');
     const over = { pauseMs: 300, deadline: Date.now() - 1 };
-    await expect(lockOut(client, ['notes'], over, two.ctx)).rejects.toMatchObject({ code: 'FENCE_LATE' });
+    await expect(blockWriters(client, ['notes'], over, two.ctx)).rejects.toMatchObject({ code: 'FENCE_LATE' });
     await client.end();
   });
 

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { MigrationFacet, Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { prepareRelease } from '../../../../../../lab/released.js';
-import type { makeBookkeeping } from '../../../../../../systems/postgres/major/bookkeeping.js';
+import type { createBookkeeping } from '../../../../../../systems/postgres/major/bookkeeping.js';
 import { unfenceDatabase } from '../../../../../../systems/postgres/major/cutover/database-fence.js';
 import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
 import type { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
@@ -13,7 +13,7 @@ import { drained, switchUnderLoad } from './under-load.js';
 
 let two: TwoSides;
 let released: MigrationFacet;
-let releasedBookkeeping: { makeBookkeeping: typeof makeBookkeeping };
+let releasedBookkeeping: { makeBookkeeping: typeof createBookkeeping };
 let current: MigrationFacet;
 beforeAll(async () => {
   const directory = await prepareRelease('4537821', (line) => console.error(line));

@@ -8,7 +8,7 @@ import { openSurvivor } from '../../../../../../systems/postgres/major/cutover/o
 import { createCut } from '../../../../../../systems/postgres/major/validation/cut.js';
 import { openLockSession } from '../../../../../../systems/postgres/major/validation/locked-moment.js';
 import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
-import { primaryOf } from '../../../../../../systems/postgres/server/primary.js';
+import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
 import type { Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { brokenOff } from './broken-off.js';
 import { logIns, muteOn, twoSides, type TwoSides, unmuteByHand, validated } from './two-sides.js';
@@ -290,7 +290,7 @@ describe('R-MIG-2: while the target accepts writes', () => {
       await cut(two.pair, { name: 'one', direction: 'back', ...limits }, two.ctx),
       two.ctx,
     );
-    const forgotten = await openLockSession(await primaryOf(two.sessions, two.pair.source), 100);
+    const forgotten = await openLockSession(await locatePrimary(two.sessions, two.pair.source), 100);
     await until('the server has ended it', () => Promise.resolve(forgotten.lost() !== undefined));
   });
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { synchronousWith } from '../../../../../../systems/postgres/major/cutover/side-state.js';
+import { withReverseStandby } from '../../../../../../systems/postgres/major/cutover/side-state.js';
 import { logIns, twoSides, type TwoSides, validated } from './two-sides.js';
 import { switchUnderLoad } from './under-load.js';
 
@@ -42,7 +42,7 @@ describe('R-MIG-2: cutover and failback under load', () => {
     const there = await change.fence(pair, 'forward', limits, ctx);
     await change.cutOver(pair, 'forward', there, validated('forward'), ctx);
     await stream.stopStream(pair, 'forward', ctx);
-    const rule = synchronousWith('');
+    const rule = withReverseStandby('');
     if (rule.kind === 'refused') throw new Error(rule.reason);
     await two.sql('destination', `ALTER SYSTEM SET synchronous_standby_names = '${rule.value}'`);
     await two.sql('destination', 'SELECT pg_reload_conf()');

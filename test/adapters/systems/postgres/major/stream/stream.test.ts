@@ -7,9 +7,9 @@ import { sampleLaunch, until } from '../../../../../../lab/postgres/sample-clust
 import { createLocalHost } from '../../../../../../hosts/local/host.js';
 import { layoutOf } from '../../../../../../hosts/local/layout.js';
 import { readResidue } from '../../../../../../systems/postgres/major/closing-down.js';
-import { boundKeptWal } from '../../../../../../systems/postgres/major/stream/kept-wal.js';
-import { passGuard } from '../../../../../../systems/postgres/server/objects.js';
-import { primaryOf } from '../../../../../../systems/postgres/server/primary.js';
+import { limitRetainedWal } from '../../../../../../systems/postgres/major/stream/kept-wal.js';
+import { bypassDdlGuard } from '../../../../../../systems/postgres/server/objects.js';
+import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
 import { twoSides, type TwoSides, unmuteByHand } from '../cutover/two-sides.js';
 
 let two: TwoSides;
@@ -239,9 +239,9 @@ describe('R-MIG-5: a publisher with a stalled subscriber', () => {
 
   it('drops the slot at the WAL limit and reports it, unless commits wait for the subscriber', async () => {
     await two.stream.startStream(two.pair, 'back', { synchronous: false }, two.ctx);
-    await two.sql('source', `BEGIN; ${passGuard}; ALTER SUBSCRIPTION rollgate_back DISABLE; COMMIT`);
+    await two.sql('source', `BEGIN; ${bypassDdlGuard}; ALTER SUBSCRIPTION rollgate_back DISABLE; COMMIT`);
     await standbys("SET synchronous_standby_names = 'FIRST 1 (rollgate_back)'");
-    await boundKeptWal(await primaryOf(two.sessions, two.pair.destination), 'back', 1024 ** 2);
+    await limitRetainedWal(await locatePrimary(two.sessions, two.pair.destination), 'back', 1024 ** 2);
     await two.sql(
       'destination',
       "SELECT count(pg_logical_emit_message(false, 'filler', repeat('x', 1000000))) FROM generate_series(1, 20)",

@@ -4,9 +4,9 @@ import { type Cut, type Direction, type ExportCut, RollgateError } from '../../.
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { setDdlGuard } from '../../../../../../systems/postgres/major/ddl-guard.js';
 import {
-  findHeld,
+  findHeldSnapshot,
   holdSnapshot,
-  releaseHeld,
+  releaseSnapshot,
 } from '../../../../../../systems/postgres/major/held-snapshot.js';
 import { parseLsn, serverOf } from '../../../../../../systems/postgres/server/primary.js';
 import { firstNode, flowingPair, type FlowingPair } from './flowing-pair.js';
@@ -65,12 +65,12 @@ describe('R-MIG-3: a cut holds snapshots of both clusters at the same logical po
       // As a control, the same comparison must detect a row changed on only one cluster.
       await real.sql('destination', "UPDATE orders SET note = 'other' WHERE id = 4711");
       await real.facet.releaseCut(real.pair, made, real.ctx);
-      expect(await findHeld(serverOf(real.sessions, real.pair.source, 'pg-1'), 'export')).toBe(id);
+      expect(await findHeldSnapshot(serverOf(real.sessions, real.pair.source, 'pg-1'), 'export')).toBe(id);
       const next = await real.facet.cut(real.pair, { name: 'second', export: exported, ...limits }, real.ctx);
       expect((await real.compare(next, 7)).unequal).toEqual(['"public"."orders"']);
       await real.facet.releaseCut(real.pair, next, real.ctx);
 
-      await releaseHeld(serverOf(real.sessions, real.pair.source, 'pg-1'), 'export');
+      await releaseSnapshot(serverOf(real.sessions, real.pair.source, 'pg-1'), 'export');
       const lost = real.facet.cut(real.pair, { name: 'third', export: exported, ...limits }, real.ctx);
       expect((await failure(lost)).code).toBe('CUT_LOST');
       await real.both('TRUNCATE orders');

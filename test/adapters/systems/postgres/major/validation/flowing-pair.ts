@@ -12,7 +12,7 @@ import {
 } from '../../../../../../core/index.js';
 import { type SampleCluster, until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { createSamplePair, type SamplePairOptions } from '../../../../../../lab/postgres/sample-pair.js';
-import { makeBookkeeping } from '../../../../../../systems/postgres/major/bookkeeping.js';
+import { createBookkeeping } from '../../../../../../systems/postgres/major/bookkeeping.js';
 import { replicatedTables } from '../../../../../../systems/postgres/major/stream/publication.js';
 import { createCut } from '../../../../../../systems/postgres/major/validation/cut.js';
 import { createLocate } from '../../../../../../systems/postgres/major/validation/locate.js';
@@ -91,7 +91,7 @@ export async function flowingPair(options: SamplePairOptions = {}): Promise<Flow
   const both = async (statement: string): Promise<void> => {
     for (const side of ['source', 'destination'] as const) await sql(side, statement);
   };
-  for (const side of ['source', 'destination'] as const) await makeBookkeeping(sessions, pair[side]);
+  for (const side of ['source', 'destination'] as const) await createBookkeeping(sessions, pair[side]);
 
   const tables: FlowingPair['tables'] = async (side) => {
     const client = await connect(side);

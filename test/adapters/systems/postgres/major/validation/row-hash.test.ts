@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Side } from '../../../../../../core/index.js';
 import { holdSnapshot } from '../../../../../../systems/postgres/major/held-snapshot.js';
 import {
-  columnsOf,
+  readColumns,
   readSnapshot,
   rowHash,
 } from '../../../../../../systems/postgres/major/validation/row-hash.js';
@@ -154,7 +154,7 @@ describe('R-MIG-3: the row hash', () => {
       snapshots[side],
       real.ctx,
       async (client) => {
-        const columns = (await columnsOf(client, 'public.wide')).filter((c) => !leaveOut.includes(c.name));
+        const columns = (await readColumns(client, 'public.wide')).filter((c) => !leaveOut.includes(c.name));
         const { rows } = await client.query<{ id: string; h: string }>(
           `SELECT id::text, ${rowHash(columns)}::text AS h FROM ONLY public.wide AS t ORDER BY id`,
         );

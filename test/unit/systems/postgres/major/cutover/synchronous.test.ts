@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { synchronousWith } from '../../../../../../systems/postgres/major/cutover/side-state.js';
+import { withReverseStandby } from '../../../../../../systems/postgres/major/cutover/side-state.js';
 
 it.each([
   ['', undefined, 'FIRST 1 (rollgate_back)'],
@@ -9,7 +9,7 @@ it.each([
   ['ANY 1 ("new-1", "new-2")', 'new-1', 'FIRST 2 (rollgate_back, "new-2")'],
   ['FIRST 1 (rollgate_back)', undefined, 'FIRST 1 (rollgate_back)'],
 ])('R-MIG-2: rewrites %j on node %s as %j', (former, self, value) => {
-  expect(synchronousWith(former, self)).toEqual({ kind: 'rule', value });
+  expect(withReverseStandby(former, self)).toEqual({ kind: 'rule', value });
 });
 
 it.each([
@@ -20,7 +20,7 @@ it.each([
   ['ANY 1 ("new-1")', 'new-1', /1 standby .* 0,/],
   ['ANY 1 (a b)', undefined, /could not be parsed/],
 ])('rejects a setting that has no exact equivalent: %j on node %s', (former, self, reason) => {
-  const rule = synchronousWith(former, self);
+  const rule = withReverseStandby(former, self);
   expect(rule).toMatchObject({ kind: 'refused' });
   expect(rule.kind === 'refused' && rule.reason).toMatch(reason);
   expect(rule.kind === 'refused' && rule.reason).toContain(former);
