@@ -20,7 +20,7 @@ const launch: LaunchSpec = {
   pidFile: 'postmaster.pid',
 };
 
-describe('rights on a machine', () => {
+describe('host permissions', () => {
   let directory: string;
   let sample: MachineCluster;
   let node: NodeSpec;
@@ -40,7 +40,7 @@ describe('rights on a machine', () => {
     await rm(directory, { recursive: true });
   });
 
-  it('R-HOST-4: those of host-access are enough, and each that is missing is named', async () => {
+  it('R-HOST-4: accepts the rules from host-access and reports each missing one', async () => {
     expect(await host(node).lifecycle.preflight?.(launch, artifacts, ctx)).toEqual([]);
     await onMachine(1, `sed -i.bak '/17\\.10/d; /reset-failed/d' /etc/sudoers.d/rollgate`);
     const found = await host(node).lifecycle.preflight?.(launch, artifacts, ctx);
@@ -50,29 +50,29 @@ describe('rights on a machine', () => {
     await onMachine(1, 'mv /etc/sudoers.d/rollgate.bak /etc/sudoers.d/rollgate');
   });
 
-  it('R-HOST-4: a right that needs a password is none', async () => {
-    const rights = '/etc/sudoers.d/rollgate';
+  it('R-HOST-4: rejects a sudo rule that requires a password', async () => {
+    const sudoersFile = '/etc/sudoers.d/rollgate';
     const needed = async (change: string): Promise<string | undefined> => {
       await onMachine(1, change);
       return (await host(node).lifecycle.preflight?.(launch, artifacts, ctx))?.[0]?.message;
     };
-    await onMachine(1, `cp ${rights} /root/rights`);
+    await onMachine(1, `cp ${sudoersFile} /root/rights`);
     try {
       const older = await needed(
-        `echo 'rollgate ALL=(ALL:ALL) ALL' >/etc/sudoers.d/admins; sed -i '/17\\.10/d' ${rights}`,
+        `echo 'rollgate ALL=(ALL:ALL) ALL' >/etc/sudoers.d/admins; sed -i '/17\\.10/d' ${sudoersFile}`,
       );
       expect(older).toMatch(/rollgate .*password.*: env [^;]*17\.10/);
-      expect(await needed(`cp /root/rights ${rights}`)).toBeUndefined();
+      expect(await needed(`cp /root/rights ${sudoersFile}`)).toBeUndefined();
       const later = await needed(`cp /etc/sudoers.d/admins /etc/sudoers.d/team`);
       expect(later).toMatch(/password.*\/bin\/sh.*systemctl start/);
       expect(await needed(`echo 'Defaults:rollgate !authenticate' >>/etc/sudoers.d/team`)).toBeUndefined();
       expect(await needed(`echo 'Defaults requiretty' >>/etc/sudoers.d/team`)).toMatch(/requires a terminal/);
     } finally {
-      await onMachine(1, `rm -f /etc/sudoers.d/admins /etc/sudoers.d/team; cp /root/rights ${rights}`);
+      await onMachine(1, `rm -f /etc/sudoers.d/admins /etc/sudoers.d/team; cp /root/rights ${sudoersFile}`);
     }
   });
 
-  it('R-PLAN-2: a machine that would not give its node back to a supervisor is named', async () => {
+  it('R-PLAN-2: reports a host that would kill the watchdog at logout', async () => {
     const ends = async (): Promise<boolean> => {
       const found = await host(node).lifecycle.preflight?.({ ...launch, supervisor: 'active' }, {}, ctx);
       return found?.some((o) => o.code === 'HOST_ENDS_PROCESSES') === true;
@@ -91,7 +91,7 @@ describe('rights on a machine', () => {
     }
   });
 
-  it("R-PLAN-5: Debian's own service for data that another one runs is named", async () => {
+  it("R-PLAN-5: reports Debian's default unit if another service manages the data directory", async () => {
     const taken = { ...node, host: { ...node.host, service: { kind: 'systemd', unit: 'patroni' } } };
     const left = async (): Promise<string[]> =>
       ((await host(taken).lifecycle.preflight?.(launch, {}, ctx)) ?? [])
@@ -104,7 +104,7 @@ describe('rights on a machine', () => {
     await onMachine(1, `echo auto >${etc}/start.conf`);
   });
 
-  it('R-HOST-4: a machine whose key has changed is not talked to', async () => {
+  it('R-HOST-4: does not connect to a host whose SSH key has changed', async () => {
     const config = join(directory, 'ssh_config');
     const known = join(directory, 'known_hosts');
     const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIL0JmbCbUhHOMvLTWGAFtfhxQBDOgoCCEyhRSLdSbOQU';

@@ -6,8 +6,8 @@ import { packageOf, unit } from '../../lab/machines/postgres-cluster.js';
 import { upgradeActivities } from '../../lab/scenario/crash/postgres.js';
 import { toldOf, upgradePostgres } from './upgrade.js';
 
-describe('PostgreSQL on machines, disturbed', () => {
-  it('R-SAGA-1: the worker is killed once in every changing activity', async () => {
+describe('PostgreSQL on installed hosts with injected faults', () => {
+  it('R-SAGA-1: completes if the worker is killed once in every mutating activity', async () => {
     const faults = upgradeActivities.map((activity): PlannedFault =>
       activity === 'settlePrimary'
         ? { activity, node: 'n1', nth: 1, at: 'during', step: 'promote' }
@@ -21,19 +21,19 @@ describe('PostgreSQL on machines, disturbed', () => {
 
   it.each([
     {
-      what: 'a package that does not install',
-      // apt hands over the files that it is about to install.
+      what: 'a failed package installation',
+      // apt passes the hook the package files that it is about to install.
       spoil: `echo 'DPkg::Pre-Install-Pkgs {"! grep -q 17.10";};' > /etc/apt/apt.conf.d/99spoiled`,
-      mend: 'rm /etc/apt/apt.conf.d/99spoiled',
+      fix: 'rm /etc/apt/apt.conf.d/99spoiled',
     },
     {
-      what: 'a disk that is full in the middle of it',
+      what: 'the disk fills up during installation',
       spoil: `cp -a /usr/lib/postgresql/17 /root/kept-17
         size=$(du -sk /usr/lib/postgresql/17 | cut -f 1)
         mount -t tmpfs -o mode=755,size=$((size + 2000))k tmpfs /usr/lib/postgresql/17; cp -a /root/kept-17/. /usr/lib/postgresql/17/`,
-      mend: 'umount /usr/lib/postgresql/17; rm -rf /root/kept-17',
+      fix: 'umount /usr/lib/postgresql/17; rm -rf /root/kept-17',
     },
-  ])('R-SAGA-4: $what is rolled back', async ({ spoil, mend }) => {
+  ])('R-SAGA-4: rolls back after $what', async ({ spoil, fix }) => {
     const { state } = await upgradePostgres({
       before: async ({ cluster }) => {
         await onMachine(3, spoil);
@@ -47,7 +47,7 @@ describe('PostgreSQL on machines, disturbed', () => {
           );
           expect(seen).toBe(`install ok installed ${packageOf('17.5')}active`);
         }
-        await onMachine(3, `systemctl stop ${unit}; ${mend}`);
+        await onMachine(3, `systemctl stop ${unit}; ${fix}`);
       },
     });
     expect(outcomeOf(state), toldOf(state)).toBe('rolled-back');

@@ -24,31 +24,31 @@ const packagesOf = (version: string): PackageArtifact => ({
 });
 const artifacts = { '17.5': packagesOf('17.5'), '17.10': packagesOf('17.10') } as const;
 
-let desk: Desk;
+let stubHost: Desk;
 let redHat: RedHat;
 let node: NodeSpec;
 const host = createInstalledHost();
-/** As a command there. */
-const there = async (...command: string[]): Promise<string> => {
-  const [shell = '', ...args] = desk.machine.kind === 'command' ? desk.machine.command : [];
+/** Runs a command on the stub host and returns its output. */
+const runOnHost = async (...command: string[]): Promise<string> => {
+  const [shell = '', ...args] = stubHost.machine.kind === 'command' ? stubHost.machine.command : [];
   return (await promisify(execFile)(shell, [...args, ...command])).stdout;
 };
 const stateOf = async (version: keyof typeof artifacts) =>
   (await host(node).software.verify(version, artifacts[version], ctx)).state;
 beforeEach(async () => {
-  desk = createDesk();
-  desk.stand('systemctl', 'echo 0');
-  const installed = installedNode(desk, 'home', 'postgresql-17');
+  stubHost = createDesk();
+  stubHost.stand('systemctl', 'echo 0');
+  const installed = installedNode(stubHost, 'home', 'postgresql-17');
   node = { ...installed, host: { ...installed.host, package: { kind: 'dnf', name: 'postgresql17-server' } } };
-  redHat = await createRedHat(desk, ['17.5', '17.10']);
-  await there('dnf', 'install', '-y', ...names.map((name) => `${name}-17.5`));
+  redHat = await createRedHat(stubHost, ['17.5', '17.10']);
+  await runOnHost('dnf', 'install', '-y', ...names.map((name) => `${name}-17.5`));
 });
 afterEach(() => {
   redHat.close();
-  desk.remove();
+  stubHost.remove();
 });
 
-it('R-HOST-3: dnf installs a newer version and the former one, without its repository', async () => {
+it('R-HOST-3: dnf upgrades and downgrades from cached packages while the repository is offline', async () => {
   expect(await host(node).software.installedVersion(ctx)).toBe('17.5');
   for (const version of ['17.5', '17.10'] as const) {
     expect(await stateOf(version)).toMatchObject({ kind: 'ok', fetch: true });
@@ -56,19 +56,19 @@ it('R-HOST-3: dnf installs a newer version and the former one, without its repos
     expect(await stateOf(version)).not.toHaveProperty('fetch');
   }
   redHat.online = false;
-  // As after a refresh, when repositories have dropped them.
-  await there('dnf', 'clean', 'all');
-  await there('dnf', 'versionlock', '--disablerepo=*', 'add', 'postgresql17-server');
+  // Simulate a metadata refresh after the repository has dropped the packages.
+  await runOnHost('dnf', 'clean', 'all');
+  await runOnHost('dnf', 'versionlock', '--disablerepo=*', 'add', 'postgresql17-server');
   for (const version of ['17.10', '17.5'] as const) {
     await host(node).software.install(version, artifacts[version], launch, ctx);
     expect(await host(node).software.installedVersion(ctx)).toBe(version);
-    expect(await there('dnf', 'versionlock', '--disablerepo=*', 'list', '-q')).toBe(
+    expect(await runOnHost('dnf', 'versionlock', '--disablerepo=*', 'list', '-q')).toBe(
       `postgresql17-server-0:${version}-1PGDG.rhel9.*\n`,
     );
   }
 });
 
-it('R-HOST-3: packages of a repository in the file system of their machine are kept like others', async () => {
+it('R-HOST-3: caches packages from a file:// repository too', async () => {
   redHat.mount();
   for (const version of ['17.5', '17.10'] as const) {
     expect(await stateOf(version)).toMatchObject({ kind: 'ok', fetch: true });
@@ -82,64 +82,64 @@ it('R-HOST-3: packages of a repository in the file system of their machine are k
   }
 });
 
-it('R-HOST-3: packages without the signature that their repository has to have are not kept', async () => {
+it('R-HOST-3: does not cache packages that lack a required signature', async () => {
   const repository = 'red-hat/etc/yum.repos.d/pgdg.repo';
-  const settings = desk.read(repository);
-  desk.write(repository, settings.replace('gpgcheck=0', 'gpgcheck=1'));
+  const settings = stubHost.read(repository);
+  stubHost.write(repository, settings.replace('gpgcheck=0', 'gpgcheck=1'));
   await expect(host(node).software.fetch?.('17.10', artifacts['17.10'], ctx)).rejects.toMatchObject({
     code: 'HOST_INSTALL_FAILED',
     message: expect.stringContaining('GPG check FAILED') as unknown,
   });
-  desk.write(repository, settings);
+  stubHost.write(repository, settings);
   expect(await stateOf('17.10')).toMatchObject({ kind: 'ok', fetch: true });
 });
 
-it('R-HOST-3: where no repository has the former version any more dnf goes back by packages that were made anew', async () => {
+it('R-HOST-3: downgrades with rebuilt packages if no repository has the previous version', async () => {
   redHat.drop('17.5');
   expect(await stateOf('17.5')).toMatchObject({
     kind: 'missing',
     remedy: expect.stringContaining('dnf install epel-release') as unknown,
   });
-  desk.stand('rpmrebuild', remaker(redHat.root));
+  stubHost.stand('rpmrebuild', remaker(redHat.root));
   for (const version of ['17.5', '17.10'] as const) {
     expect(await stateOf(version)).toMatchObject({ kind: 'ok', fetch: true });
     await host(node).software.fetch?.(version, artifacts[version], ctx);
     expect(await stateOf(version)).not.toHaveProperty('fetch');
   }
-  expect(desk.calls('rpmrebuild')).toHaveLength(names.length);
+  expect(stubHost.calls('rpmrebuild')).toHaveLength(names.length);
   for (const version of ['17.10', '17.5', '17.10'] as const) {
     await host(node).software.install(version, artifacts[version], launch, ctx);
     expect(await host(node).software.installedVersion(ctx)).toBe(version);
     expect(readFileSync(join(redHat.root, 'usr/pgsql-17/bin/postgres'), 'utf8')).toBe(`${version}\n`);
   }
-  // dnf does not know which repository had what rpm has installed.
+  // dnf does not know the source repository of a package that rpm installed.
   redHat.drop('17.10');
-  await there('find', '/var/cache', '-name', '*.rpm', '-delete');
+  await runOnHost('find', '/var/cache', '-name', '*.rpm', '-delete');
   await host(node).software.fetch?.('17.10', artifacts['17.10'], ctx);
-  expect(desk.calls('rpmrebuild')).toHaveLength(2 * names.length);
+  expect(stubHost.calls('rpmrebuild')).toHaveLength(2 * names.length);
 });
 
-it('R-HOST-3: an installation by dnf that was cut off is begun again, whichever way it goes', async () => {
+it('R-HOST-3: repeats an interrupted upgrade or downgrade', async () => {
   for (const version of ['17.5', '17.10'] as const)
     await host(node).software.fetch?.(version, artifacts[version], ctx);
   for (const version of ['17.10', '17.5'] as const) {
-    desk.write('red-hat/busy', '');
+    stubHost.write('red-hat/busy', '');
     rmSync(join(redHat.root, 'restarted'), { force: true });
     const cutOff = host(node).software.install(version, artifacts[version], launch, ctx);
     const failed = expect(cutOff).rejects.toMatchObject({ code: 'HOST_INSTALL_FAILED' });
     await until('its scriptlet runs', () => Promise.resolve(existsSync(join(redHat.root, 'restarted'))));
-    process.kill(Number(desk.read('rpm.pid')), 'SIGKILL');
+    process.kill(Number(stubHost.read('rpm.pid')), 'SIGKILL');
     await failed;
     rmSync(join(redHat.root, 'busy'));
     expect(await host(node).software.installedVersion(ctx)).toBeUndefined();
     await host(node).software.install(version, artifacts[version], launch, ctx);
     expect(await host(node).software.installedVersion(ctx)).toBe(version);
     expect(readFileSync(join(redHat.root, 'usr/pgsql-17/bin/postgres'), 'utf8')).toBe(`${version}\n`);
-    expect((await there('rpm', '-qa')).trim().split('\n')).toHaveLength(names.length);
+    expect((await runOnHost('rpm', '-qa')).trim().split('\n')).toHaveLength(names.length);
   }
 });
 
-it('R-PLAN-2: what dnf cannot install, or would install without being asked, is told at the plan', async () => {
+it('R-PLAN-2: reports packages that dnf cannot install or would change implicitly', async () => {
   const all = Object.entries(artifacts['17.10'].packages);
   const packages = Object.fromEntries(all.filter(([name]) => name !== 'postgresql17-contrib'));
   const forgotten = await host(node).software.verify('17.10', { packages }, ctx);
@@ -152,28 +152,28 @@ it('R-PLAN-2: what dnf cannot install, or would install without being asked, is 
   expect(undeclared.state).toMatchObject({ kind: 'ok', packages: artifacts['17.10'].packages });
 });
 
-it('R-HOST-2: a server of Red Hat is found with its package, what belongs to it, and what its repository has', async () => {
-  desk.stand('readlink', 'echo /usr/pgsql-17/bin/postgres');
+it("R-HOST-2: discovers a Red Hat server's package, related packages and available versions", async () => {
+  stubHost.stand('readlink', 'echo /usr/pgsql-17/bin/postgres');
   const server = {
     pid: process.pid,
     program: 'postgres',
     file: 'postmaster.pid',
     dataDir: '/var/lib/pgsql/17/data',
   };
-  const found = await discoverHost(desk.machine, { id: 'n-1', version: '17.5', process: server }, ctx);
+  const found = await discoverHost(stubHost.machine, { id: 'n-1', version: '17.5', process: server }, ctx);
   expect(found.host).toMatchObject({ package: node.host['package'], dataDir: server.dataDir });
   expect(found.artifacts).toEqual(artifacts);
 });
 
 it('R-PLAN-2: the plan names a new dependency, and the version can be installed after its remedy', async () => {
   redHat.publishWithDependency('17.11', 'openssl-libs');
-  await there('dnf', 'makecache', '--refresh');
+  await runOnHost('dnf', 'makecache', '--refresh');
   const artifact = packagesOf('17.11');
   expect((await host(node).software.verify('17.11', artifact, ctx)).state).toMatchObject({
     kind: 'missing',
     remedy: expect.stringContaining('dnf install openssl-libs-3.5-1.') as unknown,
   });
-  await there('dnf', 'install', '-y', 'openssl-libs-3.5-1');
+  await runOnHost('dnf', 'install', '-y', 'openssl-libs-3.5-1');
   await host(node).software.install('17.11', artifact, launch, ctx);
   expect(await host(node).software.installedVersion(ctx)).toBe('17.11');
 });

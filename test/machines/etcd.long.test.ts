@@ -5,7 +5,7 @@ import { toldOf, upgradeEtcd } from './upgrade.js';
 
 const directories = {
   by: 'directories',
-  // What runs, and that nothing is left beside the data but the record.
+  // The command shows the active version and that only rollgate's record is left next to the data.
   look: 'readlink /opt/etcd; ls -A /var/lib/etcd; ls /opt',
   expected: (version: string) => [
     `/opt/etcd-v${version}-linux`,
@@ -22,13 +22,13 @@ const packages = {
   expected: (version: string) => [`${version}-1`, '/var/lib/etcd:', '.rollgate', 'default'],
 } as const;
 
-describe('etcd under systemd that starts it again, by ssh', () => {
+describe('etcd over SSH under systemd with automatic restarts', () => {
   it.each([
     { from: '3.5.35', to: '3.6.16', ...directories },
     { from: '3.6.16', to: '3.5.35', ...directories },
     { from: '3.5.35', to: '3.6.16', ...packages },
   ] as const)(
-    'R-ROLL-1: goes from $from to $to in $by, and is run as before',
+    'R-ROLL-1: changes $from to $to using $by and preserves the service configuration',
     async ({ look, expected, ...move }) => {
       const result = await upgradeEtcd(move, {
         after: async (_context, { state }) => {

@@ -24,6 +24,8 @@ import {
 } from '../../lab/scenario/run.js';
 import { toldOf } from './upgrade.js';
 
+/* Helpers that run and verify major upgrades on the lab hosts. */
+
 export const inputOf = ({ cluster, destination }: MajorPair) => ({
   cluster,
   destination,
@@ -38,11 +40,11 @@ export const inputOf = ({ cluster, destination }: MajorPair) => ({
 });
 
 type Steps<S extends MajorPair> = ScenarioSteps<S> & {
-  /** With a worker, before the run is started. */
+  /** Runs after the worker has started and before the run starts. */
   readonly first?: (client: RollgateClient, sample: S) => Promise<void>;
 };
 
-/** 14 → 18, from a standby. */
+/** Upgrades PostgreSQL 14 to 18 from a standby. */
 export function upgradeMajor<S extends MajorPair>(
   make: ScenarioSetup<S>['make'],
   steps: Steps<S>,
@@ -61,7 +63,7 @@ export function upgradeMajor<S extends MajorPair>(
   );
 }
 
-/** To two new nodes, while clients write and read through PgBouncer and HAProxy. */
+/** Upgrades onto two new Patroni nodes while clients write and read through PgBouncer and HAProxy. */
 export async function upgradeUnderPatroni(
   steps: (clients: () => Clients) => Omit<Steps<PatroniPair>, 'before'>,
 ): Promise<ScenarioResult> {
@@ -79,14 +81,16 @@ export async function upgradeUnderPatroni(
   }
 }
 
-/** A run that waits for a person with a failure will not get there. */
+/** Waits until the run state satisfies `predicate`. Fails immediately if the run is blocked first. */
 export async function reach(
   context: ScenarioContext<MajorPair>,
-  what: string,
-  holds: (state: RunState) => boolean,
+  description: string,
+  predicate: (state: RunState) => boolean,
 ): Promise<RunState> {
-  const state = await context.until(what, (s) => holds(s) || s.status.kind === 'blocked');
-  expect(holds(state), `${what}; ${JSON.stringify(currentFailure(state))}\n${toldOf(state)}`).toBe(true);
+  const state = await context.until(description, (s) => predicate(s) || s.status.kind === 'blocked');
+  expect(predicate(state), `${description}; ${JSON.stringify(currentFailure(state))}\n${toldOf(state)}`).toBe(
+    true,
+  );
   return state;
 }
 
@@ -103,7 +107,7 @@ export async function approve(
   }
 }
 
-/** The new cluster is whole and of 18, with `leader` as its primary. */
+/** Expects a finalized upgrade: every target node runs 18, and all replicas stream from `leader`. */
 export async function expectAccepted(
   destination: ClusterSpec,
   state: RunState,
@@ -112,10 +116,10 @@ export async function expectAccepted(
   console.log(toldOf(state));
   expect([outcomeOf(state), migrationIn(state)?.phase], toldOf(state)).toEqual(['completed', 'accepted']);
   expect(state).toMatchObject({ leftUndone: [], writes: { lost: 0 } });
-  const ask =
+  const query =
     "SELECT current_setting('server_version'), count(*) FROM pg_stat_replication WHERE state = 'streaming'";
   for (const { id } of destination.nodes)
-    expect(await runSql(machineOf(id), 'app', ask), id).toBe(
+    expect(await runSql(machineOf(id), 'app', query), id).toBe(
       `18.4|${id === leader ? destination.nodes.length - 1 : 0}`,
     );
 }

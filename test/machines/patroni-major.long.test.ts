@@ -5,7 +5,7 @@ import { approve, expectAccepted, upgradeUnderPatroni } from './major.js';
 import { expectUntroubled } from './routers.js';
 import { toldOf } from './upgrade.js';
 
-it('R-MIG-1, R-ROUTE-2: 14 under Patroni becomes 18 on machines without data, and clients see no error', async () => {
+it('R-MIG-1, R-ROUTE-2: upgrades 14 to 18 under Patroni onto empty hosts without client errors', async () => {
   await upgradeUnderPatroni((clients) => ({
     during: (context) => approve(context, 'cutover', 'accept'),
     after: async ({ sample }, { state }) => {

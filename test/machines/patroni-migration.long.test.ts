@@ -14,10 +14,10 @@ import { migrateUnderPatroni, type PairContext } from './patroni-pair.js';
 import { expectUntroubled } from './routers.js';
 import { toldOf } from './upgrade.js';
 
-it('R-MIG-1, R-MIG-2, R-ROUTE-2: between clusters under Patroni the writes move, come back and move again, and clients see no error', async () => {
+it('R-MIG-1, R-MIG-2, R-ROUTE-2: cuts over, fails back and cuts over again between Patroni clusters without client errors', async () => {
   const { fired } = await migrateUnderPatroni({
     migration: { cutover: { approval: false, maxWritePause: '10s' } },
-    // Clients wait, one side is closed, and the other one is not open yet.
+    // The worker dies while clients are paused and both clusters are fenced.
     faults: [{ activity: 'fenceSide', nth: 1, at: 'after' }],
     during: async (context) => {
       const { handle } = context;
@@ -26,7 +26,7 @@ it('R-MIG-1, R-MIG-2, R-ROUTE-2: between clusters under Patroni the writes move,
         return { by: 'the test', planHash: plan?.hash };
       };
       await asksFor('accept');
-      await holdAndVanish(context);
+      await pauseAndAbandon(context);
       await handle.rollback({ by: 'the test', reason: 'to go back once' });
       await handle.approve(await asksFor('cutover/2'));
       await handle.approve(await asksFor('accept'));
@@ -35,7 +35,8 @@ it('R-MIG-1, R-MIG-2, R-ROUTE-2: between clusters under Patroni the writes move,
       expect(outcomeOf(state), toldOf(state)).toBe('completed');
       const moves = migrationIn(state)?.switches.map((s) => s.direction);
       expect(moves).toEqual(['forward', 'back', 'forward']);
-      // A worker that was frozen on the way back names the side that was left, which looks open by now.
+      // A worker that froze during the failback would route clients to the source, which no longer appears
+      // fenced.
       const { both, release } = routerOf(context);
       await expect(release?.(both, nodeSpec(both, 'n1'), ctx)).rejects.toThrow('still accepts writes');
       await expectUntroubled(context.clients, toldOf(state));
@@ -53,11 +54,14 @@ function routerOf({ cluster: source, destination }: PairContext): Router & { rea
   return { ...router(both), both };
 }
 
-/** Both sides have a primary that lets rollgate in: the machine of PgBouncer finds the one that lets in clients. */
-async function holdAndVanish(context: PairContext): Promise<void> {
+/**
+ * Pauses clients and never resumes them. Both primaries accept rollgate's login, so the watchdog on the
+ * PgBouncer host must find the one that accepts clients.
+ */
+async function pauseAndAbandon(context: PairContext): Promise<void> {
   const { both, hold } = routerOf(context);
   const { clients } = context;
-  // The machine may still be at it since the worker died.
+  // The watchdog of the killed worker may still be running.
   await until('they wait', async () =>
     Promise.resolve(hold?.(both, nodeSpec(both, 'm1'), ctx)).then(
       () => true,

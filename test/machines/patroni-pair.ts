@@ -22,12 +22,12 @@ interface Steps {
   readonly after: (context: PairContext, result: ScenarioResult) => Promise<void>;
 }
 
-/** Of somebody else, and not to be touched. */
-const others = [{ name: 'theirs', type: 'logical' }];
+/** An `ignore_slots` entry of another application, which rollgate must preserve. */
+const foreignSlots = [{ name: 'theirs', type: 'logical' }];
 
 /**
- * A storage migration from three nodes under Patroni to another Patroni's, whose clients come through PgBouncer. Both Patronis are
- * configured as before when it is over.
+ * Migrates a three-node Patroni cluster to a second Patroni cluster while clients connect through PgBouncer.
+ * Verifies that both Patroni configurations are restored afterward.
  */
 export async function migrateUnderPatroni({
   migration,
@@ -73,7 +73,7 @@ export async function migrateUnderPatroni({
         faults: faults ?? [],
         workers: 2,
         before: async ({ cluster }) => {
-          await callPatroniApi('n1', 'config', { ignore_slots: others });
+          await callPatroniApi('n1', 'config', { ignore_slots: foreignSlots });
           await leadStraight();
           if (pair) pair = { ...pair, clients: await startClients({ ...lightLoad, readers: 0 }) };
           const settings = { ...cluster.settings, database: 'app', pgDump: await samplePgDump() };
@@ -83,7 +83,7 @@ export async function migrateUnderPatroni({
         after: async (context, result) => {
           await after(Object.assign(context, both()), result);
           expect(result.state).toMatchObject({ leftUndone: [], writes: { lost: 0 } });
-          expect(await callPatroniApi('n1', 'config')).toMatchObject({ ignore_slots: others });
+          expect(await callPatroniApi('n1', 'config')).toMatchObject({ ignore_slots: foreignSlots });
           const left = await fetch(`http://${machineAddress(2)}:8009/config`);
           expect(await left.json()).not.toHaveProperty('ignore_slots');
         },

@@ -11,7 +11,7 @@ import { discoverCluster } from '../../worker/index.js';
 import { toldOf } from './upgrade.js';
 
 describe('PostgreSQL under Patroni', () => {
-  it('R-ROLL-1, R-ROLL-8, R-SAGA-1: is upgraded, though a colleague fails over and the worker dies between fence and promotion', async () => {
+  it('R-ROLL-1, R-ROLL-8, R-SAGA-1: is upgraded despite a manual failover and a worker crash between fence and promotion', async () => {
     const { state, fired } = await runPatroniScenario({
       faults: [{ activity: 'settlePrimary', node: 'n3', nth: 1, at: 'during', step: 'promote' }],
       before: async ({ cluster }) => {
@@ -40,7 +40,7 @@ describe('PostgreSQL under Patroni', () => {
         expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
         await untilCleanedUp(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
-        // The worker that had borrowed the routes is dead.
+        // The worker that overrode the IP routes has died, but they must still be restored.
         for (const machine of [1, 2, 3])
           await waitUntil(
             'its routes are as before',

@@ -42,7 +42,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-it('R-ROUTE-2: clients of a PgBouncer beside the primary leave it between two transactions, when there is a new one', async () => {
+it("R-ROUTE-2: a PgBouncer on the old primary's host disconnects its clients between transactions", async () => {
   const machine = { kind: 'command', command: await execPrefix(1) };
   const alone = { kind: 'pgbouncer', machine, writes: ['*'] };
   const cluster: ClusterSpec = { ...sample.cluster, routing: { ...alone, beside: 'n1' } };

@@ -24,11 +24,14 @@ const ctx: EffectContext = {
   runId: 'pgbouncer',
 };
 const databases = '/etc/pgbouncer/databases.ini';
-const inFile = (change: string): Promise<string> =>
+const editEntries = (change: string): Promise<string> =>
   onMachine(routerMachine, `sed -i '${change}' ${databases}`);
 
-/** Two processes, each with a file of its own that includes the one with the entries; the cluster file names none. */
-describe('the entries of PgBouncer, wherever they stand', () => {
+/**
+ * Two PgBouncer processes have separate configuration files that include one file of database entries. The
+ * cluster file lists none of these files.
+ */
+describe('PgBouncer database entries in an included file', () => {
   let directory: string;
   let sample: MachineCluster;
   let cluster: ClusterSpec;
@@ -45,15 +48,15 @@ describe('the entries of PgBouncer, wherever they stand', () => {
 
   const routerOf = (writes: readonly string[]) =>
     createRouters()({ ...cluster, routing: { ...pgbouncer, writes } });
-  const found = async (writes: readonly string[]) =>
+  const findBlockers = async (writes: readonly string[]) =>
     (await routerOf(writes).obstacles?.(cluster, ctx))?.map(({ code, message }) => `${code}: ${message}`);
-  /** The next primary; whoever is left follows it. */
-  const promote = async (node: NodeId, left: readonly NodeId[]): Promise<void> => {
+  /** Promotes `node` and makes the `replicas` stream from it. */
+  const promote = async (node: NodeId, replicas: readonly NodeId[]): Promise<void> => {
     const next = await sample.connect(node);
     await next.query('SELECT pg_promote()');
     await next.query("ALTER SYSTEM SET synchronous_standby_names = ''");
     await next.query('SELECT pg_reload_conf()');
-    for (const id of left) {
+    for (const id of replicas) {
       await next.query('SELECT pg_create_physical_replication_slot($1)', [id]);
       const other = await sample.connect(id);
       const upstream = `host=${machineAddress(machineOf(node))} port=5432 user=postgres application_name=${id}`;
@@ -64,18 +67,18 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     await next.end();
   };
 
-  it('R-ROUTE-2: who is left out, and what cannot be sent on, is named before anything changes', async () => {
+  it('R-ROUTE-2: reports unlisted entries and a read-only file before any change', async () => {
     await leadStraight();
-    expect(await found(['app'])).toEqual([]);
-    await inFile(`$ a billing = host=${machineAddress(1)}\\n* = host=${machineAddress(1)} port=5432`);
+    expect(await findBlockers(['app'])).toEqual([]);
+    await editEntries(`$ a billing = host=${machineAddress(1)}\\n* = host=${machineAddress(1)} port=5432`);
     await onMachine(routerMachine, 'systemctl reload pgbouncer@1 pgbouncer@2');
-    const [left, ...more] = (await found(['app'])) ?? [];
+    const [left, ...more] = (await findBlockers(['app'])) ?? [];
     expect(more).toEqual([]);
     expect(left).toMatch(/^ROUTER_LEFT_OUT: .*: billing \(at .*:5432\), \* \(at .*:5432\)\. /);
-    expect(await found(['app', 'billing', '*'])).toEqual([]);
-    await inFile('/^billing/d; /^[*]/d');
+    expect(await findBlockers(['app', 'billing', '*'])).toEqual([]);
+    await editEntries('/^billing/d; /^[*]/d');
     await onMachine(routerMachine, `chown root ${databases}; systemctl reload pgbouncer@1 pgbouncer@2`);
-    expect(await found(['app'])).toEqual([
+    expect(await findBlockers(['app'])).toEqual([
       expect.stringMatching(`^ROUTER_RIGHTS: .* ${databases} is not writable`),
     ]);
     await onMachine(routerMachine, `chown postgres ${databases}`);
@@ -84,7 +87,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
   it('R-ROUTE-2: no client is paused when the file was changed after the plan, and the reason is reported', async () => {
     const router = routerOf(['app']);
     const clients = await startClients({ ...lightLoad, readers: 0 });
-    await inFile('s/^app = host=[^ ]*/app = dbname=app/');
+    await editEntries('s/^app = host=[^ ]*/app = dbname=app/');
     await expect(router.hold?.(cluster, nodeSpec(cluster, 'n1'), ctx)).rejects.toMatchObject({
       code: 'ROUTER_REFUSED',
       message: expect.stringContaining(`app has no host= in ${databases}`) as string,
@@ -96,9 +99,9 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     await expectUntroubled(clients);
   });
 
-  it('R-ROUTE-2: who has a session pool is named, and keeps nobody else from being held', async () => {
+  it('R-ROUTE-2: reports a session pool and still pauses the other clients', async () => {
     const reload = 'systemctl reload pgbouncer@1 pgbouncer@2';
-    await inFile('$ a [users]\\npostgres = pool_mode=session');
+    await editEntries('$ a [users]\\npostgres = pool_mode=session');
     await onMachine(routerMachine, reload);
     const enter = async (): Promise<Client> => {
       const client = new Client({ ...pooler, user: 'postgres', database: 'app' });
@@ -107,7 +110,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     };
     const lasting = await enter();
     await lasting.query('SELECT 1');
-    expect(await found(['app'])).toEqual([
+    expect(await findBlockers(['app'])).toEqual([
       expect.stringMatching(/^ROUTER_SESSION_POOL: .* app .*pool_mode=session for postgres, /),
     ]);
     const clients = await startClients({ ...lightLoad, readers: 0 });
@@ -125,13 +128,13 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     await router.release?.(cluster, nodeSpec(cluster, 'n1'), ctx);
     await next;
     await lasting.end();
-    await inFile('s/^postgres = .*/postgres = pool_mode=transaction/');
+    await editEntries('s/^postgres = .*/postgres = pool_mode=transaction/');
     await onMachine(routerMachine, reload);
-    await inFile('/^.users./,$ d');
+    await editEntries('/^.users./,$ d');
     await expectUntroubled(clients);
   });
 
-  it('R-ROUTE-2: with TLS to its servers the connections that are made after a release stay', async () => {
+  it('R-ROUTE-2: keeps the server connections opened after a resume when server TLS is configured', async () => {
     const set = (change: string): Promise<string> =>
       onMachine(
         routerMachine,
@@ -151,7 +154,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     await set('/^server_tls_sslmode/d');
   });
 
-  it('R-ROUTE-2: where it is changed while clients wait, the reason comes at once, and they go on when it is right', async () => {
+  it('R-ROUTE-2: reports an entry that breaks during the pause, and resumes clients once it is fixed', async () => {
     const router = routerOf(['app']);
     const clients = await startClients({ ...lightLoad, readers: 0 });
     await until('clients wait', async () => {
@@ -160,7 +163,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
     });
     await onMachine(1, `systemctl stop ${unit}`);
     await promote('n2', ['n3']);
-    await inFile('s/^app = host=[^ ]*/app = dbname=app/');
+    await editEntries('s/^app = host=[^ ]*/app = dbname=app/');
     await expect(router.release?.(cluster, nodeSpec(cluster, 'n2'), ctx)).rejects.toMatchObject({
       code: 'ROUTER_REFUSED',
       message: expect.stringContaining(`app has no host= in ${databases}`) as string,
@@ -172,7 +175,7 @@ describe('the entries of PgBouncer, wherever they stand', () => {
   });
 
   it.each([['app'], ['*']])(
-    'R-ROUTE-2: the fallback entry sends everybody on whom it serves: writes has %s',
+    'R-ROUTE-2: reroutes every client of the fallback entry if writes lists %s',
     async (entry) => {
       const [from, to]: [NodeId, NodeId] = entry === 'app' ? ['n2', 'n3'] : ['n3', 'n3'];
       await leadStraight('*', machineOf(from));
@@ -181,12 +184,14 @@ describe('the entries of PgBouncer, wherever they stand', () => {
       const other = new Client({ ...pooler, user: 'postgres', database: 'postgres' });
       await other.connect();
       await other.query('SELECT 1');
-      expect(await found([entry])).not.toContainEqual(expect.stringMatching(/ROUTER_(ENTRY|LEFT_OUT|LACKS)/));
+      expect(await findBlockers([entry])).not.toContainEqual(
+        expect.stringMatching(/ROUTER_(ENTRY|LEFT_OUT|LACKS)/),
+      );
       await until('clients wait', async () => {
         await router.hold?.(cluster, nodeSpec(cluster, from), ctx);
         return true;
       });
-      // A process that no client of `app` has chosen does not show it.
+      // A process lists `app` only if a client of that database has connected to it.
       expect(await pausedDatabases()).toContainEqual(expect.stringMatching(/^app of process/));
       const answer = other.query('SELECT pg_is_in_recovery() AS replica');
       if (from !== to) {

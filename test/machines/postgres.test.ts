@@ -23,10 +23,10 @@ async function expectUpgraded(cluster: ClusterSpec, state: RunState): Promise<vo
   }
 }
 
-describe('PostgreSQL on machines', () => {
-  it('R-ROLL-1: is upgraded by apt, under systemd, by ssh with few rights, and is run as before', async () => {
+describe('PostgreSQL on installed hosts', () => {
+  it('R-ROLL-1: is upgraded with apt and systemd over SSH, with minimal permissions and an unchanged service', async () => {
     const { state } = await upgradePostgres({
-      // What installs upgrades by itself is stopped for the time of the run.
+      // The timer for automatic package upgrades must be stopped during the run.
       before: async ({ cluster }) => {
         await onMachine(2, 'systemctl unmask -q apt-daily.timer; systemctl start apt-daily.timer');
         return cluster;
@@ -45,7 +45,7 @@ describe('PostgreSQL on machines', () => {
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
-  it("R-ROLL-1: is upgraded by the user's own commands alone", async () => {
+  it('R-ROLL-1: is upgraded with user-defined commands only', async () => {
     const { state } = await upgradePostgres({
       by: 'commands',
       after: ({ cluster }, { state: ended }) => expectUpgraded(cluster, ended),

@@ -7,9 +7,11 @@ import { type Clients, describeClientReport } from '../../lab/patroni/clients.js
 import { routerMachine, routing, setUpRouters } from '../../lab/patroni/routers.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 
+/* Helpers for tests that route clients through PgBouncer and HAProxy on the lab hosts. */
+
 export const { pgbouncer, haproxy } = routing();
 
-/** Two processes of PgBouncer before HAProxy, and an application behind them. */
+/** Creates the application database and routes it through two PgBouncer processes in front of HAProxy. */
 export async function behindRouters(sample: MachineCluster): Promise<ClusterSpec> {
   const { cluster } = sample;
   await installRoleCheck([1, 2, 3]);
@@ -18,21 +20,21 @@ export async function behindRouters(sample: MachineCluster): Promise<ClusterSpec
   await primary.query('CREATE DATABASE app OWNER app');
   await primary.end();
   await setUpRouters(cluster.nodes.map(({ id }, i) => ({ id, address: machineAddress(i + 1) })));
-  // At first it takes every server for right.
-  const wrong = ['primary,n2', 'primary,n3', 'replicas,n1'].map((server) => `${server},DOWN`);
+  // HAProxy considers every server up until its first health checks have run.
+  const expectedDown = ['primary,n2', 'primary,n3', 'replicas,n1'].map((server) => `${server},DOWN`);
   await until('the checks of HAProxy have run', async () => {
-    const seen = await onMachine(
+    const stats = await onMachine(
       routerMachine,
       "echo 'show stat' | socat - /run/haproxy/admin.sock | cut -d , -f 1,2,18",
     );
-    return wrong.every((line) => seen.split('\n').includes(line));
+    return expectedDown.every((line) => stats.split('\n').includes(line));
   });
   return { ...cluster, routing: [pgbouncer, haproxy] };
 }
 
 /**
- * Past HAProxy: PgBouncer itself knows the primary.
- * @param entry `*` serves everybody who has no entry of his own
+ * Points PgBouncer directly at the primary.
+ * @param entry the database entry, where `*` is the fallback for databases without their own
  */
 export const leadStraight = (entry: 'app' | '*' = 'app', primary = 1): Promise<string> =>
   onMachine(
@@ -42,11 +44,12 @@ export const leadStraight = (entry: 'app' | '*' = 'app', primary = 1): Promise<s
      systemctl reload pgbouncer@1 pgbouncer@2`,
   );
 
-export const expectUntroubled = async (clients: Clients, told = ''): Promise<void> => {
-  // However quick the machine was.
+/** Stops the clients and expects no errors and no lost writes. */
+export const expectUntroubled = async (clients: Clients, message = ''): Promise<void> => {
+  // On a fast host, the test may get here before the clients have written enough.
   await until('they have written on', () => Promise.resolve(clients.confirmed() > 100), 60_000);
   const account = await clients.finish();
   console.log(describeClientReport(account));
-  expect(account.errors, told).toEqual({});
+  expect(account.errors, message).toEqual({});
   expect(account.lost).toBe(0);
 };

@@ -26,7 +26,7 @@ const ctx: EffectContext = {
   runId: 'routing',
 };
 
-describe('routers on a machine', () => {
+describe('PgBouncer and HAProxy on a host', () => {
   let directory: string;
   let sample: MachineCluster;
   let cluster: ClusterSpec;
@@ -52,27 +52,28 @@ describe('routers on a machine', () => {
   routerContract('HAProxy', () =>
     Promise.resolve({ cluster, create: () => createRouters()({ ...cluster, routing: haproxy }) }),
   );
-  routerContract('PgBouncer before HAProxy', () =>
+  routerContract('PgBouncer in front of HAProxy', () =>
     Promise.resolve({ cluster, create: () => createRouters()(cluster) }),
   );
 
-  it('R-PLAN-2: what they lack is named before anything changes', async () => {
-    const found = (by: ClusterSpec['routing']) =>
+  it('R-PLAN-2: reports configuration problems before any change', async () => {
+    const findBlockers = (by: ClusterSpec['routing']) =>
       createRouters()({ ...cluster, routing: by }).obstacles?.(cluster, ctx);
-    expect(await found([pgbouncer, haproxy])).toEqual([]);
+    expect(await findBlockers([pgbouncer, haproxy])).toEqual([]);
     await leadStraight();
-    expect(await found([pgbouncer, haproxy])).toEqual([]);
-    expect(await found({ ...pgbouncer, admin: 'app' })).toMatchObject([{ code: 'ROUTER_UNREACHABLE' }]);
-    expect(await found({ ...pgbouncer, files: ['/etc/shadow'], login: { user: 'nobody' } })).toMatchObject([
-      { code: 'ROUTER_RIGHTS' },
-      ...cluster.nodes.map(() => ({ code: 'ROUTER_NO_LOGIN' })),
+    expect(await findBlockers([pgbouncer, haproxy])).toEqual([]);
+    expect(await findBlockers({ ...pgbouncer, admin: 'app' })).toMatchObject([
+      { code: 'ROUTER_UNREACHABLE' },
     ]);
-    expect(await found({ ...haproxy, servers: { n1: 'db1' } })).toMatchObject([
+    expect(
+      await findBlockers({ ...pgbouncer, files: ['/etc/shadow'], login: { user: 'nobody' } }),
+    ).toMatchObject([{ code: 'ROUTER_RIGHTS' }, ...cluster.nodes.map(() => ({ code: 'ROUTER_NO_LOGIN' }))]);
+    expect(await findBlockers({ ...haproxy, servers: { n1: 'db1' } })).toMatchObject([
       { code: 'ROUTER_LACKS_NAME', message: expect.stringContaining('db1') as unknown },
     ]);
   });
 
-  it('R-ROUTE-1: a node is taken out while PgBouncer logs in, and nobody who reads is told of it', async () => {
+  it('R-ROUTE-1: drains a node without reader errors while PgBouncer is logging in', async () => {
     const third = nodeSpec(cluster, 'n3');
     const loginTakes = async (seconds: number): Promise<void> => {
       const entry = `app_ro = host=127.0.0.1 port=5001 dbname=app connect_query='SELECT pg_sleep(${seconds})'`;
@@ -83,7 +84,8 @@ describe('routers on a machine', () => {
     };
     await loginTakes(0.5);
     const clients = await startClients(lightLoad);
-    // The second time comes while clients wait for the connections that the first one has ended.
+    // The second drain occurs while clients wait for replacements of the connections that the first one
+    // closed.
     for (let times = 0; times < 3; times++) await router.drain(cluster, third, ctx);
     await expectUntroubled(clients);
     await loginTakes(0);
@@ -95,7 +97,7 @@ describe('routers on a machine', () => {
     expect(ages.match(/^server_(lifetime\|3600|idle_timeout\|600)\|/gm)).toHaveLength(4);
   });
 
-  it('R-ROUTE-1: a node that is back before the checks have called it down gets no session that they would end', async () => {
+  it('R-ROUTE-1: sends no session to a restored node that health checks are about to mark down', async () => {
     const [first] = nodes();
     const third = nodeSpec(cluster, 'n3');
     const status = (): Promise<string> =>
@@ -109,7 +111,7 @@ describe('routers on a machine', () => {
     await checks('stop');
     await until('one more check will call it down', async () => (await status()).includes('1/3'));
     const restored = router.restore(cluster, third, ctx).then(status);
-    // By this the readers get new connections.
+    // Draining another node makes the readers reconnect.
     await router.drain(cluster, first, ctx);
     await until('it is down', async () => (await status()).includes('DOWN'));
     await checks('start');
@@ -119,7 +121,7 @@ describe('routers on a machine', () => {
     expect(atItsEnd.trim()).toBe('UP');
   });
 
-  it('R-ROUTE-2: a transaction that goes on keeps the others waiting for a moment only', async () => {
+  it('R-ROUTE-2: abandons the pause quickly if a transaction stays open', async () => {
     const [first] = nodes();
     const clients = await startClients(lightLoad);
     const long = new Client({ ...pooler, database: 'app' });
@@ -133,7 +135,7 @@ describe('routers on a machine', () => {
     await expectUntroubled(clients);
   });
 
-  it('R-ROUTE-2: a process of PgBouncer that has ended keeps only its own clients', async () => {
+  it('R-ROUTE-2: resumes the clients of the other PgBouncer process if one has died', async () => {
     const [first] = nodes();
     await until('clients wait', async () => {
       await createRouters()(cluster).hold?.(cluster, first, ctx);
@@ -148,7 +150,7 @@ describe('routers on a machine', () => {
     }
   });
 
-  it('R-ROUTE-2: a worker that comes late sends nobody to a node that takes no writes', async () => {
+  it('R-ROUTE-2: a late worker cannot route clients to a read-only node', async () => {
     await leadStraight();
     const [, second] = nodes();
     const clients = await startClients(lightLoad);
@@ -158,7 +160,7 @@ describe('routers on a machine', () => {
     await expectUntroubled(clients);
   });
 
-  it('R-SAFE-2: who owns the database that is asked cannot have the superuser who asks run a function of his', async () => {
+  it('R-SAFE-2: a database owner cannot make the role check run their function as superuser', async () => {
     await leadStraight();
     const [first] = nodes();
     const owner = new Client({ host: machineAddress(1), user: 'app', database: 'app' });
@@ -180,13 +182,14 @@ describe('routers on a machine', () => {
   });
 
   it.each([
-    { who: 'the primary of before', moves: false },
-    { who: 'whoever was promoted meanwhile', moves: true },
-  ])('R-ROUTE-2: clients whom nobody lets go are sent to $who by the machine itself', async ({ moves }) => {
+    { who: 'the original primary', moves: false },
+    { who: 'a newly promoted primary', moves: true },
+  ])('R-ROUTE-2: the watchdog resumes abandoned clients on $who', async ({ moves }) => {
     await leadStraight();
     const [first] = nodes();
     const clients = await startClients(lightLoad);
-    // A worker of which nothing is left. The machine may still see to the clients of a hold before.
+    // Simulate a worker that pauses clients and dies. Retry, because an earlier watchdog may still be
+    // running.
     await until('clients wait', async () => {
       await createRouters()(cluster).hold?.(cluster, first, ctx);
       return true;
@@ -204,20 +207,20 @@ describe('routers on a machine', () => {
     await expectUntroubled(clients);
   });
 
-  it('R-ROUTE-1: who becomes the primary gets no more sessions as a replica', async () => {
+  it('R-ROUTE-1: sends no more read-only sessions to a promoted node', async () => {
     const [, second] = nodes();
-    const say = (command: string): Promise<string> =>
+    const haproxyCommand = (command: string): Promise<string> =>
       onMachine(routerMachine, `echo '${command}' | socat - /run/haproxy/admin.sock`);
-    // Its next check would say that it is a replica still.
-    await say('disable health replicas/n2');
-    // And its checks may have found the new primary by now, with nothing left to tell it.
-    await say('set server primary/n2 health down');
+    // Disable the health check, which would otherwise update the state first.
+    await haproxyCommand('disable health replicas/n2');
+    // Health checks may already have found the new primary, which would leave rollgate nothing to change.
+    await haproxyCommand('set server primary/n2 health down');
     await createRouters()({ ...cluster, routing: haproxy }).release?.(cluster, second, ctx);
-    expect(await say('show stat')).toMatch(/^replicas,n2,.*,NOLB,/m);
-    await say('enable health replicas/n2');
+    expect(await haproxyCommand('show stat')).toMatch(/^replicas,n2,.*,NOLB,/m);
+    await haproxyCommand('enable health replicas/n2');
   });
 
-  it('R-ROUTE-1: where servers track others, those are told who the primary is', async () => {
+  it('R-ROUTE-1: updates the tracked servers if a backend uses track', async () => {
     const [, second] = nodes();
     const track = `/^listen/ { at = $2 }
       at == "primary" && /^  server/ { checked = checked $0 "\\n"; sub(/check port 8008/, "track checks/" $2) }
@@ -235,7 +238,7 @@ describe('routers on a machine', () => {
         routerMachine,
         `echo 'show stat' | socat - /run/haproxy/admin.sock | cut -d , -f 1,2,18`,
       );
-      // The checks of the new one are off for a moment.
+      // Health checks of the new primary are disabled briefly.
       const wanted = ['primary,n1,DOWN', 'primary,n2,no check', 'primary,n3,DOWN'];
       expect(states.match(/^primary,n.*/gm)).toEqual(wanted);
     } finally {
@@ -243,12 +246,12 @@ describe('routers on a machine', () => {
     }
   });
 
-  // Until its checks have run it takes all servers for right.
-  it('R-ROUTE-1: a reload of HAProxy that forgets a drain is noticed', async () => {
+  // After a reload, HAProxy considers every server up until its health checks have run.
+  it('R-ROUTE-1: detects that an HAProxy reload has reset a drain', async () => {
     const third = nodeSpec(cluster, 'n3');
     await router.drain(cluster, third, ctx);
     expect(await router.state(cluster, third, ctx)).toBe('drained');
-    // A failover to it finds its writers all the same.
+    // The write backend is not drained, so writers could still follow a failover to this node.
     const states = await onMachine(routerMachine, `echo 'show stat' | socat - /run/haproxy/admin.sock`);
     expect(states).toMatch(/^replicas,n3,.*,DRAIN/m);
     expect(states).not.toMatch(/^primary,n3,.*DRAIN/m);
@@ -256,9 +259,9 @@ describe('routers on a machine', () => {
     expect(await router.state(cluster, third, ctx)).toBe('routed');
   });
 
-  it('R-ROUTE-2: a worker that comes late takes nobody away from where writes go, to a side that looks open', async () => {
+  it('R-ROUTE-2: a late worker cannot move clients from the active primary to one that appears writable', async () => {
     const [first] = nodes();
-    // As a migration leaves it: a primary still, and nothing of ours says that clients are elsewhere.
+    // Simulate the source after a migration: it is still a primary, with no record that clients have moved.
     await onMachine(1, `systemctl start ${unit}`);
     const clients = await startClients(lightLoad);
     const late = createRouters()({ ...cluster, routing: pgbouncer });

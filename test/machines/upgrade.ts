@@ -6,13 +6,15 @@ import { createEtcdMachines } from '../../lab/machines/etcd-cluster.js';
 import { createMachineCluster, type MachineCluster } from '../../lab/machines/postgres-cluster.js';
 import { runOn, type Sample, type ScenarioResult, type ScenarioSteps } from '../../lab/scenario/run.js';
 
-/** What a run has told, for the message of an assertion. */
+/* Helpers that run rolling upgrades on the lab hosts. */
+
+/** Returns the run's failure and timeline as text for assertion messages. */
 export const toldOf = (state: RunState): string =>
   [state.status.failure?.message ?? '', ...state.timeline.map(eventLine)].join('\n').trim();
 
 const common = { name: 'u', soak: '500ms', onFailure: 'rollback' } as const;
 
-/** PostgreSQL 17.5 → 17.10 on three machines, under eight writers. */
+/** Upgrades PostgreSQL from 17.5 to 17.10 on three hosts under write load. */
 export const upgradePostgres = (
   steps: ScenarioSteps<MachineCluster> & {
     readonly by?: 'packages' | 'commands';
@@ -37,7 +39,7 @@ export const upgradePostgres = (
     steps,
   );
 
-/** etcd on three machines, to the next series or back. */
+/** Upgrades or downgrades etcd on three hosts. */
 export async function upgradeEtcd(
   {
     from,
@@ -47,7 +49,7 @@ export async function upgradeEtcd(
   steps: ScenarioSteps<Sample> = {},
 ): Promise<ScenarioResult> {
   const { program } = await prepareGoTool('linearizability');
-  // Backups are tried on the worker's host, with the programs of their version.
+  // Backups are verified on the worker's host, which needs the binaries of both versions.
   const programs = await Promise.all((['3.5.35', '3.6.16'] as const).map((v) => prepareEtcd(v)));
   const path = [...programs.map((p) => p.directory), process.env['PATH']].join(':');
   return runOn(

@@ -1,6 +1,6 @@
 import { sweepAfterwards } from '../../lab/sweep.js';
 
-/** Whatever a run of the tests leaves behind is ended and removed, also one that is interrupted or killed. */
+/** Removes the processes and files that a test run leaves behind, even if it is interrupted or killed. */
 export default function setup(): (() => Promise<void>) | undefined {
   return process.env['ROLLGATE_PROGRAMS'] === undefined ? sweepAfterwards() : undefined;
 }

@@ -1,18 +1,18 @@
 import { expect } from 'vitest';
 
-/** Once a process, which may have many files of tests. */
+/** Marks the tester as registered, because one process may run many test files. */
 const isSet = Symbol.for('rollgate.patterns');
 
 /**
- * A pattern in an expected object is for the text that is there. Without this `toMatchObject` takes any value for it: a pattern has
- * no keys that could differ.
+ * Makes a regular expression in an expected object match against the actual string. Otherwise `toMatchObject`
+ * would accept any value, because a RegExp has no keys that could differ.
  */
 if (!(isSet in globalThis)) {
   Object.assign(globalThis, { [isSet]: true });
   expect.addEqualityTesters([
-    (seen, wanted) =>
-      wanted instanceof RegExp && !(seen instanceof RegExp)
-        ? typeof seen === 'string' && wanted.test(seen)
+    (actual, expected) =>
+      expected instanceof RegExp && !(actual instanceof RegExp)
+        ? typeof actual === 'string' && expected.test(actual)
         : undefined,
   ]);
 }

@@ -1,7 +1,7 @@
 import { prepareEtcd, prepareGoTool, usualEtcdVersions } from '../../lab/etcd/binaries.js';
 import { preparePostgres, sampleVersions } from '../../lab/postgres/binaries.js';
 
-/** The programs that tests run are made ready once, so that no test's time limit has to allow for it. */
+/** Prepares the binaries that tests need once, so that this does not count toward any test's timeout. */
 export default async function setup(): Promise<void> {
   const onProgress = (line: string): void => console.error(line);
   for (const version of sampleVersions) await preparePostgres(version);

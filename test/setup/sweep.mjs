@@ -1,12 +1,12 @@
-// Waits until the test run that has started it is over, however it ends. Then it ends what still runs out of the run's
-// folder, and removes the folder.
+// Waits until stdin closes, which happens however the parent test run ends. Then kills the processes that
+// still use the run's temporary directory (the only argument) and removes it.
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 
 const [directory] = process.argv.slice(2);
 if (!directory?.includes('rollgate')) throw new Error('the folder of a test run must be given');
-// Ctrl-C reaches the whole group of processes; this one has its work still before it.
+// Ctrl-C signals the whole process group, but this process must survive to clean up.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
 
 const output = (program, args) =>
@@ -16,7 +16,7 @@ const output = (program, args) =>
     env: { PATH: process.env.PATH },
   }).split('\n');
 
-/** Their command line or their environment names the folder. */
+/** Returns the PIDs of processes whose command line or environment mentions the directory. */
 const remaining = () =>
   output('ps', ['axeww', '-o', 'pid=,command='])
     .filter((line) => line.includes(directory))
@@ -31,14 +31,14 @@ process.stdin.resume().once('end', async () => {
       try {
         process.kill(pid, 'SIGKILL');
       } catch {
-        // It has ended by itself.
+        // The process has already exited.
       }
     }
     await delay(100);
   }
   for (const line of output('mount', [])) {
-    const place = / on (.+?) (?:type |\()/.exec(line)?.[1];
-    if (place?.startsWith(directory)) output('umount', [place]);
+    const mountPoint = / on (.+?) (?:type |\()/.exec(line)?.[1];
+    if (mountPoint?.startsWith(directory)) output('umount', [mountPoint]);
   }
   rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 100 });
 });

@@ -9,18 +9,18 @@ declare module 'vitest' {
   }
 }
 
-/** Fewer steps from a task to the worker that takes it: a third of the server's work for a run. */
+/** Server settings that shorten task dispatch, which reduces the server's work for each run. */
 export const settings = {
   'system.enableActivityEagerExecution': 'true',
   'matching.numTaskqueueReadPartitions': '1',
   'matching.numTaskqueueWritePartitions': '1',
-  // Else a run that a test deletes is there for another minute.
+  // Otherwise a run that a test deletes remains visible for another minute.
   'history.transferProcessorEnsureCloseBeforeDelete': 'false',
 };
 
 /**
- * One Temporal server for the whole run. Tests find the address in `ROLLGATE_TEST_TEMPORAL` or by
- * `inject('temporalAddress')`.
+ * Starts the Temporal server that all tests share. Its address is available in `ROLLGATE_TEST_TEMPORAL` and
+ * from `inject('temporalAddress')`.
  */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const temporal = await startTemporal({ settings, onProgress: (line) => console.error(line) });

@@ -4,7 +4,10 @@ import type { ClusterSpec } from '../../core/index.js';
 import { inCheckout } from '../../lab/checkout.js';
 import type { ShelfCluster } from '../../lab/shelf/cluster.js';
 
-/** The adapter of shelf, with a few lines of a shell before it. `honest` asks the right one. */
+/**
+ * Returns the cluster with a wrapper that runs the shell code `lines` before the adapter of shelf, the lab's
+ * sample service. The code can read `$verb` and call the real adapter as `honest`.
+ */
 export async function adapterWith(sample: ShelfCluster, lines: string): Promise<ClusterSpec> {
   const path = join(sample.directory, 'adapter');
   const honest = `honest() { "${inCheckout('lab/shelf/adapter.sh')}" "$@"; }`;

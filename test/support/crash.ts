@@ -2,7 +2,9 @@ import { expect, it } from 'vitest';
 import type { PlannedFault } from '../../lab/faults.js';
 import { type CrashScenario, everyBoundary, everyReply } from '../../lab/scenario/crash/scenario.js';
 
-/** One run with all faults: each must happen, and nothing may show at the end. */
+/* Defines tests that inject worker faults into the lab's crash scenarios. */
+
+/** Runs the scenario once and expects every fault to fire without affecting the result. */
 export async function survives(crash: CrashScenario, faults: readonly PlannedFault[]): Promise<void> {
   const { result, objections } = await crash.run(faults);
   expect(objections).toEqual([]);
@@ -11,21 +13,23 @@ export async function survives(crash: CrashScenario, faults: readonly PlannedFau
 }
 
 /**
- * A test a scenario: the reply of the first call of each of its changing activities is lost. Scenarios whose activities
- * are all in others are left to the kills of test/full.
+ * Defines one test per scenario in which the first reply of each mutating activity is lost. Scenarios whose
+ * activities are all covered by others are omitted; the kill tests in test/full run them.
  */
 export const losesReplies = (scenarios: Readonly<Record<string, CrashScenario>>): void =>
-  it.each(fewest(Object.values(scenarios)))('$title', (crash) => survives(crash, everyReply(crash)));
+  it.each(coveringScenarios(Object.values(scenarios)))('$title', (crash) =>
+    survives(crash, everyReply(crash)),
+  );
 
-function fewest(scenarios: readonly CrashScenario[]): CrashScenario[] {
+function coveringScenarios(scenarios: readonly CrashScenario[]): CrashScenario[] {
   const needed = [...scenarios];
-  for (const one of scenarios) {
-    const elsewhere = needed.filter((s) => s !== one).flatMap((s) => s.activities);
-    if (one.activities.every((a) => elsewhere.includes(a))) needed.splice(needed.indexOf(one), 1);
+  for (const scenario of scenarios) {
+    const elsewhere = needed.filter((s) => s !== scenario).flatMap((s) => s.activities);
+    if (scenario.activities.every((a) => elsewhere.includes(a))) needed.splice(needed.indexOf(scenario), 1);
   }
   return needed;
 }
 
-/** A test a scenario: the worker is killed directly before and after each of its changing activities. */
+/** Defines one test per scenario in which the worker is killed before and after each mutating activity. */
 export const survivesKills = (scenarios: Readonly<Record<string, CrashScenario>>): void =>
   it.each(Object.values(scenarios))('$title', (crash) => survives(crash, everyBoundary(crash)));

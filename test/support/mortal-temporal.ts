@@ -10,11 +10,14 @@ import { startTemporal } from '../../lab/temporal.js';
 import { connectTemporal, registerSearchAttributes } from '../../temporal/connection.js';
 import { settings } from '../setup/temporal.js';
 
-/** A Temporal server of a test's own, which this process and its children use: that of all tests must not die. */
+/**
+ * A Temporal server that one test may kill, unlike the shared one. This process and its children connect to
+ * it.
+ */
 export interface MortalTemporal {
-  /** Kill it, and start it again after `ms` with everything it knew. */
+  /** Kills the server and restarts it on the same database after `ms`. */
   lose(ms: number): Promise<void>;
-  /** End the run of a cluster as Temporal's own tools do. */
+  /** Terminates the cluster's run, as `temporal workflow terminate` does. */
   terminate(cluster: string): Promise<void>;
   stop(): Promise<void>;
 }

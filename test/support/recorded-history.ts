@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { historyToJSON } from '@temporalio/common/lib/proto-utils.js';
 
 /**
- * With `ROLLGATE_RECORD_HISTORIES` set to a folder, a history is left there, without the names of processes and hosts: for
- * test/histories, when workflow code has changed on purpose.
+ * Writes a workflow history, without process and host names, to the directory `ROLLGATE_RECORD_HISTORIES` if
+ * that is set. Use it to update test/histories after an intentional change to workflow code.
  */
 export async function recordHistory(
   name: string,

@@ -5,8 +5,8 @@ import type { NodeId } from '../../core/index.js';
 import type { ShelfCluster } from '../../lab/shelf/cluster.js';
 
 /**
- * Replace a value in the journal of a node by one of the same length, on its disk and behind its back. The line gets the right
- * checksum, so that nothing but a comparison can find it.
+ * Silently corrupts a shelf node's journal file by replacing a value with another of the same length. The
+ * checksum is updated, so only a data comparison can detect the change.
  */
 export async function alterJournal(
   sample: ShelfCluster,

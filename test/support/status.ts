@@ -1,5 +1,7 @@
 import type { AwaitedApproval, Ending, RunFailure, RunState, RunStatus, Work } from '../../core/index.js';
 
+/* Builders and accessors for the status of a run. */
+
 export const running = (work: Work = 'rolling'): RunStatus => ({
   kind: 'running',
   work,
@@ -20,7 +22,7 @@ export const asking = (approval: AwaitedApproval, work: Work = 'rolling'): RunSt
   approval,
 });
 
-/** The run, but it has ended so. */
+/** Returns a copy of `state` that has ended with `outcome`. */
 export const over = <S extends RunState>(
   state: S,
   outcome: Ending,

@@ -14,9 +14,9 @@ import type { Tls } from './etcd/tls.js';
 const permissionDenied = 7;
 
 /**
- * Stands before a real Temporal server and refuses what Temporal Cloud refuses: who has no certificate or no API key,
- * requests about a namespace that do not name it in their header, and the operator service as a whole, which lists and
- * adds search attributes.
+ * Starts a proxy that makes a Temporal server behave like Temporal Cloud. It rejects clients without a
+ * certificate or API key, namespace requests without the namespace header, and the whole operator service,
+ * which lists and adds search attributes.
  */
 export async function cloudBefore(
   address: string,
@@ -29,10 +29,10 @@ export async function cloudBefore(
   const refused: string[] = [];
 
   function isAllowed(path: string, headers: IncomingHttpHeaders): boolean {
-    const isOfServer = path.endsWith('/GetSystemInfo');
+    const isSystemInfo = path.endsWith('/GetSystemInfo');
     const isOperator = path.startsWith('/temporal.api.operatorservice.');
     const hasNamespace = headers['temporal-namespace'] !== undefined;
-    return headers.authorization === `Bearer ${apiKey}` && !isOperator && hasNamespace !== isOfServer;
+    return headers.authorization === `Bearer ${apiKey}` && !isOperator && hasNamespace !== isSystemInfo;
   }
 
   server.on('session', (session) => {
@@ -42,7 +42,7 @@ export async function cloudBefore(
   server.on('stream', (stream, headers) => {
     const path = headers[':path'] ?? '';
     if (isAllowed(path, headers)) {
-      passOn(stream, upstream.request({ ...headers, ':scheme': 'http' }));
+      forward(stream, upstream.request({ ...headers, ':scheme': 'http' }));
       return;
     }
     refused.push(path);
@@ -70,17 +70,18 @@ export async function cloudBefore(
   };
 }
 
-function passOn(stream: ServerHttp2Stream, onward: ReturnType<ReturnType<typeof connect>['request']>): void {
+function forward(stream: ServerHttp2Stream, onward: ReturnType<ReturnType<typeof connect>['request']>): void {
   let trailers: IncomingHttpHeaders = {};
   onward.on('response', (headers, flags) => {
-    const isAll = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
-    if (!stream.destroyed) stream.respond(headers, isAll ? { endStream: true } : { waitForTrailers: true });
+    const endsStream = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
+    if (!stream.destroyed)
+      stream.respond(headers, endsStream ? { endStream: true } : { waitForTrailers: true });
   });
   onward.on('trailers', (headers: IncomingHttpHeaders) => {
     trailers = headers;
   });
   stream.on('wantTrailers', () => stream.sendTrailers(trailers));
-  // Either side may give up a request: a long poll ends so.
+  // Either side may cancel a request, which is how a long poll ends.
   stream.on('error', () => onward.close(constants.NGHTTP2_CANCEL));
   stream.on('close', () => onward.close(constants.NGHTTP2_CANCEL));
   onward.on('error', () => stream.close(constants.NGHTTP2_CANCEL));

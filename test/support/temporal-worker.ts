@@ -8,30 +8,32 @@ import {
 } from '@temporalio/worker';
 import { inCheckout } from '../../lab/checkout.js';
 
+/* Configures the Temporal runtime and the workers that run inside the test process. */
+
 Runtime.install({
-  // Activities and replays that fail are what many tests are about.
+  // Many tests make activities and replays fail on purpose, so suppress the warnings.
   logger: new DefaultLogger('ERROR'),
   telemetryOptions: { logging: { filter: { core: 'ERROR', other: 'ERROR' } } },
-  // A signal ends the process at once: nobody waits for its runs.
+  // A signal should end the process immediately, without a graceful shutdown.
   shutdownSignals: [],
 });
 
-/** Of every worker that a test runs in its own process. */
+/** The options of every in-process worker. */
 export const workerOptions = {
   workflowBundle: { codePath: inCheckout('dist/workflow-bundle.js') },
-  // As in production. With the SDK's 30 s an activity is taken for dead whose worker is only slow.
+  // These match production. With the SDK's default of 30 s, a slow worker would miss heartbeat timeouts.
   maxHeartbeatThrottleInterval: '500ms',
   defaultHeartbeatThrottleInterval: '500ms',
 } satisfies Partial<WorkerOptions>;
 
-/** To a server on this machine nothing needs to be compressed. */
+/** Connects without compression, which a local server does not need. */
 export const connectWorker = (address: string): Promise<NativeConnection> =>
   NativeConnection.connect({ address, grpcCompression: { codec: 'none' } });
 
-/** By workflow id: how many activities have begun or ended in this process. */
+/** The number of activity starts and completions in this process, by workflow ID. */
 const activities = new Map<string, number>();
 
-/** Lets {@link settled} see whether a run is busy, without asking the run. */
+/** Counts activities, so that {@link waitUntilIdle} can tell whether a run is busy without querying it. */
 export const countActivities: ActivityInterceptorsFactory = ({ info }) => ({
   inbound: {
     execute: async (input, next) => {
@@ -53,15 +55,14 @@ const quietMs = 50;
 const busyMs = 1000;
 
 /**
- * Wait until a run has probably come to a point at which it waits: each look at its status is a query, which costs
- * as much as one of its activities, and replays the whole history where no workflow is kept in memory.
- *
- * @param looks how often its status has been looked at in vain
+ * Waits until a run is probably idle, in order to save status queries. A query costs as much as an activity,
+ * and replays the whole history if workflows are not cached.
+ * @param polls the number of unsuccessful status queries so far
  */
-export async function settled(workflowId: string, looks: number): Promise<void> {
-  const until = Date.now() + busyMs;
-  await delay(Math.min(quietMs * 1.3 ** looks, 250));
-  for (let before = -1; Date.now() < until;) {
+export async function settled(workflowId: string, polls: number): Promise<void> {
+  const deadline = Date.now() + busyMs;
+  await delay(Math.min(quietMs * 1.3 ** polls, 250));
+  for (let before = -1; Date.now() < deadline;) {
     const count = activities.get(workflowId) ?? 0;
     if (count === before) return;
     before = count;

@@ -8,7 +8,10 @@ import {
   type ValkeyOptions,
 } from '../../lab/valkey/cluster.js';
 
-/** A primary of Valkey with two replicas that forget it when they stop, set up as `replication.py` asks for. */
+/**
+ * Creates a Valkey primary and two replicas, set up as `replication.py` requires. The replicas do not persist
+ * their upstream across restarts.
+ */
 export async function createValkeyReplication(
   where: Pick<ValkeyOptions, 'name' | 'directory'> = {},
 ): Promise<ValkeyCluster> {
@@ -23,7 +26,10 @@ export async function createValkeyReplication(
   return sample;
 }
 
-/** The example with some of its verbs exchanged. @param lines Python, in which `verbs` has them by name */
+/**
+ * Returns the cluster with a variant of the example adapter.
+ * @param lines Python code that replaces entries of the `verbs` dictionary
+ */
 export async function replicationWith(sample: ValkeyCluster, lines: string): Promise<ClusterSpec> {
   const [python = '', flags = '', example = ''] = await valkeyExample('replication.py');
   const path = join(sample.directory, 'adapter.py');

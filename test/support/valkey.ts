@@ -7,16 +7,21 @@ import { ms } from '../../report/html/markup.js';
 import type { Summary } from '../../report/summary-schema.js';
 import { toldOf } from '../machines/upgrade.js';
 
+/* Assertions on the results and reports of Valkey Cluster upgrades. */
+
 interface Shard {
   readonly id: string;
   readonly acknowledged: number;
   readonly lost: number;
   readonly gapMs: number;
-  /** Of the move of its primary. */
+  /** The write gap of the shard's switchover. */
   readonly moveMs: number | undefined;
 }
 
-/** What `summary.json` says of each shard; the page must say the same. @param artifacts of all runs */
+/**
+ * Returns the shard results from `summary.json` and verifies that the HTML report agrees.
+ * @param artifacts the directory with the artifacts of all runs
+ */
 export async function shardsReported(artifacts: string, state: RunState): Promise<Shard[]> {
   const read = (file: string) => readFile(join(artifacts, state.run.id, file), 'utf8');
   const { writes, switchovers } = JSON.parse(await read('summary.json')) as Summary;
@@ -31,7 +36,10 @@ export async function shardsReported(artifacts: string, state: RunState): Promis
   });
 }
 
-/** Every node runs the version, each primary was moved once, and each shard has all its writes and a gap of its own. */
+/**
+ * Expects every node to run `version`, and each shard to report one switchover, a write gap and no lost
+ * writes.
+ */
 export async function expectRolled(
   { sample, artifacts }: { readonly sample: ValkeyCluster; readonly artifacts: string },
   state: RunState,

@@ -23,13 +23,13 @@ const all = Object.fromEntries(fresh.map((id) => [id, 1]));
 const membersOf = async (cluster: EtcdSampleCluster, by: NodeId): Promise<string[]> =>
   (await cluster.members(by)).map((m) => m.name).sort();
 
-const answering = async (cluster: EtcdSampleCluster): Promise<NodeId[]> =>
+const reachableNodes = async (cluster: EtcdSampleCluster): Promise<NodeId[]> =>
   (await inspectMembers(cluster)).filter((m) => m.kind === 'answering').map((m) => m.node);
 
-const taken = (state: RunState): string[] => state.steps.map((s) => s.id);
+const stepIds = (state: RunState): string[] => state.steps.map((s) => s.id);
 
-describe.concurrent('R-ROLL-11: new members on the target join, old ones are removed', () => {
-  it('the former leader last, asked before the last removal; after the switch there is no rollback by membership', async () => {
+describe.concurrent('R-ROLL-11: upgrade by adding new members and removing old ones', () => {
+  it('removes the previous leader last, after approval, and rejects a rollback after the version switch', async () => {
     let leader = '';
     const result = await runEtcdScenario({
       sample,
@@ -44,7 +44,8 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
         const waits = await until('the switch waits', (s) => awaitedApproval(s)?.step === 'switch/default');
         const [left = '', ...others] = await membersOf(sample, 'etcd-4');
         expect(others).toEqual(fresh);
-        // The last old one is the one that led; a leader that moves by itself meanwhile is no fault.
+        // The remaining old member is the previous leader. It is not predicted, because an election may
+        // occur.
         leader = left;
         expect(fresh).toContain(await sample.leader());
         const facts = await inspectMembers(only(sample, [leader, ...fresh]));
@@ -65,7 +66,7 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
       after: async ({ sample, client, cluster }) => {
         await expectMembers(only(sample, fresh), '3.6.16', '3.6');
         await expectBefore(sample, fresh);
-        expect(await answering(sample)).toEqual(fresh);
+        expect(await reachableNodes(sample)).toEqual(fresh);
         const upgrade = (to: string, exchanged: Readonly<Record<NodeId, NodeId>>) =>
           RollingUpgradeSpec.parse({
             name: 'u',
@@ -84,15 +85,15 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
     const { state } = result;
     expectProof(state, 'aborted');
     expect(state.plan?.pointOfNoReturn).toBe('switch/default');
-    const removed = taken(state).filter((id) => id.startsWith('remove/'));
+    const removed = stepIds(state).filter((id) => id.startsWith('remove/'));
     expect(removed).toHaveLength(3);
     expect(removed.at(-1)).toBe(`remove/${leader}`);
-    expect(taken(state).indexOf('switch/default')).toBe(taken(state).indexOf(`remove/${leader}`) - 1);
+    expect(stepIds(state).indexOf('switch/default')).toBe(stepIds(state).indexOf(`remove/${leader}`) - 1);
     expect(state.switchovers).toMatchObject([{ from: leader, result: 'done' }]);
     expect(starts(result)).toEqual({ ...none, ...all });
   });
 
-  it('R-SAGA-5: rolled back before the switch, the old members join again', async () => {
+  it('R-SAGA-5: adds the old members again on a rollback before the version switch', async () => {
     const result = await runEtcdScenario({
       sample,
       upgrade: { ...strategy, switch: { approval: true } },
@@ -104,12 +105,12 @@ describe.concurrent('R-ROLL-11: new members on the target join, old ones are rem
       after: async ({ sample }) => {
         await expectMembers(only(sample, old), '3.5.35', '3.5');
         await expectBefore(sample, old);
-        expect(await answering(sample)).toEqual(old);
+        expect(await reachableNodes(sample)).toEqual(old);
       },
     });
     const { state } = result;
     expectProof(state, 'rolled-back');
-    // Two had been removed, and came back; the leader had only switched over.
+    // Two old members were removed and started again. The leader only transferred its leadership.
     expect(Object.values(starts(result)).sort()).toEqual([0, 1, 1, 1, 1, 1]);
     expect(state.switches.every((s) => s.at === undefined)).toBe(true);
   });

@@ -15,8 +15,8 @@ import {
 
 const three = ['etcd-1', 'etcd-2', 'etcd-3'];
 
-/** Node → its version and feature level, by its own word. */
-const stand = async (sample: EtcdSampleCluster): Promise<Record<NodeId, string>> =>
+/** Returns the version and feature level that each member reports. */
+const readVersions = async (sample: EtcdSampleCluster): Promise<Record<NodeId, string>> =>
   Object.fromEntries(
     (await inspectMembers(sample)).map((m) => [
       m.node,
@@ -27,8 +27,8 @@ const stand = async (sample: EtcdSampleCluster): Promise<Record<NodeId, string>>
 const switches = (state: RunState) =>
   state.switches.map(({ how, to, at, nodesAtLevel }) => ({ how, to, on: at && [...nodesAtLevel].sort() }));
 
-describe('R-SWITCH-3: the downgrade is the rollback', () => {
-  it('R-SAGA-5: rolled back after the switch, every member ends on 3.5.35 and feature level 3.5', async () => {
+describe('R-SWITCH-3: rollback by downgrade', () => {
+  it('R-SAGA-5: returns every member to 3.5.35 and feature level 3.5 after the version switch', async () => {
     const result = await runEtcdScenario({
       upgrade: { approvals: { before: ['finish'] } },
       during: async ({ sample, until, handle }) => {
@@ -53,7 +53,7 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
     expect(state.switchovers.map((h) => h.result)).toEqual(['done', 'done']);
   });
 
-  it('a downgrade is left half-way, and the next run withdraws it and brings everything up', async () => {
+  it('cancels an abandoned downgrade in the next run and upgrades every member', async () => {
     let changed = '';
     const result = await runEtcdScenario({
       sample: { version: '3.6.16' },
@@ -67,7 +67,7 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
       },
       after: async ({ sample, client, cluster }, { state }) => {
         expectProof(state, 'aborted');
-        expect(await stand(sample)).toEqual(
+        expect(await readVersions(sample)).toEqual(
           Object.fromEntries(three.map((id) => [id, `${id === changed ? '3.5.35' : '3.6.16'} on 3.5.0`])),
         );
         const handle = await client.start({
@@ -101,7 +101,7 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
     expect(result.state.switchovers).toEqual([]);
   });
 
-  it('R-SWITCH-4, R-SAGA-3: an approval of the switch that expires or is refused leaves every member on feature level 3.5', async () => {
+  it('R-SWITCH-4, R-SAGA-3: stays on feature level 3.5 if the approval expires or is rejected', async () => {
     let last = '';
     const result = await runEtcdScenario({
       upgrade: { switch: { approval: true }, approvals: { expireAfter: '4s' }, onFailure: 'wait' },
@@ -110,13 +110,13 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
           until(`blocked by ${code}`, (s) => s.status.kind === 'blocked' && currentFailure(s)?.code === code);
         const waiting = await until('the switch waits', (s) => awaitedApproval(s)?.step === 'switch/default');
         last = waiting.nodes.find((n) => n.status === 'pending')?.id ?? '';
-        const before = await stand(sample);
+        const before = await readVersions(sample);
         await blocked('APPROVAL_EXPIRED');
         await handle.retry({ by: 'ann', reason: 'to be asked again' });
         await until('the switch waits again', (s) => awaitedApproval(s)?.step === 'switch/default');
         await handle.reject({ by: 'ann', reason: 'not today' });
         await blocked('APPROVAL_REJECTED');
-        expect(await stand(sample)).toEqual(before);
+        expect(await readVersions(sample)).toEqual(before);
         expect(before).toEqual(
           Object.fromEntries(three.map((id) => [id, `${id === last ? '3.5.35' : '3.6.16'} on 3.5.0`])),
         );
@@ -127,12 +127,12 @@ describe('R-SWITCH-3: the downgrade is the rollback', () => {
     const { state } = result;
     expectProof(state, 'rolled-back');
     expect(starts(result)).toEqual(Object.fromEntries(three.map((id) => [id, id === last ? 0 : 2])));
-    // Nothing has switched, so nothing had to be lowered.
+    // The feature level never rose, so the rollback did not have to lower it.
     expect(switches(state)).toEqual([{ how: 'by-last-node', to: '3.6', on: undefined }]);
     expect(state.decisions.map((d) => d.action)).toEqual(['approval-expired', 'retry', 'reject', 'rollback']);
   });
 });
 
 async function expectMembersOf(sample: EtcdSampleCluster, wanted: string): Promise<void> {
-  expect(await stand(sample)).toEqual(Object.fromEntries(three.map((id) => [id, wanted])));
+  expect(await readVersions(sample)).toEqual(Object.fromEntries(three.map((id) => [id, wanted])));
 }

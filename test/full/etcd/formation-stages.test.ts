@@ -26,10 +26,10 @@ import { expectMembers, expectProof } from '../../support/etcd/proof.js';
 
 type Context = ScenarioContext<EtcdSampleCluster>;
 
-const whole = { leader: 'etcd-2', remove: ['etcd-1'] };
+const handover = { leader: 'etcd-2', remove: ['etcd-1'] };
 
-/** In the order in which an init reaches them. */
-const milestones = [
+/** The checkpoints of the `init` stage, in order. */
+const checkpoints = [
   'mode-preparing-written',
   'snapshot-saved',
   'seed-restored',
@@ -37,14 +37,17 @@ const milestones = [
   'seeded-finalized',
 ];
 
-/** The call of `writeMode`, counted over all runs, after which the n-th run is killed: at its n-th milestone. */
+/**
+ * The `writeMode` calls, counted across all runs, after which the worker is killed. Run n dies at checkpoint
+ * n.
+ */
 const killedAfter = [1, 3, 6, 10, 15];
 
 const codes = (plan: Plan): string[] => plan.refusals.map((r) => r.code);
 const plan = ({ client }: Context, sample: EtcdSampleCluster, change: Record<string, unknown> = {}) =>
   client.planFormation(sample.cluster, formationOf(sample.cluster, change), formationStages);
 
-/** The run ends here and now, with no word to anybody: not by itself, not by an operator. */
+/** Terminates the workflow through Temporal, so that the run cannot clean up. */
 async function terminate({ workflowId, runId }: RunHandle): Promise<void> {
   const { connection, namespace } = await connectTemporal();
   try {
@@ -54,11 +57,11 @@ async function terminate({ workflowId, runId }: RunHandle): Promise<void> {
   }
 }
 
-/** An init whose worker dies at the next planned milestone, and which is then no more. */
-async function cutOff(context: Context): Promise<void> {
+/** Starts `init`, waits until the worker is killed at the next planned checkpoint, and terminates the run. */
+async function interruptInit(context: Context): Promise<void> {
   const { client, cluster, worker } = context;
   const workers = worker.pids.length;
-  const handle = await startFormation(client, cluster, whole, { stages: ['init'] });
+  const handle = await startFormation(client, cluster, handover, { stages: ['init'] });
   const deadline = Date.now() + 60_000;
   while (worker.pids.length === workers) {
     if (Date.now() > deadline) throw new Error('the worker was not killed');
@@ -67,16 +70,19 @@ async function cutOff(context: Context): Promise<void> {
   await terminate(handle);
 }
 
-/** What the data says of itself: the mode file, as `rollgate form status` shows it. */
+/**
+ * Returns the mode file, which records the formation's progress on the host, as `rollgate form status` shows
+ * it.
+ */
 async function modeOf({ client, cluster }: Context) {
-  const { mode } = await patiently(() => client.inspectFormation(cluster, formationOf(cluster, whole)));
+  const { mode } = await patiently(() => client.inspectFormation(cluster, formationOf(cluster, handover)));
   return valueOf(mode);
 }
 
-const stage = async (context: Context, name: FormationStage): Promise<RunState> =>
-  ended(await startFormation(context.client, context.cluster, whole, { stages: [name] }));
+const runStage = async (context: Context, name: FormationStage): Promise<RunState> =>
+  ended(await startFormation(context.client, context.cluster, handover, { stages: [name] }));
 
-async function refusals(context: Context): Promise<void> {
+async function expectRefusals(context: Context): Promise<void> {
   const { sample } = context;
   expect(await plan(context, sample)).toMatchObject({ kind: 'possible', refusals: [] });
 
@@ -97,14 +103,14 @@ async function refusals(context: Context): Promise<void> {
     expect(running.refusals).toMatchObject([{ code: 'NOT_STANDALONE', node: 'etcd-1' }]);
     expect(running.refusals[0]?.message).toMatch(/3 members.*etcd-[1-3], etcd-[1-3], etcd-[1-3]/);
     await three.stop();
-    // Of one that is stopped the files say it; a copy of a member is not started to look at more.
+    // A stopped member is recognized from its files. No copy of it is started for further checks.
     expect(codes(await plan(context, three, { expand: [] }))).toEqual(['SEED_UNKNOWN', 'NOT_STANDALONE']);
   } finally {
     await three.destroy();
   }
 }
 
-it('R-FORM-3: killed at every checkpoint, made a standalone again, and gone on with stage by stage, the data is the same', async () => {
+it('R-FORM-3: preserves the data through a kill at every checkpoint, a rollback and a run per stage', async () => {
   const result = await runEtcdScenario({
     sample: { artifacts: ['3.5.35', '3.6.16'] },
     formation: { version: '3.5.35' },
@@ -112,39 +118,40 @@ it('R-FORM-3: killed at every checkpoint, made a standalone again, and gone on w
     before: withData,
     after: async (context, { state, journals }) => {
       const { sample, client, cluster } = context;
-      // R-PLAN-2: the data is of a later series than what the formation would run.
+      // The data belongs to a later release series than the formation's version. See R-PLAN 2 in
+      // test/RULES.md.
       expect(state.plan?.refusals).toMatchObject([{ code: 'VERSION_MISMATCH', node: 'etcd-1' }]);
       expect(Object.values(journals)).toEqual([[], [], []]);
-      await refusals(context);
+      await expectRefusals(context);
 
-      await cutOff(context);
-      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: milestones[0] });
-      await cutOff(context);
-      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: milestones[1] });
-      // R-FORM-2: nothing starts it as an ordinary standalone.
+      await interruptInit(context);
+      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: checkpoints[0] });
+      await interruptInit(context);
+      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: checkpoints[1] });
+      // A partly prepared node must not start as a standalone. See R-FORM 2.
       await expect(sample.start('etcd-1')).rejects.toMatchObject({
         code: 'HOST_PREPARING',
         message: expect.stringContaining('snapshot-saved') as string,
         remedy: expect.stringContaining('rollgate form init') as string,
       });
-      await cutOff(context);
-      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: milestones[2] });
+      await interruptInit(context);
+      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: checkpoints[2] });
 
-      const back = await startFormation(client, cluster, whole, { rollback: true });
+      const back = await startFormation(client, cluster, handover, { rollback: true });
       expect(outcomeOf(await ended(back))).toBe('rolled-back');
       expect(await modeOf(context)).toBeUndefined();
       await expectBefore(sample, ['etcd-1']);
-      // It serves, and what it is told now is not lost either.
+      // The standalone accepts writes again, and those must survive the next attempt too.
       const revision = await sample.put('etcd-1', 'between', 'two attempts');
       const original = await hashAt(sample, 'etcd-1', revision);
 
-      await cutOff(context);
-      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: milestones[3] });
-      await cutOff(context);
-      expect(await modeOf(context)).toMatchObject({ mode: 'seeded', checkpoint: milestones[4] });
+      await interruptInit(context);
+      expect(await modeOf(context)).toMatchObject({ mode: 'preparing', checkpoint: checkpoints[3] });
+      await interruptInit(context);
+      expect(await modeOf(context)).toMatchObject({ mode: 'seeded', checkpoint: checkpoints[4] });
 
       const runs: RunState[] = [];
-      for (const name of formationStages) runs.push(await stage(context, name));
+      for (const name of formationStages) runs.push(await runStage(context, name));
       expect(runs.map((run) => [outcomeOf(run), run.plan?.kind])).toEqual([
         ['completed', 'done'],
         ...Array.from({ length: 4 }, () => ['completed', 'possible']),

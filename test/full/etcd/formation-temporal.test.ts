@@ -12,12 +12,12 @@ import { expectMembers, expectProof, starts } from '../../support/etcd/proof.js'
 import { formationIn } from '../../../core/index.js';
 
 const three = ['etcd-1', 'etcd-2', 'etcd-3'];
-const down = 20_000;
+const downtimeMs = 20_000;
 
-it('R-SAGA-1: Temporal is down for 20 s after the seed is up, and the run goes on', async () => {
+it('R-SAGA-1: resumes after Temporal is down for 20 s once the seed is serving', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-temporal-'));
   const options = { port: await freePort(), dbFile: join(directory, 'temporal.db') };
-  // A server of this test's own: the one of the whole test run must not die.
+  // Use a dedicated Temporal server, because the shared one must not be killed.
   vi.stubEnv('TEMPORAL_ADDRESS', undefined);
   let server: TemporalServer = await startTemporal(options);
   let killedAt = 0;
@@ -35,7 +35,7 @@ it('R-SAGA-1: Temporal is down for 20 s after the seed is up, and the run goes o
         if (server.pid === undefined) throw new Error('the Temporal server is not ours');
         process.kill(server.pid, 'SIGKILL');
         killedAt = Date.now();
-        await delay(down);
+        await delay(downtimeMs);
         vi.stubEnv('TEMPORAL_ADDRESS', undefined);
         server = await startTemporal(options);
         vi.stubEnv('TEMPORAL_ADDRESS', address);
@@ -47,9 +47,9 @@ it('R-SAGA-1: Temporal is down for 20 s after the seed is up, and the run goes o
     });
     expectProof(result.state, 'completed');
     expect(starts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
-    // It was away while the run went on: nobody was a member before, and everybody is after.
+    // Both members joined after the outage, which proves that it interrupted the run.
     const ends = result.state.nodes.filter((n) => n.id !== 'etcd-1').map((n) => Date.parse(n.endedAt ?? ''));
-    expect(Math.min(...ends)).toBeGreaterThan(killedAt + down);
+    expect(Math.min(...ends)).toBeGreaterThan(killedAt + downtimeMs);
   } finally {
     vi.unstubAllEnvs();
     await server.stop();

@@ -19,7 +19,7 @@ const statusOf = (state: RunState, node: NodeId) => state.nodes.find((n) => n.id
 const namesAt = async (sample: EtcdSampleCluster, node: NodeId): Promise<string[]> =>
   (await sample.members(node)).map((m) => m.name).sort();
 
-/** Every connection of the worker to a member goes through a proxy. */
+/** Starts a proxy for each member and returns the environment that routes the worker through them. */
 async function throughProxies(
   sample: EtcdSampleCluster,
 ): Promise<{ proxies: Proxy[]; env: Record<string, string> }> {
@@ -38,7 +38,7 @@ async function throughProxies(
   };
 }
 
-/** The peer address of a node is taken, so that its program ends as soon as it is started. */
+/** Occupies the node's peer port so that etcd exits at startup. Returns a function that frees the port. */
 async function occupyPeer(sample: EtcdSampleCluster, node: NodeId): Promise<() => Promise<void>> {
   const peer = EtcdSettings.parse(sample.cluster.settings).peers[node] ?? '';
   const server = createServer((socket) => socket.destroy()).listen(Number(peer.split(':')[1]), '127.0.0.1');
@@ -49,8 +49,8 @@ async function occupyPeer(sample: EtcdSampleCluster, node: NodeId): Promise<() =
   };
 }
 
-describe.concurrent('R-FORM-4: members come and go under load, whatever happens meanwhile', () => {
-  it('the connections to the leader and the others flap while one is added and gets its vote', async () => {
+describe.concurrent('R-FORM-4: membership changes under load and faults', () => {
+  it("adds and promotes a member while the worker's connections flap", async () => {
     const env: Record<string, string> = {};
     let proxies: readonly Proxy[] = [];
     let cuts = 0;
@@ -87,14 +87,14 @@ describe.concurrent('R-FORM-4: members come and go under load, whatever happens 
       });
       expectProof(result.state, 'completed');
       expect(starts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
-      // They really went that way, and were really cut.
+      // Verify that the worker used the proxies and lost connections.
       expect(cuts).toBeGreaterThan(5);
     } finally {
       await Promise.all(proxies.map((proxy) => proxy.close()));
     }
   });
 
-  it('an interruption before a member is published leaves no ghost; a follower is restarted; one that was removed stays out', async () => {
+  it('removes an unstarted member on abort, survives a follower restart and keeps a removed member out', async () => {
     let release: () => Promise<void> = () => Promise.resolve();
     const result = await runEtcdScenario({
       formation: {},
@@ -136,13 +136,13 @@ describe.concurrent('R-FORM-4: members come and go under load, whatever happens 
         const remaining = ['etcd-2', 'etcd-3'];
         for (const node of remaining) expect(await namesAt(sample, node)).toEqual(remaining);
 
-        const said = (await logOf(sample, 'etcd-1')).length;
-        // Whether its start is reported as failed depends on how soon it ends.
+        const logOffset = (await logOf(sample, 'etcd-1')).length;
+        // Whether the start is reported as failed depends on how soon etcd exits.
         await Promise.allSettled([sample.start('etcd-1')]);
         await eventually('etcd-1 has ended by itself', async () =>
           (await sample.pid('etcd-1').catch(messageOf)).toString().includes('does not run'),
         );
-        expect((await logOf(sample, 'etcd-1')).slice(said)).toMatch(/removed/);
+        expect((await logOf(sample, 'etcd-1')).slice(logOffset)).toMatch(/removed/);
         for (const node of remaining) expect(await namesAt(sample, node)).toEqual(remaining);
         await expectBefore(sample, remaining);
 

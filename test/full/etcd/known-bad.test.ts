@@ -8,7 +8,7 @@ import { addMember, install, join, logOf, promote, replicates } from '../../supp
 
 const nodes: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
 
-/** etcd-1 founds the cluster; the others join it as learners and are given their votes by 3.5.19. */
+/** Grows the cluster from etcd-1: the other members join as learners and are promoted on 3.5.19. */
 async function growByLearners(sample: EtcdSampleCluster): Promise<ClusterSpec> {
   for (const [i, node] of nodes.entries()) {
     if (i === 0) continue;
@@ -24,16 +24,16 @@ async function growByLearners(sample: EtcdSampleCluster): Promise<ClusterSpec> {
 const versions = async (sample: EtcdSampleCluster): Promise<string[]> =>
   (await inspectMembers(sample)).map((m) => (m.kind === 'answering' ? m.version : 'silent'));
 
-/** It is started, and ends by itself with this word. */
-async function dies(sample: EtcdSampleCluster, node: NodeId): Promise<void> {
-  // Whether the start is reported as failed depends on how soon it ends.
+/** Starts the member and expects it to exit with a fatal error about learners. */
+async function expectCrashOnStart(sample: EtcdSampleCluster, node: NodeId): Promise<void> {
+  // Whether the start is reported as failed depends on how soon etcd exits.
   await Promise.allSettled([sample.start(node)]);
   const fatal = /"level":"fatal".*"error":"membership: too many learner members in cluster"/;
   await expect.poll(() => logOf(sample, node), { timeout: 20_000 }).toMatch(fatal);
   await expect.poll(() => sample.pid(node).catch(messageOf)).toBe(`${node} does not run: it is stopped`);
 }
 
-it('R-PLAN-2: 3.5.19 → 3.6.16 is refused by the path table, and what the table forbids would kill every member', async () => {
+it('R-PLAN-2: rejects the upgrade path 3.5.19 → 3.6.16, which would crash every member', async () => {
   const { state } = await runEtcdScenario({
     sample: { standalone: true, version: '3.5.19', artifacts: ['3.5.35', '3.6.16'] },
     before: growByLearners,
@@ -42,15 +42,15 @@ it('R-PLAN-2: 3.5.19 → 3.6.16 is refused by the path table, and what the table
       expect(await versions(sample)).toEqual(['3.5.19', '3.5.19', '3.5.19']);
       await sample.put('etcd-1', 'before', 'the upgrade');
 
-      // The table is passed over from here on: by hand, one after the other, as the run would have done it.
+      // Bypass the upgrade path check and upgrade the members manually, one at a time, as a run would.
       for (const node of nodes) {
         await sample.stop([node]);
         await install(sample, node, '3.6.16');
-        await dies(sample, node);
+        await expectCrashOnStart(sample, node);
       }
       expect(await versions(sample)).toEqual(['silent', 'silent', 'silent']);
 
-      // By way of what the table names, the same data reaches 3.6.16.
+      // The same data reaches 3.6.16 through the intermediate version that the plan recommends.
       for (const version of ['3.5.35', '3.6.16']) {
         for (const node of nodes) await install(sample, node, version);
         await Promise.all(nodes.map((node) => sample.start(node)));

@@ -23,37 +23,37 @@ import {
 } from '../../support/etcd/proof.js';
 
 const three: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
-const but = (...ids: readonly NodeId[]): readonly NodeId[] => three.filter((id) => !ids.includes(id));
+const allExcept = (...ids: readonly NodeId[]): readonly NodeId[] => three.filter((id) => !ids.includes(id));
 const one = ([id]: readonly NodeId[]): NodeId => id ?? '';
 
-/** SIGKILL to the leader: the others elect one of them, it comes back, and what is written arrives everywhere. */
+/** Kills and restarts the leader, verifies the election and replication, and returns the new leader. */
 async function killLeader(sample: EtcdSampleCluster, leader: NodeId): Promise<NodeId> {
   const { term } = await sample.status(leader);
   await sample.kill(leader);
   const elected = await sample.leader();
   expect((await sample.status(elected)).term).toBeGreaterThan(term);
-  await replicates(sample, elected, but(leader));
+  await replicates(sample, elected, allExcept(leader));
   await sample.start(leader);
   await replicates(sample, elected, three);
   return elected;
 }
 
-/** Leadership goes to `to`, and it serves: what it writes is on every member. */
-async function lead(sample: EtcdSampleCluster, to: NodeId): Promise<void> {
+/** Transfers leadership to `to` and verifies that its writes reach every member. */
+async function makeLeader(sample: EtcdSampleCluster, to: NodeId): Promise<void> {
   await transferLeadership(sample, to);
   await replicates(sample, to, three);
 }
 
 /**
- * The member is taken out, loses its log and data, and comes back as a new one: its leader has compacted the entries
- * that it lacks and sends everything in one snapshot.
+ * Removes the member, deletes its data and adds it again. The leader has compacted its Raft log, so it must
+ * send a snapshot.
  */
-async function replaceEmptied(
+async function rebuildMember(
   sample: EtcdSampleCluster,
   node: NodeId,
   { leader, learner }: { leader: NodeId; learner: boolean },
 ): Promise<void> {
-  const heard = (await logOf(sample, node)).length;
+  const logOffset = (await logOf(sample, node)).length;
   await sample.stop([node]);
   await removeMember(sample, leader, node);
   expect(await sample.members(leader)).toHaveLength(2);
@@ -63,7 +63,7 @@ async function replaceEmptied(
   const sender = BigInt((await sample.status(leader)).memberId).toString(16);
   await until(`${node} has a snapshot from ${leader}`, async () =>
     (await logOf(sample, node))
-      .slice(heard)
+      .slice(logOffset)
       .split('\n')
       .some((l) => l.includes('received and saved database snapshot') && l.includes(`"${sender}"`)),
   );
@@ -73,10 +73,10 @@ async function replaceEmptied(
   expect((await sample.status(leader)).isLeader).toBe(true);
 }
 
-it('R-ROLL-10: while versions are mixed, either version leads, is elected, sends and reads snapshots, and members come and go', async () => {
+it('R-ROLL-10: elections, snapshots and membership changes work in both directions with mixed versions', async () => {
   const seen: string[] = [];
   const result = await runEtcdScenario({
-    // A restarted leader has in its log only what came after its last snapshot.
+    // The Raft log of a restarted leader contains only the entries after its last snapshot.
     sample: { args: ['--snapshot-count=50', '--experimental-snapshot-catchup-entries=10'] },
     upgrade: { approvals: { before: everyReplacement } },
     before: async (sample) => {
@@ -90,28 +90,28 @@ it('R-ROLL-10: while versions are mixed, either version leads, is elected, sends
       const first = await approveUntil(context, isReplacement);
       const second = await approveUntil(context, (s) => isReplacement(s) && s !== first);
 
-      // One new member, two old ones.
+      // One member is upgraded at this point.
       const [fresh, next] = [nodeOf(first), nodeOf(second)];
-      const old = one(but(fresh, next));
-      await lead(sample, fresh);
-      await lead(sample, old);
-      await lead(sample, fresh);
-      await replaceEmptied(sample, next, { leader: fresh, learner: false });
+      const old = one(allExcept(fresh, next));
+      await makeLeader(sample, fresh);
+      await makeLeader(sample, old);
+      await makeLeader(sample, fresh);
+      await rebuildMember(sample, next, { leader: fresh, learner: false });
       seen.push(`snapshot ${await versionOf(fresh)} → ${await versionOf(next)}`);
       const oldElected = await killLeader(sample, fresh);
       seen.push(`${await versionOf(oldElected)} elected`);
-      await lead(sample, old);
+      await makeLeader(sample, old);
 
-      // Two new members, one old one.
+      // Two members are upgraded at this point.
       const third = await approveUntil(context, (s) => isReplacement(s) && s !== first && s !== second);
       expect(nodeOf(third)).toBe(old);
-      await lead(sample, old);
+      await makeLeader(sample, old);
       const newElected = await killLeader(sample, old);
       seen.push(`${await versionOf(newElected)} elected`);
-      await lead(sample, old);
-      await replaceEmptied(sample, next, { leader: old, learner: true });
+      await makeLeader(sample, old);
+      await rebuildMember(sample, next, { leader: old, learner: true });
       seen.push(`snapshot ${await versionOf(old)} → ${await versionOf(next)}`);
-      // The run asked for the last member when another one led: it has to see that this is so no more.
+      // The last member has become the leader since the run requested approval, and the run must notice that.
       await approveUntil(context);
     },
     after: ({ sample }) => expectMembers(sample, '3.6.16', '3.6'),

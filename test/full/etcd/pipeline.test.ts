@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
 
-describe('R-SWITCH-5: etcd goes by one minor version at a time', () => {
-  it('3.5.35 → 3.6.16 → 3.7.3 as one run, with two switches', async () => {
+describe('R-SWITCH-5: etcd is upgraded one minor version at a time', () => {
+  it('upgrades 3.5.35 → 3.6.16 → 3.7.3 in one run with two version switches', async () => {
     const { state } = await runEtcdScenario({
       pipeline: {},
-      // 3.7 reads no log entries that 3.5 wrote: a snapshot of 3.6 must have come after the last of them.
+      // 3.7 cannot read Raft log entries written by 3.5, so 3.6 must take a snapshot after the last of them.
       sample: { args: ['--snapshot-count=50'] },
       during: async ({ until }) => {
         await until('the last stage has ended', (s) => s.pipeline?.stages[1]?.outcome !== undefined);

@@ -27,8 +27,8 @@ const other = (...known: readonly NodeId[]): NodeId => {
   return left;
 };
 
-/** Held by a gate that names `node`; nothing is done to any node for `ms`. */
-async function holdsStill(
+/** Expects `gates` to block the run because of `node`, and no node to be changed for `ms`. */
+async function expectGatesBlock(
   context: Context,
   gates: readonly GateName[],
   node: NodeId,
@@ -47,8 +47,8 @@ async function holdsStill(
   expect(held(state)).toBe(true);
 }
 
-describe('R-ROLL-3, R-ROLL-8: members fail while a run goes on', () => {
-  it('the leader is killed while another member is being replaced', async () => {
+describe('R-ROLL-3, R-ROLL-8: member failures during a run', () => {
+  it('completes if the leader is killed while another member is being upgraded', async () => {
     let killed = '';
     const result = await runEtcdScenario({
       upgrade: { soak: '1500ms' },
@@ -60,14 +60,14 @@ describe('R-ROLL-3, R-ROLL-8: members fail while a run goes on', () => {
         killed = await sample.leader();
         expect(killed).not.toBe(replaced);
         await sample.kill(killed);
-        await holdsStill(context, ['cluster-healthy'], killed);
+        await expectGatesBlock(context, ['cluster-healthy'], killed);
         await sample.start(killed);
       },
       after: ({ sample }) => expectMembers(sample, '3.6.16', '3.6'),
     });
     expectProof(result.state, 'completed');
     expect(starts(result)).toEqual(once);
-    // Leadership that has moved by itself is moved again only if it has gone to the member that is replaced last.
+    // After the election, leadership is transferred only if the member that is upgraded last has won it.
     const { switchovers, steps } = result.state;
     const last = nodeOf(steps.findLast((s) => s.id.startsWith('replace/'))?.id);
     expect(switchovers.length).toBeLessThanOrEqual(1);
@@ -75,7 +75,7 @@ describe('R-ROLL-3, R-ROLL-8: members fail while a run goes on', () => {
     expect(switchovers.map((h) => h.from)).not.toContain(killed);
   });
 
-  it('one that is stopped with SIGSTOP, and then two, hold the run until they go on', async () => {
+  it('waits while one member, and later two, are frozen with SIGSTOP', async () => {
     const result = await runEtcdScenario({
       upgrade: { approvals: { before: everyReplacement } },
       during: async (context) => {
@@ -86,7 +86,7 @@ describe('R-ROLL-3, R-ROLL-8: members fail while a run goes on', () => {
         const behind = other(nodeOf(first), leader);
         await sample.pause(behind);
         const approved = approveUntil(context, (step) => waits(step) && step !== first);
-        await holdsStill(context, ['cluster-healthy', 'quorum-without-node', 'others-in-sync'], behind);
+        await expectGatesBlock(context, ['cluster-healthy', 'quorum-without-node', 'others-in-sync'], behind);
         expect((await touches(context)).filter((t) => t.endsWith('stop'))).toEqual([]);
         await sample.resume(behind);
 
@@ -94,7 +94,7 @@ describe('R-ROLL-3, R-ROLL-8: members fail while a run goes on', () => {
         const paused = [nodeOf(first), nodeOf(second)];
         for (const node of paused) await sample.pause(node);
         const rest = approveUntil(context);
-        for (const node of paused) await holdsStill(context, ['cluster-healthy'], node, 1500);
+        for (const node of paused) await expectGatesBlock(context, ['cluster-healthy'], node, 1500);
         for (const node of paused) await sample.resume(node);
         await rest;
       },
@@ -105,10 +105,10 @@ describe('R-ROLL-3, R-ROLL-8: members fail while a run goes on', () => {
   });
 });
 
-describe('R-PLAN-2: refused by name before anything is touched', () => {
+describe('R-PLAN-2: checks before any change', () => {
   const codes = (plan: Plan): string[] => [...new Set(plan.refusals.map((r) => r.code))];
 
-  it('quorum lost, an unstarted member, a learner left over, an alarm', async () => {
+  it('rejects a lost quorum, an unstarted member, a leftover learner and an alarm', async () => {
     const plans: Record<string, Plan> = {};
     const { state } = await runEtcdScenario({
       before: async (sample) => {
@@ -147,7 +147,7 @@ describe('R-PLAN-2: refused by name before anything is touched', () => {
           .poll(async () => codes(await client.plan(cluster, upgrade)), { timeout: 20_000 })
           .toEqual([]);
         await expectMembers(sample, '3.5.35', '3.5');
-        // The plans themselves have touched nothing: no log of a host has grown beyond what this test did.
+        // With every cause fixed, the upgrade is possible again.
         const after = await client.plan(cluster, upgrade);
         expect(after.kind).toBe('possible');
 

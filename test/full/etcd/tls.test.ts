@@ -4,7 +4,7 @@ import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import { expectProof, starts } from '../../support/etcd/proof.js';
 import { type Tls, withClientTls } from '../../support/etcd/tls.js';
 
-it('R-PLAN-2, R-ROLL-5: a whole run over TLS with client certificates; without one the plan is refused', async () => {
+it('R-PLAN-2, R-ROLL-5: upgrades over mutual TLS, and rejects a plan without a client certificate', async () => {
   const result = await runEtcdScenario({
     before: withClientTls,
     after: async ({ sample, cluster, client }) => {
@@ -16,7 +16,7 @@ it('R-PLAN-2, R-ROLL-5: a whole run over TLS with client certificates; without o
       expect(refused.kind).toBe('refused');
       const rejecting = refused.refusals.filter((r) => r.code === 'AUTH_REFUSED').map((r) => r.node);
       expect(rejecting).toEqual(['etcd-1', 'etcd-2', 'etcd-3']);
-      // Nobody was served in plain text all the while.
+      // Plaintext connections are still rejected.
       await expect(sample.status('etcd-1')).rejects.toThrow();
     },
   });

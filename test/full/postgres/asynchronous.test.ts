@@ -5,7 +5,7 @@ import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { createBench, type Bench } from '../../support/postgres/bench.js';
 import { outcomeOf, currentFailure } from '../../../core/index.js';
 
-const window = 'asynchronous-replication';
+const risk = 'asynchronous-replication';
 
 let bench: Bench;
 beforeAll(async () => {
@@ -13,13 +13,13 @@ beforeAll(async () => {
 });
 afterAll(() => bench.close());
 
-describe('R-PLAN-2: a cluster whose commits wait for no replica', () => {
-  it('is rolled when the name is accepted: no write is lost, and the report names it', async () => {
-    const state = await bench.run({ accept: [window] });
+describe('R-PLAN-2: a cluster with asynchronous replication', () => {
+  it('is upgraded without losing writes once the risk is acknowledged, and the report names the risk', async () => {
+    const state = await bench.run({ accept: [risk] });
 
     expect(outcomeOf(state)).toBe('completed');
     expect(currentFailure(state)).toBeUndefined();
-    expect(state.plan?.windows.map((w) => w.name)).toEqual([window]);
+    expect(state.plan?.windows.map((w) => w.name)).toEqual([risk]);
     expect(state.writes?.acknowledged).toBeGreaterThan(0);
     expect(state.writes).toMatchObject({ lost: 0, lostKeys: [] });
     expect(state).toMatchObject({
@@ -31,10 +31,10 @@ describe('R-PLAN-2: a cluster whose commits wait for no replica', () => {
     expect(facts.map((n) => n.version)).toEqual(['17.10', '17.10', '17.10']);
     expect(facts.filter((n) => n.primary)).toHaveLength(1);
     expect(facts.flatMap((n) => [...n.ours, ...n.idleSlots])).toEqual([]);
-    // The cluster stays as its owner has made it.
+    // Replication is asynchronous again after the run.
     expect(facts.map((n) => n.synchronousStandbyNames)).toEqual(['', '', '']);
     for (const report of ['summary.json', 'summary.txt', 'report.html']) {
-      expect(await readFile(join(bench.artifacts, state.run.id, report), 'utf8')).toContain(window);
+      expect(await readFile(join(bench.artifacts, state.run.id, report), 'utf8')).toContain(risk);
     }
   });
 });

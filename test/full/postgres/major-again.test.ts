@@ -8,7 +8,7 @@ import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
 
-async function ask(sample: SampleCluster, node: string, statement: string): Promise<unknown[]> {
+async function query(sample: SampleCluster, node: string, statement: string): Promise<unknown[]> {
   const client = new Client(sample.connection(node));
   await client.connect();
   return (await client.query<object>(statement).finally(() => client.end())).rows;
@@ -17,8 +17,8 @@ async function ask(sample: SampleCluster, node: string, statement: string): Prom
 const by = 'the test';
 const sample = { version: '14.23', from: 'standby', destinationNodes: 2 } as const;
 
-describe('R-MIG-8: an attempt that fails', () => {
-  it('at pg_upgrade begins anew from the untouched standby, which has what was mended; at the comparison with new copies', async () => {
+describe('R-MIG-8: a failed major upgrade attempt', () => {
+  it('restarts from the untouched standby if pg_upgrade fails, and from new backups if the data differs', async () => {
     const { state } = await runMigrationScenario({
       sample,
       migration: { approvals: { before: ['bootstrap', 'validate/first'] } },
@@ -32,9 +32,9 @@ describe('R-MIG-8: an attempt that fails', () => {
         };
         const blocked = async () =>
           currentFailure(await context.until('it is blocked', (s) => s.status.kind === 'blocked'));
-        // No check of pg_upgrade looks at that, and the new server refuses it.
+        // The checks of pg_upgrade miss an unknown column option, but the new server rejects it.
         const option = (value: string) => () =>
-          ask(
+          query(
             source,
             'pg-1',
             `UPDATE pg_attribute SET attoptions = ${value} WHERE attrelid = 'shop.log'::regclass AND attnum = 1`,
@@ -48,10 +48,10 @@ describe('R-MIG-8: an attempt that fails', () => {
         await handle.retry({ by });
 
         await approve('validate/first', () =>
-          ask(destination, 'new-2', "UPDATE shop.customer SET name = 'another' WHERE id = 1"),
+          query(destination, 'new-2', "UPDATE shop.customer SET name = 'another' WHERE id = 1"),
         );
         expect(await blocked()).toMatchObject({ code: 'FENCE_BYPASSED' });
-        await ask(destination, 'new-2', resolveForeignWrites);
+        await query(destination, 'new-2', resolveForeignWrites);
         await handle.retry({ by });
         await context.until('it compares again', (s) => currentFailure(s)?.code === 'COPIES_DIFFER');
         expect(await blocked()).toMatchObject({
@@ -65,7 +65,7 @@ describe('R-MIG-8: an attempt that fails', () => {
     expect(migrationIn(state)?.validations.map((v) => v.mismatches)).toEqual([1, 1, 0, 0]);
   });
 
-  it('is taken back in the middle of a slow copy, of which the status tells', async () => {
+  it('reports the progress of a slow base backup and can be rolled back during it', async () => {
     const { state } = await runMigrationScenario({
       sample,
       migration: { copy: { from: 'standby', maxRate: '256KiB' } },
@@ -87,7 +87,7 @@ describe('R-MIG-8: an attempt that fails', () => {
         const left = 'SELECT FROM pg_replication_slots UNION ALL SELECT FROM pg_stat_replication';
         await until(
           'the source keeps and sends nothing',
-          async () => (await ask(pair.source, 'pg-1', left)).length === 0,
+          async () => (await query(pair.source, 'pg-1', left)).length === 0,
         );
       },
     });

@@ -24,19 +24,21 @@ const activities = [
   'addReplicas',
 ];
 
-/** Those that take long are hit in their middle, which shows on the first node of the destination or the second. */
-const inTheMiddle: Readonly<Record<string, readonly [node: string, path: string]>> = {
+/**
+ * For each long activity, the target node and the path whose existence shows that the activity is under way.
+ */
+const progressMarkers: Readonly<Record<string, readonly [node: string, path: string]>> = {
   followSource: ['new-1', 'old/base'],
   promoteStandby: ['new-1', 'position'],
   upgradeStandby: ['new-1', 'new/pg_upgrade_output.d'],
   addReplicas: ['new-2', 'identity'],
 };
 
-/** Kill somebody in each step. Where the run asks for a person, it is given what it asks for. */
+/** Calls `kill` once during each activity. */
 async function killInEachStep(context: Context, kill: () => Promise<void> | void): Promise<void> {
   const { destination } = context.sample;
   for (const activity of activities) {
-    const [node, path] = inTheMiddle[activity] ?? [];
+    const [node, path] = progressMarkers[activity] ?? [];
     const hasBegun = (): boolean =>
       context.calls().some((call) => call.activity === activity) &&
       (node === undefined ||
@@ -47,7 +49,10 @@ async function killInEachStep(context: Context, kill: () => Promise<void> | void
   }
 }
 
-/** One session on the source, which writes. @returns ends it, and gives its error if it has had one */
+/**
+ * Writes to the source continuously in one session.
+ * @returns a function that ends the session and returns its error, if any
+ */
 async function steadyClient(source: SampleCluster): Promise<() => Promise<string | undefined>> {
   const client = new Client({ ...source.connection('pg-1'), user: 'shop_app', password: 'app' });
   client.on('error', () => undefined);
@@ -65,13 +70,17 @@ async function steadyClient(source: SampleCluster): Promise<() => Promise<string
   };
 }
 
-/** A start from a standby of 14 under load, disturbed until its cutover waits. @returns what a person was asked for */
-async function disturbed(
+/**
+ * Upgrades from a PostgreSQL 14 standby under load while `disturb` injects faults before the cutover. Retries
+ * whenever the run is blocked.
+ * @returns the failures that needed an operator
+ */
+async function runWithFaults(
   disturb: (context: Context) => Promise<void>,
   { sourceStays }: { sourceStays: boolean },
 ): Promise<readonly string[]> {
   let shoppers: Shoppers | undefined;
-  const asked: string[] = [];
+  const failures: string[] = [];
   const { state } = await runMigrationScenario({
     rows: 50_000,
     sample: { version: '14.23', from: 'standby', destinationNodes: 2 },
@@ -84,7 +93,7 @@ async function disturbed(
       );
       shoppers = startShoppers(nodes, { count: 2, pauseMs: 50 });
       const endSteady = await steadyClient(source);
-      const person = async (): Promise<string | undefined> => {
+      const actAsOperator = async (): Promise<string | undefined> => {
         for (;;) {
           const now = await context.until(
             'it waits for a person',
@@ -92,8 +101,8 @@ async function disturbed(
           );
           if (awaitedApproval(now)) return now.plan?.hash;
           const { step, code, remedy } = currentFailure(now) ?? {};
-          asked.push(`${step ?? ''} ${code ?? ''}: ${remedy ?? ''}`);
-          expect(asked.length, asked.join('\n')).toBeLessThan(10);
+          failures.push(`${step ?? ''} ${code ?? ''}: ${remedy ?? ''}`);
+          expect(failures.length, failures.join('\n')).toBeLessThan(10);
           await handle.retry({ by: 'the test' });
           await context.until(
             'it goes on',
@@ -101,7 +110,7 @@ async function disturbed(
           );
         }
       };
-      const [planHash] = await Promise.all([person(), disturb(context)]);
+      const [planHash] = await Promise.all([actAsOperator(), disturb(context)]);
       const error = await endSteady();
       if (sourceStays) expect(error).toBeUndefined();
       await handle.approve({ by: 'the test', planHash });
@@ -110,48 +119,52 @@ async function disturbed(
     },
   }).finally(() => shoppers?.leave());
   const attempts = migrationIn(state)?.phases.filter((p) => p.phase === 'exporting').length;
-  console.log(JSON.stringify({ asked, attempts, writes: state.writes?.acknowledged }));
+  console.log(JSON.stringify({ asked: failures, attempts, writes: state.writes?.acknowledged }));
   expect([outcomeOf(state), state.writes?.lost, state.leftUndone]).toEqual(['completed', 0, []]);
   expect(migrationIn(state)?.validations.filter((v) => v.mismatches > 0)).toEqual([]);
-  return asked;
+  return failures;
 }
 
 const toRetry = expect.stringMatching(/retry|retries|try again/i) as string;
 
-describe('R-MIG-8, R-SAGA-1: in each step of a start from a standby', { timeout: 1_800_000 }, () => {
-  it('the worker is killed: the run goes on by itself, and clients of the source notice nothing', async () => {
-    const disturb = (context: Context) =>
-      killInEachStep(context, () => {
-        context.worker.kill();
+describe(
+  'R-MIG-8, R-SAGA-1: a fault in each step of an upgrade from a standby',
+  { timeout: 1_800_000 },
+  () => {
+    it('resumes automatically after the worker is killed, without affecting clients of the source', async () => {
+      const disturb = (context: Context) =>
+        killInEachStep(context, () => {
+          context.worker.kill();
+        });
+      expect(await runWithFaults(disturb, { sourceStays: true })).toEqual([]);
+    });
+
+    it('resumes or gives a remedy after the target primary loses power, without affecting clients of the source', async () => {
+      const kill = async ({ sample }: Context): Promise<void> => {
+        const { destination } = sample.pair;
+        if ((await killCopy(nodeSpec(destination.cluster, 'new-1'))) > 0) return;
+        // Once the copy has become the node's regular server, the service manager would restart it.
+        const isLost = await loseNode(destination, 'new-1').then(
+          () => true,
+          () => false,
+        );
+        if (isLost) await startAgain(destination, 'new-1');
+      };
+      const failures = await runWithFaults((context) => killInEachStep(context, () => kill(context)), {
+        sourceStays: true,
       });
-    expect(await disturbed(disturb, { sourceStays: true })).toEqual([]);
-  });
-
-  it('the new leader loses its power: the run goes on or says what to do, and clients of the source notice nothing', async () => {
-    const kill = async ({ sample }: Context): Promise<void> => {
-      const { destination } = sample.pair;
-      if ((await killCopy(nodeSpec(destination.cluster, 'new-1'))) > 0) return;
-      // Once it is the node's own server, its service starts it again.
-      const isLost = await loseNode(destination, 'new-1').then(
-        () => true,
-        () => false,
-      );
-      if (isLost) await startAgain(destination, 'new-1');
-    };
-    const asked = await disturbed((context) => killInEachStep(context, () => kill(context)), {
-      sourceStays: true,
+      expect(failures).toEqual(failures.map(() => toRetry));
     });
-    expect(asked).toEqual(asked.map(() => toRetry));
-  });
 
-  it('the old leader loses its power and comes back: the run goes on or says what to do', async () => {
-    const kill = async ({ sample: { pair } }: Context): Promise<void> => {
-      await loseNode(pair.source, 'pg-1');
-      await startAgain(pair.source, 'pg-1');
-    };
-    const asked = await disturbed((context) => killInEachStep(context, () => kill(context)), {
-      sourceStays: false,
+    it('resumes or gives a remedy after the source primary loses power and restarts', async () => {
+      const kill = async ({ sample: { pair } }: Context): Promise<void> => {
+        await loseNode(pair.source, 'pg-1');
+        await startAgain(pair.source, 'pg-1');
+      };
+      const failures = await runWithFaults((context) => killInEachStep(context, () => kill(context)), {
+        sourceStays: false,
+      });
+      expect(failures).toEqual(failures.map(() => toRetry));
     });
-    expect(asked).toEqual(asked.map(() => toRetry));
-  });
-});
+  },
+);

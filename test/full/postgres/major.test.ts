@@ -5,9 +5,9 @@ import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 
 const versions = ['13.23', '14.23', '15.18', '16.14', '17.10'] as const;
 
-describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: to 18, beginning with %s', (from) => {
+describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: upgrade to 18, copying from %s', (from) => {
   it.each(versions)(
-    'from %s a shop moves over, back, over again and is accepted while its customers buy; both sides are equal each time',
+    'from %s: keeps both clusters equal through cutover, failback and a second cutover under load',
     async (version) => {
       let shoppers: Shoppers | undefined;
       let lost: readonly string[] | undefined;
@@ -48,7 +48,7 @@ describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: to 18, beginnin
       expect([outcomeOf(state), lost, state.writes?.lost]).toEqual(['completed', [], 0]);
       expect(shoppers?.confirmed()).toBeGreaterThan(200);
       expect(switches.map((s) => s.result)).toEqual(['done', 'done', 'done']);
-      // A row that came twice would be one too many: the comparison counts duplicates.
+      // The comparison counts duplicates, so it would also detect a row that was replicated twice.
       expect(validations.map((v) => [v.cut, v.mismatches])).toEqual(
         [
           ...(from === 'rows' ? ['at-export'] : []),

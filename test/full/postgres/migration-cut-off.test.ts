@@ -18,11 +18,11 @@ import {
   writeDirectly,
 } from '../../support/postgres/cut-off.js';
 
-describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the end is the same', () => {
-  it('exporting, bootstrapping and validating the export', async () => {
+describe.concurrent('R-SAGA-1: a migration survives 30 s network partitions', () => {
+  it('during the export, the initial copy and its validation', async () => {
     const { state } = await runBehindLinks({
       during: async ({ until }, { source, destination }) => {
-        // The slot is made, and nobody is told so.
+        // The slot is created, but the response does not arrive.
         await cutOffAt({ through: source, texts: ['CREATE_REPLICATION_SLOT'] }, { links: [source] });
         await cutOffAt(
           { through: destination, texts: ['FROM STDIN'] },
@@ -38,10 +38,10 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
         );
       },
     });
-    expect(phasesOf(state)).toEqual(theWay);
+    expect(phasesOf(state)).toEqual(expectedPhases);
   });
 
-  it('dual-writing, validating before the cutover and waiting for its approval', async () => {
+  it('during replication, the validation before the cutover and the wait for approval', async () => {
     const { state } = await runBehindLinks({
       migration: { cutover: { approval: true, maxWritePause: '15s' } },
       during: async ({ until, handle }, { source, destination }, writer) => {
@@ -57,10 +57,10 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
         await handle.approve({ by: 'the test', planHash: plan?.hash });
       },
     });
-    expect(phasesOf(state)).toEqual(theWay);
+    expect(phasesOf(state)).toEqual(expectedPhases);
   });
 
-  it('the fence, the opening, observing, and the fence of the cut-back', async () => {
+  it('while fencing the source, opening the target, observing it and fencing it for failback', async () => {
     const { state } = await runBehindLinks({
       migration: { cutover: { approval: false, maxWritePause: '15s' }, observe: { for: '1h' } },
       during: async ({ until, handle }, { source, destination }, writer) => {
@@ -71,7 +71,7 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
         await cutOffAt({ through: source, texts: ['NOLOGIN'] }, { links: [destination] }, () =>
           writer.writesOn('A takes writes again while B is away and the fence was being made'),
         );
-        // B is open, and nobody is told so.
+        // The target starts accepting writes, but the response is lost.
         await Promise.all([
           cutOffAt(
             { through: destination, texts: ['opened/destination', 'COMMIT'] },
@@ -94,7 +94,7 @@ describe.concurrent('R-SAGA-1: the network is away for 30 s in a phase, and the 
   });
 });
 
-const theWay = [
+const expectedPhases = [
   'preflight',
   'exporting',
   'bootstrapping',
@@ -114,7 +114,10 @@ interface Links {
   readonly destination: Link;
 }
 
-/** A migration whose every session and stream goes through links, and a client of A that goes past them. */
+/**
+ * Runs a migration whose connections all pass through links that can be cut. One client writes to the source
+ * directly.
+ */
 async function runBehindLinks({
   during,
   end = { outcome: 'completed', switches: 1, open: 'destination' },
@@ -128,7 +131,7 @@ async function runBehindLinks({
   const objections: string[] = [];
   try {
     const judged = judgedMigration(end, {
-      // How long writers may wait is not what these are about.
+      // These tests do not measure the write pause.
       migration: { cutover: { approval: false, maxWritePause: '15s' }, ...migration },
       given: async (cluster) => {
         const behind = await behindLink(cluster);
@@ -152,11 +155,11 @@ async function runBehindLinks({
             done = true;
             await context.until('the run has ended', (s) => s.status.kind === 'ended');
           };
-          await Promise.all([toItsEnd(), blocked(context, () => done)]);
+          await Promise.all([toItsEnd(), failOnEarlyStop(context, () => done)]);
         } finally {
           acknowledged = await writer.stop();
         }
-        objections.push(...(await missing(pair[end.open], acknowledged)));
+        objections.push(...(await findLostWrites(pair[end.open], acknowledged)));
       },
     });
     const { result, objections: others } = await judged.run([]);
@@ -167,8 +170,11 @@ async function runBehindLinks({
   }
 }
 
-/** Only a reverted fence may need an operator, and no cut may come after the end of the run. */
-async function blocked({ until }: ScenarioContext<MigrationSample>, done: () => boolean): Promise<void> {
+/** Throws if the run is blocked by anything but a reverted fence, or ends before the last partition. */
+async function failOnEarlyStop(
+  { until }: ScenarioContext<MigrationSample>,
+  done: () => boolean,
+): Promise<void> {
   const { status } = await until(
     'it is blocked or has ended',
     (s) =>
@@ -181,14 +187,14 @@ async function blocked({ until }: ScenarioContext<MigrationSample>, done: () => 
 
 async function logIn(sample: SampleCluster, user: string, password: string): Promise<Client> {
   const client = new Client({ ...sample.connection(sample.cluster.nodes[0]?.id ?? ''), user, password });
-  // Its next statement fails by it.
+  // The next statement reports the connection error.
   client.on('error', () => undefined);
   await client.connect();
   return client;
 }
 
-/** Writes of the direct client that were acknowledged and are not there. */
-async function missing(sample: SampleCluster, acknowledged: readonly number[]): Promise<string[]> {
+/** Returns the direct client's acknowledged writes that the cluster lacks. */
+async function findLostWrites(sample: SampleCluster, acknowledged: readonly number[]): Promise<string[]> {
   const { user, password } = sample.connection(sample.cluster.nodes[0]?.id ?? '');
   const client = await logIn(sample, user, password);
   try {
@@ -203,7 +209,7 @@ async function missing(sample: SampleCluster, acknowledged: readonly number[]): 
   }
 }
 
-describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut while they are held', () => {
+describe.concurrent('R-MIG-1: a network partition does not keep writers on the source blocked', () => {
   let two: TwoSides;
   let links: Links;
   let pair: Pair;
@@ -238,7 +244,7 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
     ['source', 'gone'],
     ['source', 'applied'],
   ] as const satisfies (readonly [Side, FenceStep])[])(
-    'a fence, and the %s falls silent after "%s"',
+    'reverts a fence if the %s becomes unreachable after "%s"',
     { concurrent: false },
     async ([side, at]) => {
       const before = await logIns(two, 'source');
@@ -257,7 +263,7 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
         retryable: false,
       });
       await until('it is cut', () => Promise.resolve(isCut));
-      // The network is as it was cut: whoever waits for it waits for ever.
+      // The partition persists, so a writer that depended on it would wait forever.
       await writer.writesOn('writers go on while the network is cut');
       if (side === 'destination') await failed;
       links[side].heal({ reset: true });
@@ -266,7 +272,7 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
       await writer.writesOn('it writes afterwards');
       await writer.stop();
       expect(await logIns(two, 'source')).toEqual(before);
-      // What the attempt has left is in nobody's way.
+      // The failed attempt must not prevent a new fence.
       const proof = await close({ maxWritePauseMs: 30_000 });
       expect(proof.applied).toBe(true);
       await two.change.unfence(pair, 'forward', two.ctx);
@@ -300,7 +306,7 @@ describe.concurrent('R-MIG-1: writers on A do not wait for a network that is cut
   );
 
   it.for(['source', 'destination'] as const)(
-    'a cut, and the %s falls silent in the middle',
+    'abandons a consistent cut if the %s becomes unreachable',
     { concurrent: false },
     async (side) => {
       const { cut, releaseCut } = createCut({ sessions: two.sessions });

@@ -19,12 +19,12 @@ import { createSecretResolver } from '../../../registry/secrets.js';
 
 const MiB = 1024 ** 2;
 
-describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on real servers', () => {
-  it('a range finds no space: the run says so, waits, and goes on there once there is some', async () => {
+describe.concurrent("R-SAGA-4: the target's disk fills up during the copy", () => {
+  it('reports the full disk and resumes from the same range once space is available', async () => {
     const { state } = await runOnSmallDisk({
       migration: { approvals: { before: ['bootstrap', 'validate/export'] } },
       before: async (sample, disk) => {
-        await keepLog(sample.pair.destination, 256);
+        await preallocateWal(sample.pair.destination, 256);
         const full = await fill(disk, 8 * MiB);
         expect(await obstaclesOf(sample)).toMatchObject([
           {
@@ -60,7 +60,7 @@ describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on r
         await until('it is copied', (s) => awaitedApproval(s)?.step === 'validate/export');
         const after = await copied(destination);
         expect(after.length).toBeGreaterThan(before.length);
-        // By the transaction that has written each: what was copied was not copied again.
+        // Unchanged transaction IDs prove that finished ranges were not copied again.
         expect(after).toEqual(expect.arrayContaining(before));
         await handle.approve({ by: 'the test', planHash: plan?.hash });
       },
@@ -69,19 +69,19 @@ describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on r
     expect(currentFailure(state)).toBeUndefined();
   });
 
-  it('the log has no space and the server of B ends by it: given up, A is free of it all', async () => {
+  it('cleans up the source on rollback after the target has crashed for lack of WAL space', async () => {
     await runOnSmallDisk({
       migration: { approvals: { before: ['bootstrap'] } },
-      during: async ({ until: seen, handle, sample }, disk) => {
+      during: async ({ until: untilRun, handle, sample }, disk) => {
         const { source, destination } = sample.pair;
-        const { plan } = await seen('the copy waits', (s) => awaitedApproval(s)?.step === 'bootstrap');
-        // Room for rows, but not for another file of the log once those that are there are full.
-        await fill(disk, (await logLeft(destination)) + 8 * MiB);
+        const { plan } = await untilRun('the copy waits', (s) => awaitedApproval(s)?.step === 'bootstrap');
+        // Leave space for rows, but not for another WAL segment.
+        await fill(disk, (await walBytesLeft(destination)) + 8 * MiB);
         await handle.approve({ by: 'the test', planHash: plan?.hash });
-        await until('the server of B has ended', async () => !(await answers(destination)));
+        await until('the server of B has ended', async () => !(await isReachable(destination)));
         await handle.rollback({ by: 'the test' });
-        await until('nothing of it is left on A', async () => (await oursOn(source)) === 0);
-        expect(await answers(destination)).toBe(false);
+        await until('nothing of it is left on A', async () => (await countLeftovers(source)) === 0);
+        expect(await isReachable(destination)).toBe(false);
         await sql(source, "INSERT INTO shop.customer (name) VALUES ('while B is down')");
 
         await disk.resize(1000 * MiB);
@@ -92,7 +92,7 @@ describe.concurrent('R-SAGA-4: the disk of B is full while it is copied to, on r
   });
 });
 
-/** A migration to a B whose data directory is on a disk of its own, which is gone afterwards whatever happens. */
+/** Runs a migration whose target data directory is on a small temporary file system. */
 async function runOnSmallDisk({
   migration,
   before,
@@ -110,7 +110,7 @@ async function runOnSmallDisk({
       sample: { destinationData: disk.path },
       migration: { copy: { streams: 1 }, ...migration },
       before: async (sample) => {
-        // Several ranges, more than there will be space for.
+        // The table spans several ranges and exceeds the space that will be left.
         await sql(
           sample.pair.source,
           `CREATE TABLE shop.large (id int PRIMARY KEY, filler text);
@@ -128,7 +128,10 @@ async function runOnSmallDisk({
   }
 }
 
-/** Leave so many bytes free on a disk. @returns the file that takes the rest */
+/**
+ * Fills the disk until `left` bytes are free.
+ * @returns the path of the filler file
+ */
 async function fill(disk: SmallDisk, left: number): Promise<string> {
   const { bavail, bsize } = await statfs(disk.path);
   const file = join(disk.path, 'ballast');
@@ -136,8 +139,8 @@ async function fill(disk: SmallDisk, left: number): Promise<string> {
   return file;
 }
 
-/** Have the server keep so much of its log for further use, so that it needs no space for more. */
-async function keepLog(sample: SampleCluster, mebibytes: number): Promise<void> {
+/** Makes the server keep this much WAL for recycling, so that new WAL needs no additional space. */
+async function preallocateWal(sample: SampleCluster, mebibytes: number): Promise<void> {
   await sql(sample, `ALTER SYSTEM SET min_wal_size = '${mebibytes}MB'`);
   await sql(sample, `ALTER SYSTEM SET max_wal_size = '${2 * mebibytes}MB'`);
   await sql(sample, 'SELECT pg_reload_conf()');
@@ -147,8 +150,8 @@ async function keepLog(sample: SampleCluster, mebibytes: number): Promise<void> 
   await sql(sample, 'CHECKPOINT');
 }
 
-/** Bytes of its log that the server can still write without a further file. */
-async function logLeft(sample: SampleCluster): Promise<number> {
+/** Returns how many bytes of WAL the server can write before it needs a new segment file. */
+async function walBytesLeft(sample: SampleCluster): Promise<number> {
   const [row] = await sql<{ left: number }>(
     sample,
     `SELECT (16777216 - (pg_current_wal_insert_lsn() - '0/0') % 16777216
@@ -166,11 +169,11 @@ async function obstaclesOf({ cluster, destination }: MigrationSample): Promise<r
   return view.obstacles;
 }
 
-/** Ranges that are recorded as copied, with the transaction that has written each. */
+/** Returns the ranges recorded as copied, each with the ID of the transaction that copied it. */
 const copied = (sample: SampleCluster): Promise<object[]> =>
   sql(sample, 'SELECT "table", from_page, xmin::text FROM rollgate_migration.copied ORDER BY 1, 2');
 
-async function oursOn(sample: SampleCluster): Promise<number> {
+async function countLeftovers(sample: SampleCluster): Promise<number> {
   const [row] = await sql<{ count: number }>(
     sample,
     `SELECT (SELECT count(*) FROM pg_publication)::int + (SELECT count(*) FROM pg_replication_slots)::int
@@ -181,7 +184,7 @@ async function oursOn(sample: SampleCluster): Promise<number> {
   return row?.count ?? -1;
 }
 
-async function answers(sample: SampleCluster): Promise<boolean> {
+async function isReachable(sample: SampleCluster): Promise<boolean> {
   try {
     await sql(sample, 'SELECT');
     return true;
@@ -192,7 +195,7 @@ async function answers(sample: SampleCluster): Promise<boolean> {
 
 async function sql<T extends object>(sample: SampleCluster, statement: string): Promise<T[]> {
   const client = new Client(sample.connection(sample.cluster.nodes[0]?.id ?? ''));
-  // A server that goes away raises this beside the rejection.
+  // If the server crashes, the client emits this event in addition to rejecting the query.
   client.on('error', () => undefined);
   try {
     await client.connect();

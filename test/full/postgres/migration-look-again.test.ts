@@ -5,8 +5,8 @@ import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { awaitedApproval, currentFailure, migrationIn, outcomeOf } from '../../../core/index.js';
 import { blockedBy } from '../../support/status.js';
 
-/** As a superuser of whom the guard knows nothing. */
-async function on(sample: SampleCluster, ...statements: string[]): Promise<void> {
+/** Runs statements on the first node as a superuser, in a session that is not rollgate's. */
+async function execute(sample: SampleCluster, ...statements: string[]): Promise<void> {
   const client = new Client(sample.connection(sample.cluster.nodes[0]?.id ?? ''));
   await client.connect();
   try {
@@ -16,8 +16,8 @@ async function on(sample: SampleCluster, ...statements: string[]): Promise<void>
   }
 }
 
-describe.concurrent('R-MIG-4: what forbids a migration is looked for again, on real servers', () => {
-  it('large objects made in mid-migration, and an unlogged table past the guard while the approval is waited for, do not get past the cutover; those of B are told before a cut-back and kept after it', async () => {
+describe.concurrent('R-MIG-4: blockers are checked again during a migration', () => {
+  it("blocks the cutover on new large objects or unlogged tables, and reports the target's at failback", async () => {
     const result = await runMigrationScenario({
       migration: {
         approvals: { before: ['validate/cutover'] },
@@ -28,38 +28,42 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again, on r
         const { source, destination } = sample.pair;
         const by = { by: 'the test' };
         const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
-        await on(source, 'SELECT lo_create(4711)');
+        await execute(source, 'SELECT lo_create(4711)');
         await handle.approve({ ...by, planHash: plan?.hash });
         const first = await until('it is blocked', (s) => s.status.kind === 'blocked');
         expect(currentFailure(first)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cutover' });
         expect(currentFailure(first)?.message).toMatch(/PG_LARGE_OBJECTS: the source \(pg-1\) has 1 /);
         expect(currentFailure(first)?.remedy).toContain('lo_unlink');
-        await on(source, 'SELECT lo_unlink(4711)');
+        await execute(source, 'SELECT lo_unlink(4711)');
         await handle.retry(by);
 
         await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
-        await on(source, 'SET event_triggers = off', 'CREATE UNLOGGED TABLE shop.cache (id int PRIMARY KEY)');
+        await execute(
+          source,
+          'SET event_triggers = off',
+          'CREATE UNLOGGED TABLE shop.cache (id int PRIMARY KEY)',
+        );
         await handle.approve({ ...by, planHash: plan?.hash });
         const second = await until('it is blocked again', (s) => s.status.kind === 'blocked');
         expect(currentFailure(second)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
         expect(currentFailure(second)?.message).toContain('PG_UNLOGGED_TABLES');
         expect(migrationIn(second)).toMatchObject({ phase: 'validating-cutover', authority: 'source' });
-        await on(source, 'SET event_triggers = off', 'DROP TABLE shop.cache');
+        await execute(source, 'SET event_triggers = off', 'DROP TABLE shop.cache');
         await handle.retry(by);
 
         await until('B is observed', (s) => migrationIn(s)?.observedSince !== undefined);
-        await on(destination, 'SELECT lo_create(815)', 'CREATE ROLE late');
-        // The next look is minutes away.
+        await execute(destination, 'SELECT lo_create(815)', 'CREATE ROLE late');
+        // The next periodic check is minutes away.
         await handle.rollback(by);
         const back = await until('A takes the writes', (s) => s.status.kind === 'blocked');
         expect(currentFailure(back)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
         expect(currentFailure(back)?.message).toMatch(/: PG_LARGE_OBJECTS: the target \(new-1\) has 1 [^;]*$/);
         expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
-        await on(destination, 'SELECT lo_unlink(815)');
+        await execute(destination, 'SELECT lo_unlink(815)');
         await handle.retry(by);
         const differs = await until('the role is told', (s) => blockedBy(s)?.code === 'COPIES_DIFFER');
         expect(currentFailure(differs)?.message).toContain('role late: only on target');
-        await on(source, 'CREATE ROLE late');
+        await execute(source, 'CREATE ROLE late');
         await handle.retry(by);
         const asked = await until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
         expect(migrationIn(asked)?.validations.map((v) => [v.cut, v.mismatches])).toEqual([
@@ -78,26 +82,26 @@ describe.concurrent('R-MIG-4: what forbids a migration is looked for again, on r
   });
 });
 
-describe.concurrent('R-MIG-2: what came back with the writes is compared, on real servers', () => {
-  it('a row of A that somebody has changed meanwhile is reported with its place while A takes the writes; mended, the writes move again by the comparison of the cut-back', async () => {
+describe.concurrent('R-MIG-2: the clusters are compared at failback', () => {
+  it('reports a row that was changed on the source, and allows another cutover once it is fixed', async () => {
     const result = await runMigrationScenario({
       migration: { observe: { for: '1h' } },
       during: async ({ until, handle, sample }) => {
         const { source } = sample.pair;
         const by = { by: 'the test' };
         const { plan } = await until('B is observed', (s) => migrationIn(s)?.observedSince !== undefined);
-        await on(source, "UPDATE shop.customer SET name = 'another' WHERE id = 1");
+        await execute(source, "UPDATE shop.customer SET name = 'another' WHERE id = 1");
         await handle.rollback(by);
-        const told = await until('it is told', (s) => blockedBy(s)?.step === 'validate/cut-back');
-        expect(currentFailure(told)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cut-back' });
-        expect(migrationIn(told)).toMatchObject({ phase: 'cut-back', authority: 'source' });
-        const rows = migrationIn(told)
+        const blocked = await until('it is told', (s) => blockedBy(s)?.step === 'validate/cut-back');
+        expect(currentFailure(blocked)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cut-back' });
+        expect(migrationIn(blocked)).toMatchObject({ phase: 'cut-back', authority: 'source' });
+        const rows = migrationIn(blocked)
           ?.validations.at(-1)
           ?.differing.flatMap((t) => t.mismatches);
         expect(rows).toMatchObject([
           { table: '"shop"."customer"', kind: 'differs', key: { id: '1' }, columns: [{ name: 'name' }] },
         ]);
-        await on(source, "UPDATE shop.customer SET name = 'customer 1' WHERE id = 1");
+        await execute(source, "UPDATE shop.customer SET name = 'customer 1' WHERE id = 1");
         await handle.retry(by);
         await until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
         await handle.approve({ ...by, planHash: plan?.hash });

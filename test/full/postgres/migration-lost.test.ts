@@ -20,17 +20,17 @@ import { Summary } from '../../../report/summary-schema.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { sql } from '../../support/postgres/lag.js';
 
-/** Several migrations at once on few cores: a fence takes longer than it does alone. */
-const calm = { maxWritePause: '10s' };
+/** Fencing takes longer than usual, because several migrations run concurrently on few cores. */
+const longPause = { maxWritePause: '10s' };
 
-/** Start a node that was lost, and wait until it has recovered. */
-async function bringBack(sample: SampleCluster, node: string): Promise<void> {
+/** Starts a crashed node and waits until it has recovered. */
+async function restartNode(sample: SampleCluster, node: string): Promise<void> {
   await startAgain(sample, node);
   await until(`${node} answers again`, async () => (await sql(sample, node, 'SELECT 1')).length === 1);
 }
 
-/** Everything that a migration makes, on one node; the scratch objects and the probe's role too. */
-const oursOn = async (sample: SampleCluster, node: string): Promise<string[]> => {
+/** Lists the objects that a migration has created on a node, including the probe's schema and role. */
+const listLeftovers = async (sample: SampleCluster, node: string): Promise<string[]> => {
   const rows = await sql<{ name: string }>(
     sample,
     node,
@@ -46,8 +46,8 @@ const oursOn = async (sample: SampleCluster, node: string): Promise<string[]> =>
   return rows.map((row) => row.name);
 };
 
-/** Every row of the shop, as one text. */
-const rowsOn = async (sample: SampleCluster, node: string): Promise<string> => {
+/** Returns the count and digest of all rows in the `shop` schema. */
+const digestRows = async (sample: SampleCluster, node: string): Promise<string> => {
   const rows = await sql<{ digest: string }>(
     sample,
     node,
@@ -58,7 +58,7 @@ const rowsOn = async (sample: SampleCluster, node: string): Promise<string> => {
   return rows[0]?.digest ?? '';
 };
 
-/** What the probe has written, as one side has it. */
+/** Returns the keys of the probe's writes on a node. */
 const probeWrites = async (sample: SampleCluster, node: string): Promise<string[]> => {
   const rows = await sql<{ key: string }>(
     sample,
@@ -68,8 +68,8 @@ const probeWrites = async (sample: SampleCluster, node: string): Promise<string[
   return rows.map((row) => row.key);
 };
 
-/** Nothing that the probe writes is applied on that node until it is released. */
-async function holdApply(sample: SampleCluster, node: string): Promise<() => Promise<void>> {
+/** Prevents the node from applying the probe's writes until the returned function is called. */
+async function blockApply(sample: SampleCluster, node: string): Promise<() => Promise<void>> {
   const client = new Client(sample.connection(node));
   client.on('error', () => undefined);
   await client.connect();
@@ -77,7 +77,7 @@ async function holdApply(sample: SampleCluster, node: string): Promise<() => Pro
   return () => client.end();
 }
 
-/** Commits of clients of that node go on. */
+/** Waits until the node has 50 more probe writes. */
 async function expectWrites(sample: SampleCluster, node: string): Promise<void> {
   const before = await probeWrites(sample, node);
   await until(
@@ -86,11 +86,11 @@ async function expectWrites(sample: SampleCluster, node: string): Promise<void> 
   );
 }
 
-/** A run that is in `dual-writing` and stays there until B is released: it is behind. */
+/** These settings keep a run in `dual-writing` for as long as the target lags. */
 const held = {
   maxLag: '64KiB',
   approvals: { before: ['dual-write'] },
-  cutover: { approval: false, ...calm },
+  cutover: { approval: false, ...longPause },
 };
 async function inDualWrite({
   until: reached,
@@ -106,8 +106,8 @@ async function inDualWrite({
     sampleContext,
     'rollgate_back_look',
   );
-  const release = await holdApply(sample.pair.destination, 'new-1');
-  // Before the stream begins: the gate passes as soon as it sees less.
+  const release = await blockApply(sample.pair.destination, 'new-1');
+  // Build up the lag before replication starts, because the gate passes as soon as it observes less.
   await until('B is behind', async () => {
     const [row] = await sql<{ behind: number }>(
       sample.pair.source,
@@ -118,7 +118,7 @@ async function inDualWrite({
     return (row?.behind ?? 0) > 2 * 65_536;
   });
   await handle.approve({ by: 'the test', planHash: plan?.hash });
-  // The last that is begun on A, after the subscription has connected, is the watch over its WAL.
+  // The WAL watchdog is the last thing that the step starts on the source, after the subscription connects.
   await until('the stream is begun', async () => {
     const watched = `SELECT FROM pg_stat_activity w JOIN pg_stat_replication r ON w.backend_start > r.backend_start
        WHERE w.query LIKE 'DO $watch$%' AND r.application_name = 'rollgate_forward'`;
@@ -127,8 +127,8 @@ async function inDualWrite({
   return release;
 }
 
-describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () => {
-  it('and comes back: the run goes on by itself, and both copies are equal', async () => {
+describe.concurrent('R-MIG-5: the source is lost during replication', () => {
+  it('resumes automatically when the source returns, and both clusters are equal', async () => {
     const result = await runMigrationScenario({
       migration: held,
       during: async (context) => {
@@ -139,10 +139,10 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
         await new Promise((resolve) => setTimeout(resolve, 4000));
         const meanwhile = await context.handle.status();
         expect([phaseOf(meanwhile), meanwhile.step]).toEqual(['migrating', 'dual-write']);
-        await bringBack(source, 'pg-1');
+        await restartNode(source, 'pg-1');
       },
       after: async ({ sample: { pair } }) => {
-        expect(await rowsOn(pair.destination, 'new-1')).toBe(await rowsOn(pair.source, 'pg-1'));
+        expect(await digestRows(pair.destination, 'new-1')).toBe(await digestRows(pair.source, 'pg-1'));
       },
     });
     const { state } = result;
@@ -158,7 +158,7 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
-  it('and does not come back: B, which may be the only copy, is not emptied before A answers', async () => {
+  it('does not empty the target, which may hold the only copy, while the source is unreachable', async () => {
     const result = await runMigrationScenario({
       migration: { ...held, timeouts: { gate: '8s' } },
       during: async (context) => {
@@ -171,12 +171,12 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
         expect(currentFailure(blocked)).toMatchObject({ code: 'GATE_HELD', step: 'dual-write' });
         expect(currentFailure(blocked)?.message).toContain(`no reachable node of ${cluster.name}`);
 
-        const before = await rowsOn(destination, 'new-1');
+        const before = await digestRows(destination, 'new-1');
         await handle.rollback({ by: 'the test' });
         const kept = await reached('it is not discarded', (s) => currentFailure(s)?.step === 'discard');
         expect(currentFailure(kept)).toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
         expect(currentFailure(kept)?.message).toContain(`${destination.cluster.name} may have the only copy`);
-        expect(await rowsOn(destination, 'new-1')).toBe(before);
+        expect(await digestRows(destination, 'new-1')).toBe(before);
         await expect(handle.skip({ by: 'the test' })).rejects.toMatchObject({ code: 'CONTROL_REFUSED' });
         await handle.abort({ by: 'the test', reason: 'its disks are gone' });
       },
@@ -195,14 +195,14 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
           ['migration', expect.stringContaining('rollgate major discard')],
           ['scratch', expect.stringContaining('test schema')],
         ]);
-        const before = await rowsOn(destination, 'new-1');
+        const before = await digestRows(destination, 'new-1');
         await expect(client.discardMigration(input)).rejects.toMatchObject({ code: 'SYSTEM_UNREACHABLE' });
-        expect(await rowsOn(destination, 'new-1')).toBe(before);
+        expect(await digestRows(destination, 'new-1')).toBe(before);
 
-        await bringBack(source, 'pg-1');
+        await restartNode(source, 'pg-1');
         await client.discardMigration(input);
-        expect(await oursOn(source, 'pg-1')).toEqual(['role rollgate_probe', 'schema rollgate']);
-        expect(await oursOn(destination, 'new-1')).toEqual([]);
+        expect(await listLeftovers(source, 'pg-1')).toEqual(['role rollgate_probe', 'schema rollgate']);
+        expect(await listLeftovers(destination, 'new-1')).toEqual([]);
       },
     });
     expect(outcomeOf(result.state)).toBe('aborted');
@@ -215,10 +215,10 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
     ]);
   });
 
-  it('and its replica is promoted: the run says what is missing, and leaves the new primary clean', async () => {
+  it('reports the missing slot after a failover, and cleans up the new primary', async () => {
     const result = await runMigrationScenario({
       sample: { nodes: 2 },
-      migration: { cutover: { approval: true, ...calm }, timeouts: { gate: '8s' } },
+      migration: { cutover: { approval: true, ...longPause }, timeouts: { gate: '8s' } },
       during: async ({ until: reached, handle, client, cluster, sample }) => {
         const { source } = sample.pair;
         const { plan } = await reached('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
@@ -241,8 +241,8 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
         await handle.rollback({ by: 'the test' });
       },
       after: async ({ sample: { pair } }) => {
-        expect(await oursOn(pair.source, 'pg-2')).toEqual([]);
-        expect(await oursOn(pair.destination, 'new-1')).toEqual([]);
+        expect(await listLeftovers(pair.source, 'pg-2')).toEqual([]);
+        expect(await listLeftovers(pair.destination, 'new-1')).toEqual([]);
         const left = await sql(pair.destination, 'new-1', "SELECT FROM pg_namespace WHERE nspname = 'shop'");
         expect(left).toEqual([]);
       },
@@ -253,12 +253,12 @@ describe.concurrent('R-MIG-5: A is lost during dual write, on real servers', () 
   });
 });
 
-describe.concurrent('R-MIG-1: a replica of B is lost, on real servers', () => {
-  it('the cutover and the acceptance wait for it; commits of B do not', async () => {
+describe.concurrent('R-MIG-1: a replica of the target is lost', () => {
+  it('blocks the cutover and finalization, but not commits on the target', async () => {
     const result = await runMigrationScenario({
       sample: { destinationNodes: 2, destinationSynchronous: null },
       migration: {
-        cutover: { approval: true, ...calm },
+        cutover: { approval: true, ...longPause },
         observe: { for: '12s', acceptance: true },
         timeouts: { gate: '8s' },
       },
@@ -272,7 +272,7 @@ describe.concurrent('R-MIG-1: a replica of B is lost, on real servers', () => {
         expect(currentFailure(held)).toMatchObject({ code: 'GATE_HELD', step: 'cutover' });
         expect(currentFailure(held)?.message).toContain(missed);
         expect(migrationIn(held)).toMatchObject({ authority: 'source', switches: [] });
-        await bringBack(destination, 'new-2');
+        await restartNode(destination, 'new-2');
         await handle.retry({ by: 'the test' });
 
         await reached('B takes the writes', (s) => migrationIn(s)?.authority === 'destination');
@@ -288,11 +288,11 @@ describe.concurrent('R-MIG-1: a replica of B is lost, on real servers', () => {
         expect(currentFailure(refused)).toMatchObject({ code: 'GATE_HELD', step: 'accept' });
         expect(currentFailure(refused)?.message).toContain(missed);
         await expectWrites(destination, 'new-1');
-        await bringBack(destination, 'new-2');
+        await restartNode(destination, 'new-2');
         await handle.retry({ by: 'the test' });
       },
       after: async ({ sample: { pair } }) => {
-        expect(await rowsOn(pair.destination, 'new-2')).toBe(await rowsOn(pair.destination, 'new-1'));
+        expect(await digestRows(pair.destination, 'new-2')).toBe(await digestRows(pair.destination, 'new-1'));
       },
     });
     expect(currentFailure(result.state)).toBeUndefined();
@@ -302,10 +302,10 @@ describe.concurrent('R-MIG-1: a replica of B is lost, on real servers', () => {
   });
 });
 
-describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, on real servers', () => {
-  it('A: given up, it is not waited for by the commits of B any more', async () => {
+describe.concurrent('R-MIG-2: a cluster is lost permanently after the cutover', () => {
+  it('stops commits on the target from waiting for an abandoned source', async () => {
     const result = await runMigrationScenario({
-      migration: { cutover: { approval: false, ...calm }, observe: { for: '1h' } },
+      migration: { cutover: { approval: false, ...longPause }, observe: { for: '1h' } },
       during: async ({ until: reached, handle, sample }) => {
         await reached('B takes the writes', (s) => migrationIn(s)?.validations.at(-1)?.cut === 'cutover-1');
         await loseNode(sample.pair.source, 'pg-1');
@@ -318,7 +318,7 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
         expect(await sql(pair.destination, 'new-1', 'SHOW synchronous_standby_names')).toEqual([
           { synchronous_standby_names: '' },
         ]);
-        expect(await oursOn(pair.destination, 'new-1')).toEqual([]);
+        expect(await listLeftovers(pair.destination, 'new-1')).toEqual([]);
       },
     });
     expect(outcomeOf(result.state)).toBe('completed');
@@ -327,14 +327,14 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
     expect(result.state.leftUndone).toEqual([]);
   });
 
-  it('R-PROOF-2: B, with asynchronous reverse replication: what A does not have is measured and reported', async () => {
+  it('R-PROOF-2: reports the writes lost with the target if reverse replication is asynchronous', async () => {
     let onA: string[] = [];
     let names = { source: '', destination: '' };
     const asynchronous = { observe: { for: '1h', synchronousReverse: false } };
     await runMigrationScenario({
       migration: {
         ...asynchronous,
-        cutover: { approval: false, ...calm },
+        cutover: { approval: false, ...longPause },
         accept: ['reverse-asynchronous'],
         probe: { writers: 4, interval: '10ms' },
       },
@@ -352,7 +352,7 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
           'reverse-asynchronous',
         ]);
 
-        const release = await holdApply(source, 'pg-1');
+        const release = await blockApply(source, 'pg-1');
         await expectWrites(destination, 'new-1');
         await loseNode(destination, 'new-1');
         await handle.rollback({ by: 'the test' });
@@ -367,9 +367,9 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
         expect(outcomeOf(state)).toBe('failed');
         expect(migrationIn(state)).toMatchObject({ phase: 'discarded', authority: 'source' });
         const { lost = 0, acknowledged, lostBetween } = state.writes ?? {};
-        // The disks of B can be read after all: what it had confirmed, with the last write of each of the four clients
-        // perhaps, which may have been committed and not confirmed.
-        await bringBack(pair.destination, 'new-1');
+        // Restart the target to verify the reported count. The last write of each of the four clients may
+        // have been committed without being acknowledged.
+        await restartNode(pair.destination, 'new-1');
         const there = new Set(onA);
         const missing = (await probeWrites(pair.destination, 'new-1')).filter((key) => !there.has(key));
         expect(lost).toBeGreaterThanOrEqual(50);
@@ -391,12 +391,12 @@ describe.concurrent('R-MIG-2: a side is lost for good while B takes the writes, 
         expect(summary.writes).toMatchObject({ lost, lostBetween });
         expect(summary.failure?.message).toBe(message);
         expect(summary.migration?.lossWindow).toMatchObject({ window: 'reverse-asynchronous', lost });
-        const told = new RegExp(
+        const lossPattern = new RegExp(
           `${lost.toLocaleString('en-US')} acknowledged probe writes? .*missing on ${names.source}`,
         );
         for (const text of [await read('summary.txt'), await read('report.html')]) {
           expect(text).toContain(message);
-          expect(text).toMatch(told);
+          expect(text).toMatch(lossPattern);
         }
       },
     });

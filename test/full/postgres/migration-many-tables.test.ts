@@ -5,11 +5,11 @@ import { currentFailure, migrationIn, outcomeOf, type Side } from '../../../core
 import { type SampleCluster, startAgain, until } from '../../../lab/postgres/sample-cluster.js';
 import { type MigrationSample, runMigrationScenario } from '../../../lab/scenario/migration.js';
 
-/** Each has a long name, a sequence and a table for long values. */
+/** The number of tables. Each has a long name, a sequence and a TOAST table. */
 const count = 10_000;
 const tableOf = (i: number): string => `many."${i} is the table of one of very many customers"`;
 
-async function on(sample: SampleCluster, statements: readonly string[]): Promise<void> {
+async function execute(sample: SampleCluster, statements: readonly string[]): Promise<void> {
   const client = new Client(sample.connection(sample.cluster.nodes[0]?.id ?? ''));
   await client.connect();
   try {
@@ -19,30 +19,30 @@ async function on(sample: SampleCluster, statements: readonly string[]): Promise
   }
 }
 
-/** The plan asks for it: every one of them is locked at once. */
-async function withLocks(pair: MigrationSample['pair'], side: Side): Promise<void> {
+/** Raises `max_locks_per_transaction`, which the plan requires because all tables are locked together. */
+async function raiseLockLimit(pair: MigrationSample['pair'], side: Side): Promise<void> {
   const sample = pair[side];
-  await on(sample, ['ALTER SYSTEM SET max_locks_per_transaction = 512']);
+  await execute(sample, ['ALTER SYSTEM SET max_locks_per_transaction = 512']);
   await sample.stop();
   for (const { id } of sample.cluster.nodes) await startAgain(sample, id);
-  await until(`the ${side} answers`, () => on(sample, ['SELECT']).then(() => true));
+  await until(`the ${side} answers`, () => execute(sample, ['SELECT']).then(() => true));
 }
 
-/** The most that a process has had in memory, MiB. */
-async function mostMemory(pid: number): Promise<number> {
+/** Returns the peak resident memory of a process in MiB. */
+async function peakMemory(pid: number): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8');
   return Number(/^VmHWM:\s+(\d+) kB$/m.exec(status)?.[1]) / 1024;
 }
 
 // The run takes a quarter of an hour on an idle host, and several times as long on a busy one.
-it(`R-MIG-1: a schema of ${count} tables moves, with a small worker and a small state`, async () => {
+it(`R-MIG-1: migrates ${count} tables with bounded worker memory and run state`, async () => {
   let memory = 0;
   let state = 0;
   const { state: end } = await runMigrationScenario({
     rows: 100,
     migration: { onFailure: 'rollback', cutover: { approval: false, maxWritePause: '5s' } },
     before: async ({ pair, cluster }) => {
-      for (const side of ['source', 'destination'] as const) await withLocks(pair, side);
+      for (const side of ['source', 'destination'] as const) await raiseLockLimit(pair, side);
       const tables = Array.from({ length: count / 100 }, (_, hundred) =>
         Array.from({ length: 100 }, (_, i) => tableOf(100 * hundred + i))
           .map(
@@ -51,12 +51,12 @@ it(`R-MIG-1: a schema of ${count} tables moves, with a small worker and a small 
           )
           .join(';'),
       );
-      await on(pair.source, ['CREATE SCHEMA many', ...tables]);
+      await execute(pair.source, ['CREATE SCHEMA many', ...tables]);
       return cluster;
     },
     during: async ({ handle, worker }) => {
       state = Buffer.byteLength(JSON.stringify(await handle.result()));
-      memory = await mostMemory(worker.pids.at(-1) ?? 0);
+      memory = await peakMemory(worker.pids.at(-1) ?? 0);
     },
   });
   const gapMs = migrationIn(end)?.switches[0]?.writeGapMs;

@@ -53,14 +53,16 @@ async function expectEqualAtCut({ sessions, pair, ctx }: TwoSides, direction: Di
   await facet.releaseCut(pair, cut, ctx);
 }
 
-/** More than a sender holds in memory: where it can, it sends that before the commit. */
-async function writeMuch(two: TwoSides, direction: Direction): Promise<void> {
+/**
+ * Writes more than `logical_decoding_work_mem`, so that versions that support it stream before the commit.
+ */
+async function writeLargeTransaction(two: TwoSides, direction: Direction): Promise<void> {
   const side = direction === 'forward' ? 'source' : 'destination';
   await two.sql(side, "INSERT INTO events SELECT repeat('x', 100) FROM generate_series(1, 5000)");
 }
 
 describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (version) => {
-  it('R-MIG-2: cutover, cut-back and cutover under load, each twice, then the acceptance', () =>
+  it('R-MIG-2: cuts over and fails back repeatedly under load, then finalizes', () =>
     withStream(version, async (two) => {
       const { pair, ctx } = two;
       for (const side of ['source', 'destination'] as const) {
@@ -68,12 +70,12 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
         await two.sql(side, 'SELECT pg_reload_conf()');
       }
       await two.stream.startStream(pair, 'back', asynchronous, ctx);
-      await writeMuch(two, 'forward');
+      await writeLargeTransaction(two, 'forward');
       const gaps = await switchUnderLoad(two, ['forward', 'back', 'forward', 'back']);
       await expectEqualAtCut(two, 'forward');
       gaps.push(...(await switchUnderLoad(two, ['forward'])));
       console.log(`write gaps from ${version}: ${gaps.join(', ')} ms`);
-      await writeMuch(two, 'back');
+      await writeLargeTransaction(two, 'back');
       await expectEqualAtCut(two, 'back');
       expect(await two.sql('source', 'SELECT count(*)::int AS n FROM events')).toEqual([{ n: 10_000 }]);
       expect(await two.sql('destination', 'SELECT subname FROM pg_subscription')).toEqual([]);
@@ -99,7 +101,7 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
       await accept(pair, { compared: true }, ctx);
     }));
 
-  it('R-MIG-2: what the destination has confirmed is on the source, and a cut-back passes while commits wait for it', () =>
+  it('R-MIG-2: has every acknowledged write on the source and fails back with synchronous reverse replication', () =>
     withStream(version, async (two) => {
       const { stream, change, pair, ctx } = two;
       const waitFor = async (names: string): Promise<void> => {
@@ -134,7 +136,7 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
       await createMigration(two.sessions).discard(pair, ctx);
     }));
 
-  it('R-MIG-5: the guard holds, a write that the muting hides is found, and a mute source is discarded', () =>
+  it('R-MIG-5: blocks DDL, detects a write while the publication is muted, and discards the migration', () =>
     withStream(version, async (two) => {
       const { pair, ctx } = two;
       const before = await logIns(two, 'source');
@@ -162,7 +164,7 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
       expect(await logIns(two, 'source')).toEqual(before);
     }));
 
-  it('R-MIG-5: the source drops both its slots by itself before its disk is full, also one that is being read', () =>
+  it('R-MIG-5: drops both source slots automatically at the WAL limit, even an active one', () =>
     withStream(version, async (two) => {
       const { pair, ctx } = two;
       await two.change.fence(pair, 'forward', limits, ctx);
@@ -174,7 +176,7 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
     }));
 });
 
-it('SYSTEM_REFUSED: 13 says why it cannot subscribe, though its errors have no code', () =>
+it('SYSTEM_REFUSED: reports why PostgreSQL 13 cannot subscribe, although its errors have no specific code', () =>
   withStream('13.23', async (two) => {
     const { sample, sessions, pair, ctx } = two;
     const { server } = await makeCertificates(join(sample.destination.directory, 'certificates'));

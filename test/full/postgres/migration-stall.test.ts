@@ -10,7 +10,7 @@ async function connect({ cluster, connection }: SampleCluster): Promise<Client> 
   return client;
 }
 
-it('R-MIG-3: a change that A cannot take holds up the writes on B for a bounded time, on real servers', async () => {
+it('R-MIG-3: blocks writes on the target only for a bounded time if the source cannot apply a change', async () => {
   const { state } = await runMigrationScenario({
     migration: { observe: { for: '1s', acceptance: true, maxCommitWait: '3s' } },
     during: async ({ sample, handle, until }) => {

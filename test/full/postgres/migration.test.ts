@@ -6,7 +6,7 @@ import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 import { awaitedApproval, outcomeOf, currentFailure, migrationIn } from '../../../core/index.js';
 import { hiddenFromAudit, resolveForeignWrites } from '../../support/postgres/foreign-writes.js';
 
-async function on<T>(sample: SampleCluster, body: (client: Client) => Promise<T>): Promise<T> {
+async function withClient<T>(sample: SampleCluster, body: (client: Client) => Promise<T>): Promise<T> {
   const client = new Client(sample.connection(sample.cluster.nodes[0]?.id ?? ''));
   await client.connect();
   try {
@@ -16,8 +16,8 @@ async function on<T>(sample: SampleCluster, body: (client: Client) => Promise<T>
   }
 }
 
-describe('R-PROOF-1: a shop whose customers go on buying', () => {
-  it('moves over, back, over again and is accepted, and every confirmed transaction is there and whole', async () => {
+describe('R-PROOF-1: a migration under application load', () => {
+  it('preserves every acknowledged transaction through cutover, failback and a second cutover', async () => {
     let lost: readonly string[] | undefined;
     let confirmed = 0;
     const result = await runMigrationScenario({
@@ -55,8 +55,8 @@ describe('R-PROOF-1: a shop whose customers go on buying', () => {
   });
 });
 
-describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real servers', () => {
-  it('finds a changed value, a missing row and an extra one, and equality once they are mended', async () => {
+describe.concurrent('R-MIG-3: data validation', () => {
+  it('finds changed, missing and extra rows on demand, and stops reporting those that are fixed', async () => {
     const result = await runMigrationScenario({
       migration: { cutover: { approval: true, maxWritePause: '10s' } },
       during: async ({ until, handle, client, cluster, sample }) => {
@@ -64,8 +64,8 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
         expect(await client.validate(cluster.name)).toMatchObject({ mismatches: 0 });
 
         const { destination } = sample.pair;
-        await on(destination, async (b) => {
-          // As an application would not: the foreign keys and triggers of the shop do not see it.
+        await withClient(destination, async (b) => {
+          // Bypass the application's foreign keys and triggers.
           await b.query('SET session_replication_role = replica');
           await b.query('UPDATE shop.orders SET amount = amount + 0.0001 WHERE id = 7');
           await b.query('DELETE FROM shop.orders WHERE id = 8');
@@ -83,7 +83,7 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
         expect(changed?.key).toEqual({ id: '7' });
         expect(changed?.columns.map((c) => c.name).sort()).toEqual(['amount', 'double_amount']);
 
-        await on(destination, async (b) => {
+        await withClient(destination, async (b) => {
           await b.query('SET session_replication_role = replica');
           await b.query('UPDATE shop.orders SET amount = amount - 0.0001 WHERE id = 7');
           await b.query("DELETE FROM shop.log WHERE line = 'line 3' AND at = '2025-01-01Z'");
@@ -96,7 +96,7 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
           (s) => s.status.kind === 'blocked' && currentFailure(s)?.step === 'discard',
         );
         expect(currentFailure(kept)?.code).toBe('FENCE_BYPASSED');
-        await on(destination, (b) => b.query(resolveForeignWrites));
+        await withClient(destination, (b) => b.query(resolveForeignWrites));
         await handle.retry({ by: 'the test' });
       },
     });
@@ -105,20 +105,22 @@ describe.concurrent('R-MIG-3: a validation that anybody may ask for, on real ser
     expect(result.state.writes?.lost).toBe(0);
   });
 
-  it('a difference blocks the cutover, whatever is retried, until it is gone', async () => {
+  it('blocks the cutover until a difference is fixed', async () => {
     const result = await runMigrationScenario({
       migration: { approvals: { before: ['validate/cutover'] } },
       during: async ({ until, handle, sample }) => {
         const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
         const { destination } = sample.pair;
-        await on(destination, (b) =>
+        await withClient(destination, (b) =>
           b.query(`${hiddenFromAudit} UPDATE shop.customer SET name = 'another' WHERE id = 1`),
         );
         await handle.approve({ by: 'the test', planHash: plan?.hash });
         const blocked = await until('it is blocked', (s) => s.status.kind === 'blocked');
         expect(currentFailure(blocked)).toMatchObject({ code: 'COPIES_DIFFER', step: 'validate/cutover' });
         expect(migrationIn(blocked)).toMatchObject({ phase: 'validating-cutover', authority: 'source' });
-        await on(destination, (b) => b.query("UPDATE shop.customer SET name = 'customer 1' WHERE id = 1"));
+        await withClient(destination, (b) =>
+          b.query("UPDATE shop.customer SET name = 'customer 1' WHERE id = 1"),
+        );
         await handle.retry({ by: 'the test' });
       },
     });

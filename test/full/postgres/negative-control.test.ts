@@ -21,9 +21,11 @@ const ctx: EffectContext = {
   signal: new AbortController().signal,
   heartbeat: () => undefined,
 };
-const missing = 64 * 1024;
+const lagBytes = 64 * 1024;
 
-/** What the product never does: the new primary is made while the old one serves, whatever it has applied. */
+/**
+ * Promotes a replica regardless of its lag while the primary still accepts writes. rollgate never does this.
+ */
 async function switchoverWithoutFenceAndGate(sample: SampleCluster): Promise<void> {
   await sql(sample, 'pg-2', 'SELECT pg_promote()');
   const data = layoutOf(nodeSpec(sample.cluster, 'pg-1')).dataDir;
@@ -31,7 +33,7 @@ async function switchoverWithoutFenceAndGate(sample: SampleCluster): Promise<voi
   process.kill(postmaster, 'SIGKILL');
 }
 
-/** One such switchover under the product's own probe, and what the product's own ledger says of it. */
+/** Runs an unsafe switchover under rollgate's probe and returns the resulting write ledger. */
 async function unfencedRun(): Promise<WriteLedger> {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-control-'));
   const sample = await createSampleCluster();
@@ -41,7 +43,7 @@ async function unfencedRun(): Promise<WriteLedger> {
   try {
     await system('postgres').scratch.create(sample.cluster, ctx);
     await probe.start(sample.cluster, ctx.runId, { writers: 4, interval: 5, timeout: 2000 }, ctx);
-    const resume = await stall(sample, 'pg-1', 'pg-2', missing);
+    const resume = await stall(sample, 'pg-1', 'pg-2', lagBytes);
     try {
       await switchoverWithoutFenceAndGate(sample);
     } finally {
@@ -57,8 +59,8 @@ async function unfencedRun(): Promise<WriteLedger> {
   }
 }
 
-describe('R-PROOF-2: a control that must fail', () => {
-  it('without fence and gate, the ledger reports lost writes in every one of 10 runs', async () => {
+describe('R-PROOF-2: negative control', () => {
+  it('reports lost writes in all 10 switchovers without a fence and gates', async () => {
     const ledgers: WriteLedger[] = [];
     for (let pair = 0; pair < 5; pair += 1) {
       ledgers.push(...(await Promise.all([unfencedRun(), unfencedRun()])));
@@ -72,11 +74,11 @@ describe('R-PROOF-2: a control that must fail', () => {
   });
 
   it.each([
-    ['the gate on lag holds', 'others-in-sync', '16KiB', /GATE_HELD.*others-in-sync/],
-    ['the canary holds, where the accepted lag is larger', 'canary-replicated', '1GiB', /CANARY_MISSING/],
+    ['the lag gate blocks', 'others-in-sync', '16KiB', /GATE_HELD.*others-in-sync/],
+    ['the canary gate blocks if maxLag is larger', 'canary-replicated', '1GiB', /CANARY_MISSING/],
   ] as const)(
-    'the product under the same lag: %s, nothing is fenced, and no write is lost',
-    async (_title, gate, maxLag, seen) => {
+    "loses no write under the same lag with rollgate's switchover: %s",
+    async (_title, gate, maxLag, pattern) => {
       const { state, journals } = await runScenario({
         upgrade: {
           maxLag,
@@ -86,7 +88,7 @@ describe('R-PROOF-2: a control that must fail', () => {
         },
         during: async ({ sample, handle, until }) => {
           const waiting = await until('it waits', (s) => awaitedApproval(s) !== undefined);
-          const resume = await stall(sample, 'pg-1', 'pg-2', missing);
+          const resume = await stall(sample, 'pg-1', 'pg-2', lagBytes);
           try {
             await handle.approve({
               by: 'the test',
@@ -104,10 +106,10 @@ describe('R-PROOF-2: a control that must fail', () => {
           await handle.retry({ by: 'the test', reason: 'the lag is gone' });
         },
       });
-      expect(state.timeline.map((e) => e.text).join('\n')).toMatch(seen);
+      expect(state.timeline.map((e) => e.text).join('\n')).toMatch(pattern);
       expect(outcomeOf(state)).toBe('completed');
       expect(state.writes?.lost).toBe(0);
-      // By the one switchover, and to be replaced.
+      // The node is stopped once for the switchover and once for its upgrade.
       expect(journals['pg-1']?.filter((l) => l.action === 'stop')).toHaveLength(2);
     },
   );

@@ -7,34 +7,34 @@ import { inspectNodes, type NodeFacts } from '../../../lab/scenario/leftovers.js
 import { type Bench, createBench, type Going } from '../../support/postgres/bench.js';
 import { sql } from '../../support/postgres/lag.js';
 
-/** How far a run has come when the operator asks, and what it has therefore to undo. */
+/** A point in a run at which the operator requests a rollback, and the expected result. */
 interface Stage {
   readonly when: string;
-  /** Bring the run to where the operator asks; returns what is to be looked at after it has ended. */
-  readonly reach: (going: Going) => Promise<(() => Promise<void>) | undefined>;
+  /** Advances the run to this point. May return assertions to run after it has ended. */
+  readonly reach: (run: Going) => Promise<(() => Promise<void>) | undefined>;
   readonly approvals?: readonly string[];
-  /** What the nodes say then: pg-1 first, the replicas in no order. */
+  /** The node versions at this point: pg-1 first, then the replicas in any order. */
   readonly versions: readonly [string, ...string[]];
-  /** The step that the decision is recorded with. */
+  /** The step recorded with the rollback decision. */
   readonly step: RegExp;
-  /** How often each has been given another version in the whole run; in the same order. */
+  /** The number of installations per node in the whole run, ordered like `versions`. */
   readonly installs: readonly [number, ...number[]];
   readonly switchovers: number;
   /** Whether the probe was writing. */
   readonly load: boolean;
 }
 
-const untilAsked = (step: string) => async (going: Going) => {
-  await going.until(`it waits before ${step}`, (s) => awaitedApproval(s)?.step === step);
+const untilApproval = (step: string) => async (run: Going) => {
+  await run.until(`it waits before ${step}`, (s) => awaitedApproval(s)?.step === step);
   return undefined;
 };
 
-/** In the order in which they are run, on the same cluster: only the last two move the primary. */
+/** The stages run in this order on one cluster. Only the last two perform a switchover. */
 const stages: readonly Stage[] = [
   {
     when: 'before anything was changed',
     approvals: ['start'],
-    reach: untilAsked('prepare'),
+    reach: untilApproval('prepare'),
     versions: ['17.5', '17.5', '17.5'],
     step: /^prepare$/,
     installs: [0, 0, 0],
@@ -43,7 +43,7 @@ const stages: readonly Stage[] = [
   },
   {
     when: 'while the first replica drains',
-    reach: holdTheDrain,
+    reach: blockDrain,
     versions: ['17.5', '17.5', '17.5'],
     step: /^replace\/pg-[23]$/,
     installs: [0, 0, 0],
@@ -52,13 +52,13 @@ const stages: readonly Stage[] = [
   },
   {
     when: 'after the first replica',
-    // Which of them is the first depends on their lag at that moment.
+    // Which replica is upgraded first depends on the current lag.
     approvals: ['replace/pg-2', 'replace/pg-3'],
-    reach: async (going) => {
-      const first = await going.until('the first replica waits', (s) => awaitedApproval(s) !== undefined);
-      await going.handle.approve({ by: 'ann', planHash: first.plan?.hash });
+    reach: async (run) => {
+      const first = await run.until('the first replica waits', (s) => awaitedApproval(s) !== undefined);
+      await run.handle.approve({ by: 'ann', planHash: first.plan?.hash });
       const one = awaitedApproval(first)?.step;
-      await going.until('the other waits', (s) => (awaitedApproval(s)?.step ?? one) !== one);
+      await run.until('the other waits', (s) => (awaitedApproval(s)?.step ?? one) !== one);
       return undefined;
     },
     versions: ['17.5', '17.10', '17.5'],
@@ -70,7 +70,7 @@ const stages: readonly Stage[] = [
   {
     when: 'after both replicas, before the switchover',
     approvals: ['switchover'],
-    reach: untilAsked('switchover/default'),
+    reach: untilApproval('switchover/default'),
     versions: ['17.5', '17.10', '17.10'],
     step: /^switchover\/default$/,
     installs: [0, 2, 2],
@@ -80,10 +80,10 @@ const stages: readonly Stage[] = [
   {
     when: 'after the switchover, before the old primary is replaced',
     approvals: ['replace/pg-1'],
-    reach: untilAsked('replace/pg-1'),
+    reach: untilApproval('replace/pg-1'),
     versions: ['17.5', '17.10', '17.10'],
     step: /^replace\/pg-1$/,
-    // It is started again as what it was.
+    // pg-1 is restarted on its original version.
     installs: [0, 2, 2],
     switchovers: 2,
     load: true,
@@ -91,7 +91,7 @@ const stages: readonly Stage[] = [
   {
     when: 'when every node is on the target',
     approvals: ['finish'],
-    reach: untilAsked('finish'),
+    reach: untilApproval('finish'),
     versions: ['17.10', '17.10', '17.10'],
     step: /^finish$/,
     installs: [2, 2, 2],
@@ -106,17 +106,17 @@ beforeAll(async () => {
 });
 afterAll(() => bench.close());
 
-/** A client's transaction on each replica: whichever is drained first has one to wait for. */
-async function holdTheDrain(going: Going): Promise<() => Promise<void>> {
+/** Opens a transaction on each replica, so that the first drain has to wait. */
+async function blockDrain(run: Going): Promise<() => Promise<void>> {
   const sessions = ['pg-2', 'pg-3'].map((id) => new Client(bench.sample.connection(id)));
   for (const session of sessions) {
-    // A server that ends it raises this beside the rejection of its next statement.
+    // If the server ends the session, the client emits this event and also rejects the next query.
     session.on('error', () => undefined);
     await session.connect();
     await session.query('BEGIN');
     await session.query('SELECT 1');
   }
-  await going.until('the drain is held', (s) =>
+  await run.until('the drain is held', (s) =>
     s.nodes.some(
       (n) =>
         n.status === 'draining' &&
@@ -124,7 +124,7 @@ async function holdTheDrain(going: Going): Promise<() => Promise<void>> {
     ),
   );
   return async () => {
-    // The transactions have been cut off by nobody: neither by the drain nor by the rollback.
+    // Neither the drain nor the rollback may have terminated the transactions.
     for (const session of sessions) {
       expect((await session.query('SELECT 2 AS two')).rows).toEqual([{ two: 2 }]);
       await session.query('COMMIT');
@@ -133,9 +133,9 @@ async function holdTheDrain(going: Going): Promise<() => Promise<void>> {
   };
 }
 
-/** Each node's version by its own word. */
+/** Returns the version that each node reports. */
 async function versionsOf(sample: SampleCluster): Promise<string[]> {
-  const said = sample.cluster.nodes.map(async ({ id }) => {
+  const versions = sample.cluster.nodes.map(async ({ id }) => {
     try {
       const [row] = await sql<{ server_version: string }>(sample, id, 'SHOW server_version');
       return row?.server_version.split(' ')[0] ?? 'nothing';
@@ -144,11 +144,11 @@ async function versionsOf(sample: SampleCluster): Promise<string[]> {
       throw error;
     }
   });
-  return Promise.all(said);
+  return Promise.all(versions);
 }
 
-/** Sessions of ours that a node still serves; the last ones may be just ending. */
-async function noSessionsOfOurs(sample: SampleCluster): Promise<void> {
+/** Waits until no node has a rollgate session. The last ones may still be closing. */
+async function waitForSessionsToClose(sample: SampleCluster): Promise<void> {
   for (const { id } of sample.cluster.nodes) {
     await until(`no session of rollgate on ${id}`, async () => {
       const sessions = await sql(
@@ -161,12 +161,12 @@ async function noSessionsOfOurs(sample: SampleCluster): Promise<void> {
   }
 }
 
-/** pg-1 first, the replicas in no order. */
+/** Keeps the value of pg-1 first and sorts those of the replicas. */
 const firstThenSorted = <T>([first, ...others]: readonly T[]): (T | undefined)[] => [first, ...others.sort()];
 
 /**
- * As before, one timeline later for each switchover. Who is the primary after two of them is a preference of the
- * run and no promise: the choice is between those that have applied the fence's position.
+ * Returns the original facts with the timeline advanced once per switchover. After a failback, the original
+ * primary is preferred but not guaranteed: any node that has replayed up to the fence LSN may be promoted.
  */
 const expected = (
   before: readonly NodeFacts[],
@@ -179,7 +179,7 @@ const expected = (
     primary: (switchovers === 0 ? facts : now[at])?.primary === true,
   }));
 
-describe('R-SAGA-3, R-SAGA-5: the operator rolls back, and every node is again what it was', () => {
+describe("R-SAGA-3, R-SAGA-5: an operator's rollback restores every node", () => {
   it.each(stages)('$when', async (stage) => {
     const { sample } = bench;
     const before = await inspectNodes(sample);
@@ -188,10 +188,10 @@ describe('R-SAGA-3, R-SAGA-5: the operator rolls back, and every node is again w
     let asked: { versions: string[]; reply: unknown } | undefined;
     let finish: (() => Promise<void>) | undefined;
 
-    const state = await bench.run({ approvals: { before: stage.approvals ?? [] } }, async (going) => {
-      finish = await stage.reach(going);
+    const state = await bench.run({ approvals: { before: stage.approvals ?? [] } }, async (run) => {
+      finish = await stage.reach(run);
       const versions = await versionsOf(sample);
-      asked = { versions, reply: await going.handle.rollback({ by: 'ann', reason }) };
+      asked = { versions, reply: await run.handle.rollback({ by: 'ann', reason }) };
     });
     await finish?.();
 
@@ -209,7 +209,7 @@ describe('R-SAGA-3, R-SAGA-5: the operator rolls back, and every node is again w
     expect(facts.filter((n) => n.primary)).toHaveLength(1);
     expect(facts).toEqual(expected(before, facts, stage.switchovers));
     expect(facts.flatMap((n) => [...n.ours, ...n.idleSlots])).toEqual([]);
-    await noSessionsOfOurs(sample);
+    await waitForSessionsToClose(sample);
 
     expect(state).toMatchObject({ borrowed: [], leftUndone: [], compensations: [], skipped: [] });
     expect(currentFailure(state)).toBeUndefined();
@@ -226,7 +226,7 @@ describe('R-SAGA-3, R-SAGA-5: the operator rolls back, and every node is again w
     } else {
       expect(state.writes).toBeUndefined();
     }
-    // A node that is not to be changed is not touched either.
+    // A run that installed nothing must not have stopped or started a node either.
     if (stage.installs.every((n) => n === 0)) expect(changes).toEqual([[], [], []]);
   });
 });

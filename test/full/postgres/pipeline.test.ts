@@ -7,7 +7,7 @@ import { runPipelineScenario } from '../../../lab/scenario/migration.js';
 import { currentFailure, awaitedApproval, outcomeOf } from '../../../core/index.js';
 import { hiddenFromAudit } from '../../support/postgres/foreign-writes.js';
 
-/** What every node says of itself, in the order of the spec. */
+/** Returns the version that each node reports, in the order of the cluster spec. */
 const versionsOf = (sample: SampleCluster): Promise<string[]> =>
   Promise.all(
     sample.cluster.nodes.map(async (node) => {
@@ -23,7 +23,7 @@ const versionsOf = (sample: SampleCluster): Promise<string[]> =>
   );
 
 describe.concurrent('R-MIG-7: PostgreSQL 17.5 → 17.10 → 18.4 as one run', () => {
-  it('rolls the source, migrates it and accepts: no write is lost in either stage', async () => {
+  it('upgrades the source, then migrates it, without losing a write in either stage', async () => {
     const { state } = await runPipelineScenario({
       faults: [{ activity: 'openSide', at: 'before', nth: 1 }],
       after: async ({ sample, artifacts, client, cluster }, { state: ended }) => {
@@ -62,7 +62,7 @@ describe.concurrent('R-MIG-7: PostgreSQL 17.5 → 17.10 → 18.4 as one run', ()
     }
   });
 
-  it('a copy that differs in the second stage: the migration is discarded, and 17.5 is back', async () => {
+  it('discards the migration and restores 17.5 if the data differs in the second stage', async () => {
     const { state } = await runPipelineScenario({
       pipeline: { onFailure: 'rollback' },
       migration: { approvals: { before: ['validate/cutover'] } },

@@ -7,8 +7,8 @@ import { inspectNodes } from '../../../lab/scenario/leftovers.js';
 import { runScenario } from '../../../lab/scenario/run.js';
 import { sql } from '../../support/postgres/lag.js';
 
-describe('R-SAGA-4: a bad target goes back to the former version, and no write is lost', () => {
-  it('a target that hangs', async () => {
+describe('R-SAGA-4: a broken target version is rolled back without losing writes', () => {
+  it('rolls back a version that hangs at startup', async () => {
     let versions: string[] = [];
     const { state } = await runScenario({
       before: (sample) => withBrokenTarget(sample.cluster, sample.directory, 'hangs'),
@@ -24,7 +24,7 @@ describe('R-SAGA-4: a bad target goes back to the former version, and no write i
     expect(state.borrowed).toEqual([]);
   });
 
-  it('R-SAFE-3: an artifact that was changed after the plan is not installed', async () => {
+  it('R-SAFE-3: does not install an artifact that changed after planning', async () => {
     const { state } = await runScenario({
       before: (sample) => withBrokenTarget(sample.cluster, sample.directory, 'dies'),
       upgrade: { approvals: { before: ['start'] } },
@@ -41,8 +41,8 @@ describe('R-SAGA-4: a bad target goes back to the former version, and no write i
   });
 });
 
-describe('R-ROLL-8: a primary that is promoted by hand in mid-run', () => {
-  it('is noticed: no second switchover, and the run says why it stops', async () => {
+describe('R-ROLL-8: a manual promotion during a run', () => {
+  it('blocks the switchover and reports both primaries', async () => {
     const { state } = await runScenario({
       upgrade: { onFailure: 'wait', approvals: { before: ['switchover'] }, timeouts: { gate: '3s' } },
       during: async ({ sample, handle, until }) => {

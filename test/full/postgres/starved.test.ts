@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { runScenario } from '../../../lab/scenario/run.js';
 
-/** It gets a twentieth of its time. */
+/** Lets the process run for only 50 ms of every second. */
 async function starve(pid: number, forMs: number): Promise<void> {
   const end = performance.now() + forMs;
   while (performance.now() < end) {
@@ -14,7 +14,7 @@ async function starve(pid: number, forMs: number): Promise<void> {
   }
 }
 
-it('R-SAGA-1: a worker that was starved in the switchover for a minute goes on by itself when it has time again', async () => {
+it('R-SAGA-1: a worker resumes after a minute of CPU starvation during the switchover', async () => {
   const { state } = await runScenario({
     during: async ({ worker, until }) => {
       await until('the switchover begins', (s) => s.switchovers.length > 0);
@@ -26,7 +26,7 @@ it('R-SAGA-1: a worker that was starved in the switchover for a minute goes on b
       return Promise.resolve();
     },
   });
-  const told = state.timeline.map((e) => `${e.at} ${e.text}`).join('\n');
-  expect(outcomeOf(state), told).toBe('completed');
+  const timeline = state.timeline.map((e) => `${e.at} ${e.text}`).join('\n');
+  expect(outcomeOf(state), timeline).toBe('completed');
   expect(state.writes?.lost).toBe(0);
 });

@@ -4,12 +4,12 @@ import { postgresStorageCrashes } from '../../../lab/scenario/crash/postgres-sto
 import { everyBoundary } from '../../../lab/scenario/crash/scenario.js';
 import { survives } from '../../support/crash.js';
 
-describe('R-SAGA-1, R-MIG-6: the worker is killed in each step of a change of storage', () => {
+describe('R-SAGA-1, R-MIG-6: the worker is killed in each step of a storage change', () => {
   const { storage: forward, 'storage-back': back } = postgresStorageCrashes();
 
   it(forward.title, () => {
     const inside: PlannedFault[] = [
-      // Replay is paused at that moment.
+      // WAL replay is paused during the `read` step.
       { activity: 'exportStorage', nth: 2, at: 'during', step: 'read' },
       { activity: 'compareStorage', nth: 2, at: 'during', step: 'read' },
       { activity: 'compareStorage', nth: 4, at: 'during', step: 'feed' },
@@ -19,7 +19,7 @@ describe('R-SAGA-1, R-MIG-6: the worker is killed in each step of a change of st
   });
 
   it(back.title, () => {
-    // The first call of each on the way back.
+    // These are the first calls of each activity during the rollback.
     const calls = Object.entries({ feedStorage: 10, cutOverStorage: 4, dropStorage: 1 });
     return survives(
       back,

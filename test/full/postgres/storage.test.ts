@@ -6,7 +6,7 @@ import { findStorageLeftovers } from '../../../lab/postgres/storage.js';
 import { until } from '../../adapters/systems/postgres/fixture.js';
 import { changing, node, pair } from '../../adapters/systems/postgres/storage/changing.js';
 
-test('R-MIG-6: one change follows the other: to a disk, checksums in place, to another disk, and home', async () => {
+test('R-MIG-6: moves the data to a disk, enables checksums, moves it to another disk and back', async () => {
   const { real, order, disk, data } = await pair({ version: '18.4', checksums: true });
   await real.sql('pg-1', `CREATE DATABASE "host=a b/ü'"`);
   const [a, b] = [join(disk, 'a disk'), join(disk, 'b')];
@@ -27,14 +27,14 @@ test('R-MIG-6: one change follows the other: to a disk, checksums in place, to a
   expect([...(await readdir(disk)), ...(await findStorageLeftovers(real.sample, node))]).toEqual([]);
 });
 
-test('R-MIG-6: the other storage confirms no commit of its node, also where any replica may', async () => {
+test('R-MIG-6: the secondary storage never acts as a synchronous standby, even if any replica qualifies', async () => {
   const { real, ask, data } = await pair({ synchronous: '*' });
   const change = changing(real, { checksums: true });
   await change.make();
   await change.restartOn('new');
   await change.feed();
   expect(await readdir(`${data}.rollgate-other`)).not.toContain('postmaster.pid');
-  // Before a cutover it is fed, and a failover may come then.
+  // The secondary storage streams from its node before the cutover, and a failover may occur at that time.
   await change.restartOn('old');
   await change.feed();
   await real.stop('pg-1');
@@ -54,7 +54,7 @@ test('R-MIG-6: the other storage confirms no commit of its node, also where any 
   await change.drop('new');
 });
 
-test('R-MIG-6: a node whose replay must go on is read at one position under updates and vacuums', async () => {
+test('R-MIG-6: compares at one LSN under updates and vacuums if replay cannot be paused', async () => {
   const { real, ask, set, order, data } = await pair();
   await set('synchronous_commit', 'remote_apply');
   await order(2000);
@@ -79,7 +79,7 @@ test('R-MIG-6: a node whose replay must go on is read at one position under upda
   await change.drop('new');
 });
 
-test('R-MIG-6: a table that stays locked is not known to be equal, and a damaged page differs', async () => {
+test('R-MIG-6: reports a locked table as unknown and a corrupt page as a difference', async () => {
   const { real, ask, order, data } = await pair();
   await real.sql('pg-1', 'CHECKPOINT');
   const change = changing(real, { checksums: true });

@@ -4,9 +4,9 @@ import { expect, it } from 'vitest';
 import { runScenario } from '../../../lab/scenario/run.js';
 import { mortalTemporal } from '../../support/mortal-temporal.js';
 
-const down = 3000;
+const downtimeMs = 3000;
 
-it('R-SAGA-1: Temporal is killed while the old primary is being fenced, and started again', async () => {
+it('R-SAGA-1: completes if Temporal crashes and restarts while the primary is being fenced', async () => {
   const temporal = await mortalTemporal();
   let killedAt: number | undefined;
   try {
@@ -22,7 +22,7 @@ it('R-SAGA-1: Temporal is killed while the old primary is being fenced, and star
         await handle.approve({ planHash: plan?.hash });
         await fenced;
         killedAt = Date.now();
-        await temporal.lose(down);
+        await temporal.lose(downtimeMs);
       },
     });
     if (killedAt === undefined) throw new Error('Temporal was not killed');
@@ -34,9 +34,9 @@ it('R-SAGA-1: Temporal is killed while the old primary is being fenced, and star
     for (const lines of Object.values(journals)) {
       expect(lines.filter((l) => l.action === 'install')).toHaveLength(1);
     }
-    // The switchover was really under way: it was fenced before Temporal died, and ended after it had been away.
+    // The switchover ended after the outage, which proves that it was interrupted.
     const [switchover] = state.switchovers;
-    expect(Date.parse(switchover?.endedAt ?? '')).toBeGreaterThan(killedAt + down);
+    expect(Date.parse(switchover?.endedAt ?? '')).toBeGreaterThan(killedAt + downtimeMs);
   } finally {
     await temporal.stop();
   }

@@ -5,11 +5,11 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario } from '../../../lab/scenario/run.js';
 import { mortalTemporal } from '../../support/mortal-temporal.js';
 
-it('R-SAGA-1: a run is terminated when nobody takes writes, and the next one goes on', async () => {
+it('R-SAGA-1: a new run recovers from a run that was terminated between fence and promotion', async () => {
   const temporal = await mortalTemporal();
   try {
     const { state } = await runScenario({
-      // Its worker dies when the old primary is fenced; Temporal gives the effect to another one 1.5 s later.
+      // The worker dies after the fence. Temporal would retry the activity on another worker 1.5 s later.
       faults: [{ activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' }],
       during: async ({ cluster, worker, client, startAgain }) => {
         await until('the worker has died', () => Promise.resolve(worker.pids.length > 1));

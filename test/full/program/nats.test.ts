@@ -6,7 +6,7 @@ import { runOn } from '../../../lab/scenario/run.js';
 import { testAdapter } from '../../../conformance/index.js';
 import { toldOf } from '../../machines/upgrade.js';
 
-/** Six streams with a consumer each: twelve more raft groups on the same three nodes. */
+/** Creates six streams with one consumer each, which adds twelve Raft groups to the three nodes. */
 async function withStreams(sample: NatsCluster): Promise<NatsCluster> {
   for (const name of ['a', 'b', 'c', 'd', 'e', 'f']) {
     expect(await sample.ask(`STREAM.CREATE.${name}`, { name, num_replicas: 3 })).toHaveProperty('config');
@@ -17,7 +17,7 @@ async function withStreams(sample: NatsCluster): Promise<NatsCluster> {
 }
 
 describe('NATS JetStream, through the adapter of docs/examples/nats (needs Python 3)', () => {
-  it('R-OWN-1: goes from 2.11 to 2.12 node by node, with its primary moved and no write lost', async () => {
+  it('R-OWN-1: upgrades from 2.11 to 2.12 with one switchover and no lost writes', async () => {
     const { state } = await runOn(
       {
         make: async (where) => withStreams(await createNatsCluster(where)),
@@ -47,7 +47,7 @@ describe('NATS JetStream, through the adapter of docs/examples/nats (needs Pytho
     expect(state.plan?.means?.handsOver).toBe(true);
   });
 
-  it('R-OWN-3: a node hands over every raft group that it leads, by the word of the streams themselves', async () => {
+  it('R-OWN-3: a drained node transfers the leadership of every stream and consumer', async () => {
     const sample = await withStreams(await createNatsCluster());
     const interrupt = new AbortController();
     let drained: string | undefined;

@@ -5,14 +5,14 @@ import { outcomeOf } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import { toldOf } from '../../machines/upgrade.js';
 
-it('R-FORM-5: a dead node whose log is gone is made anew from a snapshot, by an adapter that runs on the nodes', async () => {
+it('R-FORM-5: an adapter on the hosts rebuilds a node with a corrupt Raft log from a snapshot', async () => {
   await runShelfScenario({
     sample: { version: '2.0.0' },
     growth: { rebuild: ['n1'] },
     before: async (sample) => {
       await sample.admin('n2', 'transfer', 'n2');
       await sample.admin('n2', 'put', 'color', 'green');
-      // From here on a newcomer gets a snapshot.
+      // From this point, a joining node receives a snapshot.
       await sample.admin('n2', 'level', '2');
       await sample.node('n1', 'stop');
       await writeFile(join(sample.directory, 'n1/data/raft.db'), 'damaged');

@@ -35,8 +35,8 @@ const observe = (node: string, cluster = sample.cluster) =>
 const codes = async (node: string, cluster?: ClusterSpec) =>
   (await observe(node, cluster)).obstacles.map((o) => o.code);
 
-/** With settings of one node changed for a while. */
-async function configured(node: string, settings: Record<string, string>, body: () => Promise<void>) {
+/** Overrides settings of one node while `body` runs. */
+async function withConfig(node: string, settings: Record<string, string>, body: () => Promise<void>) {
   const former: string[] = [];
   for (const name of Object.keys(settings))
     former.push(name, (await sample.call(node, 'CONFIG', 'GET', name)).split('\n')[1] ?? '');
@@ -56,7 +56,7 @@ const allInSync = () =>
   });
 
 describe('R-OWN-1: the adapter for Valkey Cluster', () => {
-  it('reads and erases more than a page by prefix, in the shard of the node, and nothing else', async () => {
+  it("reads and erases several pages of keys by prefix, only in the node's shard", async () => {
     const entries = Array.from({ length: 2500 }, (_, i) => [`p/${i}`, `v${i}`] as const);
     const read = async (node: string, prefix: string) =>
       (await invokeAdapter(deps, sample.cluster, node, 'read', { prefix, stale: false }, ctx)).entries;
@@ -70,14 +70,14 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     expect(await sample.call('b1', 'DBSIZE')).toBe('0');
   });
 
-  it('calls a write refused that the server refuses, and keeps min-replicas-to-write', async () => {
-    await configured('a1', { 'min-replicas-to-write': '3' }, async () => {
+  it('reports a rejected write and respects min-replicas-to-write', async () => {
+    await withConfig('a1', { 'min-replicas-to-write': '3' }, async () => {
       const write = invokeAdapter(deps, sample.cluster, 'a1', 'write', { entries: [['k', 'v']] }, ctx);
       await expect(write).rejects.toMatchObject({ code: 'SYSTEM_REFUSED', message: matching(/NOREPLICAS/) });
       expect(await sample.call('a1', 'DBSIZE')).toBe('0');
     });
-    // Only the primary has it.
-    await configured('a1', { 'min-replicas-to-write': '2' }, async () => {
+    // The setting is changed only on the primary.
+    await withConfig('a1', { 'min-replicas-to-write': '2' }, async () => {
       expect((await observe('a2')).stop).toMatchObject({
         safe: false,
         why: matching(/min-replicas-to-write/),
@@ -85,7 +85,7 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     });
   });
 
-  it('lets no node stop beside a frozen replica, unless that is accepted', async () => {
+  it('reports a stop as unsafe while a replica is frozen, unless the risk is acknowledged', async () => {
     await sample.signal('a3', 'SIGSTOP');
     try {
       await until('a2 may not stop', async () => (await observe('a2')).stop?.safe === false);
@@ -98,22 +98,22 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     await allInSync();
   });
 
-  it('answers for a replica whose primary is frozen, and does not call it in sync', async () => {
+  it('reports a replica as out of sync if its primary is frozen', async () => {
     await sample.signal('c1', 'SIGSTOP');
-    const said = await observe('c2').finally(() => sample.signal('c1', 'SIGCONT'));
-    expect(said).toMatchObject({ role: 'replica', inSync: false, stop: { safe: false } });
+    const observation = await observe('c2').finally(() => sample.signal('c1', 'SIGCONT'));
+    expect(observation).toMatchObject({ role: 'replica', inSync: false, stop: { safe: false } });
   });
 
-  it('names a node that the file lacks, and finds those that it names by a host name', async () => {
+  it('reports a node that the cluster file lacks, and resolves host names', async () => {
     const { nodes } = sample.cluster;
     const lacking = { ...sample.cluster, nodes: nodes.filter((n) => n.id !== 'c3') };
     expect(await codes('a1', lacking)).toEqual(['NODE_NOT_IN_FILE']);
     const named = nodes.map((n) => ({ ...n, address: n.address.replace('127.0.0.1', 'localhost') }));
-    const said = await observe('a2', { ...sample.cluster, nodes: named });
-    expect(said).toMatchObject({ follows: 'a1', obstacles: [], stop: { safe: true } });
+    const observation = await observe('a2', { ...sample.cluster, nodes: named });
+    expect(observation).toMatchObject({ follows: 'a1', obstacles: [], stop: { safe: true } });
   });
 
-  it('names a slot that is being moved', async () => {
+  it('reports a slot migration', async () => {
     await sample.call(
       'a1',
       'CLUSTER',
@@ -126,7 +126,7 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     expect(found).toEqual(['SLOT_MIGRATION']);
   });
 
-  it('names an atomic migration until it has ended', async () => {
+  it('reports an atomic slot migration until it ends', async () => {
     await sample.signal('b1', 'SIGSTOP');
     try {
       const target = /^(\w+) .* 5461-/m.exec(await sample.call('a1', 'CLUSTER', 'NODES'))?.[1] ?? '';
@@ -139,9 +139,9 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     await allInSync();
   });
 
-  it('names a full copy that is under way', async () => {
+  it('reports a full synchronization in progress', async () => {
     await sample.call('a1', 'MSET', ...Array.from({ length: 100 }, (_, i) => [`{b}${i}`, 'x']).flat());
-    await configured('a1', { 'rdb-key-save-delay': '1000000', 'repl-backlog-size': '16384' }, async () => {
+    await withConfig('a1', { 'rdb-key-save-delay': '1000000', 'repl-backlog-size': '16384' }, async () => {
       await sample.node('a3', 'stop');
       await sample.call('a1', 'EVAL', "redis.call('SET', KEYS[1], string.rep('x', 2^20))", '1', '{b}big');
       await sample.call('a1', 'SET', '{b}more', 'x');
@@ -154,14 +154,14 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     await allInSync();
   });
 
-  it('names a node without persistence, unless that is accepted', async () => {
-    await configured('b2', { appendonly: 'no', save: '' }, async () => {
+  it('reports a node without persistence as a risk to acknowledge', async () => {
+    await withConfig('b2', { appendonly: 'no', save: '' }, async () => {
       expect(await codes('b2')).toEqual(['NO_PERSISTENCE']);
       expect((await observe('b2')).obstacles[0]?.acceptAs).toBe('no-persistence');
     });
   });
 
-  it('logs in as a user with the rights of the manual, and names one that is lacking', async () => {
+  it('works with the documented ACL rules and reports a missing permission', async () => {
     const page = await readFile(inCheckout('docs/systems/valkey.md'), 'utf8');
     const rules = /^user rollgate on >\S+ (.+)$/m.exec(page)?.[1]?.split(' ') ?? [];
     const file = join(sample.directory, 'password');
@@ -185,7 +185,7 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     ]);
   });
 
-  it('speaks TLS with a certificate of its own, and only to a server that its authority has signed', async () => {
+  it('uses a TLS client certificate and rejects a server signed by another CA', async () => {
     const file = (name: string, of = 'known') => join(sample.directory, of, name);
     for (const of of ['known', 'other']) await makeCertificates(join(sample.directory, of));
     const nodes: NodeSpec[] = [];
@@ -212,7 +212,7 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     await expect(observe('a2', trusting('other'))).rejects.toThrow(/CERTIFICATE_VERIFY_FAILED/);
   });
 
-  it('gives no newest value while the primary holds writes for a successor', async () => {
+  it('allows only stale reads while the primary has paused writes for a failover', async () => {
     const read = (stale: boolean) =>
       invokeAdapter(deps, sample.cluster, 'a1', 'read', { prefix: 'k', stale }, ctx);
     await sample.call('a1', 'CLIENT', 'PAUSE', '600000', 'WRITE');
@@ -224,23 +224,23 @@ describe('R-OWN-1: the adapter for Valkey Cluster', () => {
     }
   });
 
-  it('R-OWN-2: passes adapter test, also where it breaks nodes', async () => {
-    const told: string[] = [];
+  it('R-OWN-2: passes adapter test, including the destructive checks', async () => {
+    const output: string[] = [];
     const tried = await testAdapter({
       cluster: sample.cluster,
       breakNodes: true,
       signal,
-      onTried: (one) => void told.push(JSON.stringify(one)),
-      announce: (line) => void told.push(line),
+      onTried: (one) => void output.push(JSON.stringify(one)),
+      announce: (line) => void output.push(line),
     });
     const notHolding = tried.filter((t) => t.kind !== 'holds' && t.kind !== 'not-offered');
-    expect(notHolding, told.join('\n')).toMatchObject([{ name: 'dead-primary', kind: 'not-tried' }]);
+    expect(notHolding, output.join('\n')).toMatchObject([{ name: 'dead-primary', kind: 'not-tried' }]);
     expect(tried.filter((t) => t.kind === 'holds').map((t) => t.name)).toEqual(
       expect.arrayContaining(['writes', 'ledger', 'frozen-node', 'dead-node', 'switchover']),
     );
   });
 
-  it('names replicas that may migrate only where a shard has a single one, and a cluster without its majority', async () => {
+  it('reports replica migration only if a shard has a single replica, and reports a lost majority', async () => {
     await allInSync();
     const roles = await Promise.all(
       sample.cluster.nodes.map(async ({ id }) => ({ id, role: await sample.info(id, 'role') })),

@@ -9,28 +9,28 @@ import { killsAroundSwitchovers, valkeyDowngrade, valkeyUpgrade } from '../../..
 import { toldOf } from '../../machines/upgrade.js';
 import { expectRolled, shardsReported } from '../../support/valkey.js';
 
-/** A run whose probe writes, and that waits before it touches a node. */
+/** Defines a run that starts its probe and then waits for approval before upgrading a node. */
 const waiting = (config: readonly string[] = []): ScenarioSetup<ValkeyCluster> => ({
   make: (where) => createValkeyCluster({ ...where, config }),
   start: (client, cluster) =>
     client.start({ cluster, upgrade: valkeyUpgrade(cluster, { approvals: { before: ['replace/a2'] } }) }),
 });
 
-/** The keys of the probe's writes that a primary holds. */
+/** Returns the keys of the probe's writes on a primary. */
 async function ledgerOn(sample: ValkeyCluster, node: string): Promise<string[]> {
   const key = await sample.call(node, 'KEYS', 'rollgate:*');
   const members = key === '' ? '' : await sample.call(node, 'ZRANGE', key, '0', '-1');
   return members.split('\n').filter((member) => member.includes('/ledger/'));
 }
 
-async function writesGoOn(sample: ValkeyCluster, primary: string): Promise<void> {
+async function waitForWrites(sample: ValkeyCluster, primary: string): Promise<void> {
   const before = (await ledgerOn(sample, primary)).length;
   await until(`${primary} takes writes`, async () => (await ledgerOn(sample, primary)).length > before + 20);
 }
 
 async function probeWrites(context: ScenarioContext<ValkeyCluster>): Promise<void> {
   await context.until('the run waits', (s) => awaitedApproval(s) !== undefined);
-  for (const primary of ['a1', 'b1', 'c1']) await writesGoOn(context.sample, primary);
+  for (const primary of ['a1', 'b1', 'c1']) await waitForWrites(context.sample, primary);
 }
 
 describe('Valkey Cluster, three shards of three nodes, through the adapter of docs/examples/valkey (needs Python 3)', () => {
@@ -38,7 +38,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
     { version: '9.0.3', fields: { to: '9.1.0' } },
     { version: '9.1.0', fields: valkeyDowngrade },
   ] as const)(
-    'R-OWN-1, R-SAGA-1: goes from $version to $fields.to under 16 writers, the worker killed around each move of a primary',
+    'R-OWN-1, R-SAGA-1: changes $version to $fields.to under 16 writers, with worker kills around each switchover',
     async ({ version, fields }) => {
       const faults = killsAroundSwitchovers('a1', 'b1', 'c1');
       const { fired, state } = await runOn(
@@ -54,7 +54,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
     },
   );
 
-  it('R-PROOF-2: writes that a killed primary alone had are lost, and the run fails with their number', async () => {
+  it('R-PROOF-2: fails with the number of unreplicated writes lost with a killed primary', async () => {
     let lost = 0;
     await runOn(waiting(['cluster-node-timeout 5000']), {
       async during(context) {
@@ -62,7 +62,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
         const replicas = ['a2', 'a3'];
         await probeWrites(context);
         for (const id of replicas) await sample.signal(id, 'SIGSTOP');
-        // What the kernel has taken reaches the replicas when they go on. Behind 32 MB it takes nothing more.
+        // Data in socket buffers would reach the replicas when they resume, so fill the buffers with 32 MB.
         await sample.call(
           'a1',
           'EVAL',
@@ -70,19 +70,19 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
           '1',
           '{b}ballast',
         );
-        await Promise.all([delay(1000), writesGoOn(sample, 'a1')]);
-        // From here on it acknowledges nothing, so what it holds is what it has acknowledged.
+        await Promise.all([delay(1000), waitForWrites(sample, 'a1')]);
+        // Pause writes so that the primary's contents equal the acknowledged writes.
         await sample.call('a1', 'CLIENT', 'PAUSE', '600000', 'WRITE');
         const acknowledged = await ledgerOn(sample, 'a1');
         await sample.signal('a1', 'SIGKILL');
         for (const id of replicas) await sample.signal(id, 'SIGCONT');
-        let heir = '';
+        let promoted = '';
         await until('a replica has taken over', async () => {
-          for (const id of replicas) if ((await sample.info(id, 'role')) === 'master') heir = id;
-          return heir !== '';
+          for (const id of replicas) if ((await sample.info(id, 'role')) === 'master') promoted = id;
+          return promoted !== '';
         });
-        await writesGoOn(sample, heir);
-        const kept = new Set(await ledgerOn(sample, heir));
+        await waitForWrites(sample, promoted);
+        const kept = new Set(await ledgerOn(sample, promoted));
         lost = acknowledged.filter((key) => !kept.has(key)).length;
         await sample.node('a1', 'start');
         await until('a1 follows', async () => (await sample.info('a1', 'master_link_status')) === 'up');
@@ -104,16 +104,16 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
     });
   });
 
-  it('R-PROOF-2: a shard that is dark for five seconds has that gap, and the others have not', async () => {
+  it('R-PROOF-2: reports a five-second write gap only for the shard that was frozen', async () => {
     await runOn(waiting(), {
       async during(context) {
         const { sample } = context;
         await probeWrites(context);
         await sample.signal('b1', 'SIGSTOP');
-        // Replies that were on their way are noted a moment after the signal.
+        // Allow a margin, because replies in flight are recorded shortly after the signal.
         await delay(5300);
         await sample.signal('b1', 'SIGCONT');
-        await writesGoOn(sample, 'b1');
+        await waitForWrites(sample, 'b1');
         await context.handle.rollback({ by: 'the test' });
       },
       async after({ artifacts }, { state }) {

@@ -6,7 +6,10 @@ import { mortalTemporal } from '../../support/mortal-temporal.js';
 import { endedRuns, type History, payloadsIn, statusesOf } from '../../support/train/trains.js';
 import { createYard } from '../../support/train/workers.js';
 
-/** It starts the last cluster of a wave first, and counts its decisions in a field that the other build does not know. */
+/**
+ * The decision module of the later build. It starts the clusters of a wave in reverse order, and counts its
+ * decisions in a field that the earlier build does not know.
+ */
 const laterDecision = `
 import { decide as before } from './before.js';
 export * from './before.js';
@@ -17,7 +20,7 @@ export function decide(train, ...more) {
 
 type Decision = TrainDecision & { readonly progress: { readonly counted?: number } };
 
-/** Each with the train that it was made from, and the process that made it. */
+/** Returns each decision with the train state that was its input and the PID of the worker that made it. */
 function decisionsIn(histories: readonly History[]) {
   const read = (attributes: unknown): unknown => JSON.parse(String(payloadsIn(attributes)[0]));
   return histories.flatMap(({ events }) =>
@@ -30,35 +33,35 @@ function decisionsIn(histories: readonly History[]) {
   );
 }
 
-it('R-TRAIN-1: failure 13: a train of one build is finished by another whose decisions differ, and by both side by side', async () => {
-  // That of all tests hands each activity to the worker that has its workflow.
+it('R-TRAIN-1: failure 13: a train survives a worker upgrade that changes its decision logic', async () => {
+  // The shared Temporal server dispatches each activity eagerly to the worker that runs its workflow.
   const temporal = await mortalTemporal();
-  const yard = await createYard();
+  const fleetLab = await createYard();
   onTestFinished(async () => {
-    await yard.close();
+    await fleetLab.close();
     await temporal.stop();
   });
-  const [former, later] = [await yard.build(), await yard.build()];
+  const [former, later] = [await fleetLab.build(), await fleetLab.build()];
   const decide = join(later, 'dist/core/train/decide');
   await rename(join(decide, 'next.js'), join(decide, 'before.js'));
   await writeFile(join(decide, 'next.js'), laterDecision);
   const members = [2, 6, 2].map((count) =>
-    Array.from({ length: count }, (_, i) => yard.cluster(i === 0 ? '1.0' : '1.1')),
+    Array.from({ length: count }, (_, i) => fleetLab.cluster(i === 0 ? '1.0' : '1.1')),
   );
-  /** The wave of this number soaks until the test says otherwise. */
+  /** Returns the waves, of which the one at index `soaking` soaks until the test updates the train. */
   const waves = (soaking: number) =>
     members.map((some, i) => ({ clusters: some.map((c) => c.name), soak: i === soaking ? '1h' : '0s' }));
   const soaks = (wave: string) => (t: Train) =>
     t.progress.wave === wave && t.progress.waits.some((w) => w.kind === 'soak');
 
-  const old = await yard.worker(former);
-  const train = await yard.start(members.flat(), { waves: waves(0) });
+  const old = await fleetLab.worker(former);
+  const train = await fleetLab.start(members.flat(), { waves: waves(0) });
   await train.until(soaks('wave-1'));
-  const fresh = await yard.worker(later);
+  const fresh = await fleetLab.worker(later);
   const isLater = ({ pid }: { pid: number }): boolean => fresh.pids.includes(pid);
   const isKept = (d: ReturnType<typeof decisionsIn>[number]) =>
     !isLater(d) && d.train.progress.counted !== undefined;
-  // Temporal gives each look to whom it likes.
+  // Temporal assigns each poll to an arbitrary worker, so repeat until both builds have decided.
   for (let i = 0; i < 100 && !decisionsIn(await train.histories()).some(isKept); i++) await train.update({});
   await train.update({ waves: waves(1) });
   await train.until(soaks('wave-2'));
@@ -91,8 +94,8 @@ it('R-TRAIN-1: failure 13: a train of one build is finished by another whose dec
   }
   expect([starts.at(0), starts.at(-1)].map((start) => start && isLater(start))).toEqual([false, true]);
   for (const cluster of members.flat()) {
-    expect(await endedRuns(yard.client, cluster)).toHaveLength(1);
-    expect(yard.model(cluster).nodes.map((n) => n.version)).toEqual(['1.1', '1.1']);
+    expect(await endedRuns(fleetLab.client, cluster)).toHaveLength(1);
+    expect(fleetLab.model(cluster).nodes.map((n) => n.version)).toEqual(['1.1', '1.1']);
   }
   const failed = histories
     .flatMap((h) => h.events ?? [])

@@ -6,31 +6,36 @@ import { mortalTemporal } from '../../support/mortal-temporal.js';
 import { actionsIn, endedRuns, statusesOf } from '../../support/train/trains.js';
 import { createYard } from '../../support/train/workers.js';
 
-it('R-TRAIN-1: failure 1: the worker is killed after a start and before its answer; the run is found, not started twice', async () => {
-  const yard = await createYard();
-  onTestFinished(() => yard.close());
+it('R-TRAIN-1: failure 1: does not start a run twice if the worker dies before reporting the start', async () => {
+  const fleetLab = await createYard();
+  onTestFinished(() => fleetLab.close());
   const fault: PlannedFault = { activity: 'actForTrain', at: 'after', nth: 1 };
-  await writeFile(join(yard.directory, faultFiles.planFile), JSON.stringify([fault]));
-  const worker = await yard.worker(await yard.build(), { ROLLGATE_FAULTS: yard.directory });
-  const cluster = yard.cluster();
-  const train = await yard.start([cluster], {});
+  await writeFile(join(fleetLab.directory, faultFiles.planFile), JSON.stringify([fault]));
+  const worker = await fleetLab.worker(await fleetLab.build(), { ROLLGATE_FAULTS: fleetLab.directory });
+  const cluster = fleetLab.cluster();
+  const train = await fleetLab.start([cluster], {});
   expect(statusesOf(await train.result())).toEqual(['done']);
-  expect([firedFaults(yard.directory).length, worker.pids.length]).toEqual([1, 2]);
-  expect(await endedRuns(yard.client, cluster)).toHaveLength(1);
+  expect([firedFaults(fleetLab.directory).length, worker.pids.length]).toEqual([1, 2]);
+  expect(await endedRuns(fleetLab.client, cluster)).toHaveLength(1);
 });
 
-it('R-TRAIN-1, R-TRAIN-2: failure 10: Temporal and the worker are away over the end of a soak and of a window; then one at a time, in the next window', async () => {
+it('R-TRAIN-1, R-TRAIN-2: failure 10: waits for the next maintenance window if an outage outlasts the soak and the window', async () => {
   const temporal = await mortalTemporal();
-  const yard = await createYard();
+  const fleetLab = await createYard();
   onTestFinished(async () => {
-    await yard.close();
+    await fleetLab.close();
     await temporal.stop();
   });
-  const build = await yard.build();
-  const worker = await yard.worker(build);
-  const [first, ...others] = [yard.cluster('1.1'), yard.cluster('1.1'), yard.cluster(), yard.cluster('1.1')];
+  const build = await fleetLab.build();
+  const worker = await fleetLab.worker(build);
+  const [first, ...others] = [
+    fleetLab.cluster('1.1'),
+    fleetLab.cluster('1.1'),
+    fleetLab.cluster(),
+    fleetLab.cluster('1.1'),
+  ];
   const waves = (soakMs: number) => [{ clusters: [first.name], soak: `${soakMs}ms` }, { clusters: 'others' }];
-  const train = await yard.start([first, ...others], { waves: waves(3_600_000) });
+  const train = await fleetLab.start([first, ...others], { waves: waves(3_600_000) });
   const { progress } = await train.until((t) => t.progress.waits.some((wait) => wait.kind === 'soak'));
 
   const soakEnds = Date.now() + 20_000;
@@ -43,7 +48,7 @@ it('R-TRAIN-1, R-TRAIN-2: failure 10: Temporal and the worker are away over the 
   await worker.stop();
   expect(Date.now()).toBeLessThan(soakEnds);
   await temporal.lose(closes - Date.now());
-  await yard.worker(build);
+  await fleetLab.worker(build);
 
   const waiting = await train.until((t) => t.progress.waits.some((wait) => wait.kind === 'window'));
   expect([waiting.progress.wave, statusesOf(waiting)]).toEqual([
@@ -53,7 +58,7 @@ it('R-TRAIN-1, R-TRAIN-2: failure 10: Temporal and the worker are away over the 
   await train.update({ ...soon, windows: window(closes + 3 * 3_600_000) });
   expect(statusesOf(await train.result())).toEqual(['already', 'already', 'done', 'already']);
   expect(actionsIn(await train.histories())).toEqual([first, ...others].map((c) => `start ${c.name}`));
-  const runs = (await Promise.all(others.map((cluster) => endedRuns(yard.client, cluster)))).flat();
+  const runs = (await Promise.all(others.map((cluster) => endedRuns(fleetLab.client, cluster)))).flat();
   const times = runs.flatMap((run) => [Number(run.startTime), Number(run.closeTime)]);
   expect(times).toHaveLength(6);
   expect(times).toEqual(times.toSorted((a, b) => a - b));

@@ -7,25 +7,26 @@ import { payloadsIn, statusesOf } from '../../support/train/trains.js';
 import { createYard } from '../../support/train/workers.js';
 
 /*
- * `--silent=false` shows the figures. `ROLLGATE_UPGRADES=1000` is the whole thing; by default most clusters are on the target, which
- * their run finds in a fraction of the events. With `ROLLGATE_RUNS` below 1000 the others are found so by a plan, without a run.
+ * Run with `--silent=false` to see the measurements. `ROLLGATE_UPGRADES=1000` upgrades every cluster. By
+ * default, most clusters already run the target version, so their runs need far fewer events. If
+ * `ROLLGATE_RUNS` is below 1000, the remaining clusters are only planned.
  */
 const upgrades = Number(process.env['ROLLGATE_UPGRADES'] ?? 20);
 const runs = Number(process.env['ROLLGATE_RUNS'] ?? 1000);
 const [size, soakMs, hours] = [1000, 5000, 3_600_000];
 
 it(
-  'R-TRAIN-1: 1,000 clusters with one worker: below 1 GiB of memory and 512 KiB of state, and no wave starts early',
+  'R-TRAIN-1: one worker handles 1,000 clusters within 1 GiB of memory and 512 KiB of state, and starts no wave early',
   { timeout: 4 * hours },
   async () => {
-    const yard = await createYard();
-    onTestFinished(() => yard.close());
-    const worker = await yard.worker(await yard.build());
+    const fleetLab = await createYard();
+    onTestFinished(() => fleetLab.close());
+    const worker = await fleetLab.worker(await fleetLab.build());
     const isOld = (i: number): boolean => i < upgrades / 2 || i >= size - upgrades / 2;
     const clusters = Array.from({ length: size }, (_, i): ClusterSpec => {
-      const cluster = yard.cluster(isOld(i) ? '1.0' : '1.1');
+      const cluster = fleetLab.cluster(isOld(i) ? '1.0' : '1.1');
       const wave = i < 10 ? 'canary' : i < runs / 2 ? 'early' : i < runs - 10 ? 'late' : 'last';
-      // Documents that are all alike would pack into nothing.
+      // Identical documents would compress unrealistically well.
       const nodes = cluster.nodes.map((n) => ({
         ...n,
         address: `${randomUUID().slice(0, 18)}.example:5432`,
@@ -38,7 +39,7 @@ it(
       apart: ['product'],
       ...fields,
     });
-    const train = await yard.start(clusters, {
+    const train = await fleetLab.start(clusters, {
       lookEvery: undefined,
       waves: [
         wave('canary', { atOnce: 5, soak: `${soakMs}ms` }),
@@ -47,7 +48,7 @@ it(
         wave('last', { atOnce: 5, approval: true }),
       ],
     });
-    // By its memo: a query every moment would be a load of its own.
+    // Poll the memo, because frequent queries would add load to the worker.
     await expect
       .poll(async () => (await train.handle.describe()).memo, { interval: 3000, timeout: 4 * hours })
       .toSatisfy(
@@ -83,8 +84,8 @@ it(
       upgrades,
       runs: Object.values(end.progress.clusters).filter((c) => c.runId).length,
       tookMs: Date.parse(end.progress.endedAt ?? '') - cleared.canary,
-      peakBytes: yard.peakOf(worker),
-      // With every cluster's end, and the documents.
+      peakBytes: fleetLab.peakOf(worker),
+      // The size includes every cluster's result and the packed documents.
       stateBytes: JSON.stringify({ ...end, packs }).length,
       ifAllWereUpgradedBytes: JSON.stringify({
         ...end,
@@ -100,7 +101,7 @@ it(
     expect([end.progress.status, worker.pids.length]).toEqual(['completed', 1]);
     expect(statusesOf(end)).toEqual(clusters.map((_, i) => (isOld(i) ? 'done' : 'already')));
     for (const cluster of clusters)
-      expect(yard.model(cluster).nodes.map((n) => n.version)).toEqual(['1.1', '1.1']);
+      expect(fleetLab.model(cluster).nodes.map((n) => n.version)).toEqual(['1.1', '1.1']);
     expect(figures.peakBytes).toBeLessThan(2 ** 30);
     expect(
       Math.max(figures.stateBytes, figures.ifAllWereUpgradedBytes, figures.largestPayloadBytes),

@@ -10,15 +10,15 @@ beforeAll(async () => {
 });
 afterAll(() => harness.close());
 
-describe.concurrent('R-SAGA-1: with no workflow kept in memory every task replays the whole history', () => {
-  it('a full roll', async () => {
+describe.concurrent('R-SAGA-1: without a workflow cache, every task replays the whole history', () => {
+  it('completes a rolling upgrade', async () => {
     const model = new Model();
     const state = await (await harness.start(model)).result();
     expect(outcomeOf(state)).toBe('completed');
     expect(model.nodes.map((n) => n.version)).toEqual(['1.1', '1.1', '1.1']);
   });
 
-  it('a rollback that the operator asks for during the switchover', async () => {
+  it('rolls back on a request during the switchover', async () => {
     const model = new Model();
     model.onEffect = async (e) => {
       if (e === 'promote b') await run.handle.signal('rollback');
@@ -29,7 +29,7 @@ describe.concurrent('R-SAGA-1: with no workflow kept in memory every task replay
     expect(model.primary?.id).toBe('a');
   });
 
-  it('a migration with a cut-back and a second cutover', async () => {
+  it('completes a migration with a failback and a second cutover', async () => {
     const model = new MigrationModel();
     const run = await harness.migrate(model, { observe: { for: '0ms', acceptance: true } });
     await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');

@@ -14,7 +14,7 @@ import { toldOf } from '../upgrade.js';
 const clientOf = (machine: number): string => `${machineAddress(machine)}:2379`;
 /** With this drop-in, systemd keeps trying to start the incomplete member. */
 const dropIn = '/etc/systemd/system/etcd.service.d/again.conf';
-const again = `printf '[Service]\\nRestart=always\\nRestartSec=3s\\n' | install -Dm 644 /dev/stdin ${dropIn}; sync ${dropIn}`;
+const enableRestarts = `printf '[Service]\\nRestart=always\\nRestartSec=3s\\n' | install -Dm 644 /dev/stdin ${dropIn}; sync ${dropIn}`;
 const peerUrl = `http://${machineAddress(1)}:2380`;
 
 function expectProven(state: RunState): void {
@@ -23,8 +23,10 @@ function expectProven(state: RunState): void {
   expect(state.writes?.acknowledged).toBeGreaterThan(0);
 }
 
-/** The single member is found and refused as it is, and is mended by the lines of the refusal. */
-async function mendPeerUrl(
+/**
+ * Verifies that the plan rejects the single member's localhost peer URL, then applies the suggested remedy.
+ */
+async function fixPeerUrl(
   client: RollgateClient,
   cluster: ClusterSpec,
   growth: ClusterGrowthSpec,
@@ -61,7 +63,7 @@ it.each([
   { by: 'directories', version: '3.5.35', data: '/var/lib/etcd', damage: 'rm -r member/wal' },
   { by: 'packages', version: '3.6.16', data: '/var/lib/etcd/default', damage: 'rm -r "$PWD"' },
 ] as const)(
-  'R-FORM-5: etcd $version in $by grows from one to three through a power cut, and a member is made anew',
+  'R-FORM-5: grows etcd $version ($by) from one member to three despite a power loss, then rebuilds a member',
   async ({ by, version, data, damage }) => {
     const { program } = await prepareGoTool('linearizability');
     const runs = [{ add: ['e2', 'e3'] }, { rebuild: ['e3'] }];
@@ -78,18 +80,18 @@ it.each([
             probe: { writers: 4, interval: '50ms' },
             ...runs.shift(),
           });
-          if (growth.add.length > 0) await mendPeerUrl(client, cluster, growth);
+          if (growth.add.length > 0) await fixPeerUrl(client, cluster, growth);
           return client.startGrowth({ cluster, growth });
         },
       },
       {
         async before({ cluster }) {
           await putAt(clientOf(1), 'before', 'kept');
-          // A busy machine must not make a plan take the only member for gone.
+          // On a busy host, a short timeout would make the plan consider the only member unreachable.
           return { ...cluster, settings: { ...cluster.settings, requestTimeout: '10s' } };
         },
         async during(context) {
-          // Its first start is held, so that the power goes while it is half made.
+          // Freeze the member's first start, so that the power loss leaves its data incomplete.
           await onMachine(
             2,
             `for _ in $(seq 20000); do set -- ${data}/rollgate-joining-*/pid; [ ! -s "$1" ] || break; sleep 0.01; done; kill -STOP "$(cat "$1")"`,
@@ -98,7 +100,7 @@ it.each([
           if (pid === undefined) throw new Error('there is no worker');
           process.kill(pid, 'SIGSTOP');
           try {
-            await onMachine(2, again);
+            await onMachine(2, enableRestarts);
             await cutPower(2);
             await boot(2);
             const tried = await onMachine(2, `systemctl restart etcd || echo refused; ls ${data}`);

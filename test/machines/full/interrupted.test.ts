@@ -9,8 +9,8 @@ import { toldOf, upgradePostgres } from '../upgrade.js';
 
 const replaces = (node: string) => (s: RunState) => s.step === `replace/${node}`;
 
-describe('PostgreSQL on machines that lose connections or power, or are restarted', () => {
-  it('R-SAGA-1: every connection to the machines is cut again and again', async () => {
+describe('PostgreSQL on hosts that lose connections or power, or are restarted', () => {
+  it('R-SAGA-1: completes although all SSH connections are killed repeatedly', async () => {
     const over = new AbortController();
     let cuts = 0;
     const { state } = await upgradePostgres({
@@ -19,7 +19,7 @@ describe('PostgreSQL on machines that lose connections or power, or are restarte
         const cutting = (async () => {
           while (!over.signal.aborted) {
             await delay(4000);
-            // What was asked for goes on over there.
+            // The remote commands keep running on the hosts.
             const found = promisify(execFile)('pkill', [
               '-KILL',
               '-P',
@@ -43,9 +43,9 @@ describe('PostgreSQL on machines that lose connections or power, or are restarte
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
-  it('R-HOST-3: a fenced primary that a colleague starts, and that reboots, takes no writes', async () => {
+  it('R-HOST-3: a fenced primary accepts no writes after a manual start and a reboot', async () => {
     const { state } = await upgradePostgres({
-      // The worker dies when the old primary is down, and nobody has taken over yet.
+      // The worker dies between fence and promotion.
       faults: [{ activity: 'settlePrimary', node: 'n1', nth: 1, at: 'during', step: 'promote' }],
       during: async ({ until, worker }) => {
         await until('the roll has begun', replaces('n2'));
@@ -56,12 +56,12 @@ describe('PostgreSQL on machines that lose connections or power, or are restarte
         await boot(1);
       },
     });
-    // Where the machine is away for longer than a switchover may take, the run goes back.
+    // If the host is down for longer than the switchover timeout, the run rolls back.
     expect(['completed', 'rolled-back'], toldOf(state)).toContain(outcomeOf(state));
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
-  it('R-SAGA-1: a replica loses its power in the middle of its installation, and comes back', async () => {
+  it('R-SAGA-1: completes if a replica loses power during package installation', async () => {
     const { state } = await upgradePostgres({
       upgrade: { onFailure: 'wait' },
       during: async ({ until, handle }) => {
@@ -77,12 +77,12 @@ describe('PostgreSQL on machines that lose connections or power, or are restarte
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
-  it('R-TRUTH-1: a colleague restarts the replica that is being watched, and the primary', async () => {
+  it('R-TRUTH-1: completes if an operator restarts the current replica and the primary', async () => {
     const { state } = await upgradePostgres({
       upgrade: { soak: '3s' },
       during: async ({ until }) => {
         await until('the first replica is replaced', replaces('n2'));
-        // It may meet a start of the run.
+        // The restart may fail if the run starts the unit at the same time.
         await onMachine(2, `systemctl restart ${unit} || true`);
         await onMachine(1, `systemctl restart ${unit}`);
       },

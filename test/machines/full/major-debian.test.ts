@@ -12,13 +12,13 @@ const content = `${shop(1000)} ALTER TABLE shop.orders SET TABLESPACE archive;`;
 const etc = (major: number): string => `/etc/postgresql/${major}/main`;
 const ownFile = (major: number): string => `${etc(major)}/conf.d/team.conf`;
 
-it('R-MIG-1, R-MIG-2: with the layout of Debian and a tablespace, 14 becomes 18, 14 again, and 18 for good', async () => {
+it("R-MIG-1, R-MIG-2: upgrades 14 to 18 with Debian's layout and a tablespace, including a failback", async () => {
   const nodes = [1, 5].map((machine) => ({ host: machineAddress(machine), database: 'app' }));
   let customers: ReturnType<typeof startShoppers> | undefined;
   try {
     await upgradeMajor((where) => createDebianPair({ ...where, content }), {
       first: async (client, sample) => {
-        // 18 has the first no more.
+        // PostgreSQL 18 no longer has `vacuum_defer_cleanup_age`.
         await runSql(1, 'app', 'ALTER SYSTEM SET vacuum_defer_cleanup_age = 1');
         await runSql(1, 'app', "ALTER SYSTEM SET lock_timeout = '1min'");
         await onMachine(

@@ -12,7 +12,7 @@ import { toldOf } from '../upgrade.js';
 const config = '/etc/patroni/config.yml';
 const data = dataDirOf(18);
 
-const ofOurs = `
+const leftoversQuery = `
   SELECT slot_name::text FROM pg_replication_slots WHERE slot_name LIKE 'rollgate%' UNION ALL
   SELECT pubname::text FROM pg_publication UNION ALL SELECT subname::text FROM pg_subscription UNION ALL
   SELECT evtname::text FROM pg_event_trigger UNION ALL
@@ -29,28 +29,28 @@ const mistakes = (scope: string) =>
     ['systemctl enable -q patroni', 'starts at boot'],
   ] as const;
 
-const hasLeft = (node: string) => (state: RunState) =>
+const isPromoted = (node: string) => (state: RunState) =>
   state.timeline.some((event) => event.text.startsWith(`Promoted standby ${node} `));
 
-/** Returns when the machine is up again. */
+/** Cuts the host's power while pg_upgrade restores the schema, and waits until the host has rebooted. */
 async function cutPowerDuringUpgrade(machine: number): Promise<void> {
   await onMachine(machine, "timeout 200 sh -c 'until pgrep -x pg_restore; do sleep 0.05; done'");
   await cutPower(machine);
   await boot(machine);
 }
 
-it('R-MIG-1, R-MIG-5: a Patroni that is set up wrongly is refused; a rollback before the cutover leaves nothing, and a second run succeeds though its leader loses its power during pg_upgrade', async () => {
+it('R-MIG-1, R-MIG-5: rejects a misconfigured Patroni, rolls back cleanly, and survives a power loss during pg_upgrade', async () => {
   const onNew = (script: string) => Promise.all([5, 6].map((machine) => onMachine(machine, script)));
   let isFirst = true;
   await upgradeUnderPatroni((clients) => ({
     first: async (client, sample) => {
-      for (const [mistake, told] of isFirst ? mistakes(sample.cluster.name) : []) {
+      for (const [mistake, pattern] of isFirst ? mistakes(sample.cluster.name) : []) {
         await onNew(`cp ${config} ${config}.right; ${mistake}`);
         const { refusals } = await retryUntilWorkerReady(() => client.planMigration(inputOf(sample)));
         expect(refusals).toMatchObject(
           ['n5', 'n6'].map((node) => ({
             code: 'PATRONI_JOINER',
-            message: expect.stringMatching(`Patroni on ${node} .*${told}`) as unknown,
+            message: expect.stringMatching(`Patroni on ${node} .*${pattern}`) as unknown,
           })),
         );
         await onNew(`mv ${config}.right ${config}; systemctl disable -q patroni`);
@@ -70,29 +70,29 @@ it('R-MIG-1, R-MIG-5: a Patroni that is set up wrongly is refused; a rollback be
       ]);
       expect(await onMachine(5, `patronictl -c ${config} list`)).toContain('(uninitialized)');
       expect(await callPatroniApi('n1', 'config')).not.toHaveProperty('ignore_slots');
-      expect(await runSql(1, 'app', ofOurs)).toBe('');
+      expect(await runSql(1, 'app', leftoversQuery)).toBe('');
 
       await context.startAgain();
-      await reach(context, 'n5 is promoted', hasLeft('n5'));
+      await reach(context, 'n5 is promoted', isPromoted('n5'));
       await cutPowerDuringUpgrade(5);
       await approve(context, 'cutover', 'accept');
     },
     after: async ({ sample }, { state }) => {
       await expectAccepted(sample.destination, state);
-      // It went on with the same copy.
+      // The run continued with the same base backup.
       expect(migrationIn(state)?.phases.filter(({ phase }) => phase === 'exporting')).toHaveLength(1);
       await expectUntroubled(clients(), toldOf(state));
     },
   }));
 });
 
-it('R-MIG-1: when the source fails over after the promotion, the run begins anew from the untouched standby', async () => {
+it('R-MIG-1: restarts from the untouched standby if the source fails over after the promotion', async () => {
   await upgradeUnderPatroni((clients) => ({
     during: async (context) => {
       const { sample } = context;
-      // The shortest that Patroni takes.
+      // This is the shortest TTL that Patroni accepts.
       await callPatroniApi('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
-      await reach(context, 'n5 is promoted', hasLeft('n5'));
+      await reach(context, 'n5 is promoted', isPromoted('n5'));
       const file = await runSql(1, 'app', "SELECT pg_relation_filepath('shop.customer')");
       const copied = await onMachine(6, `stat -c '%i %W' ${data}.rollgate-major/old/${file}`);
       await cutPower(1);
@@ -107,7 +107,7 @@ it('R-MIG-1: when the source fails over after the promotion, the run begins anew
       }
       await untilPatroniHealthy(sample);
       await asked(context, 'cutover');
-      // pg_upgrade links the files: it is still that of the first backup.
+      // pg_upgrade uses hard links, so an unchanged inode proves that the first backup was reused.
       expect(await onMachine(6, `stat -c '%i %W' ${data}/${file}`)).toBe(copied);
       await approve(context, 'cutover', 'accept');
     },

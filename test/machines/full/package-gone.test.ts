@@ -20,7 +20,7 @@ const launch: LaunchSpec = {
   pidFile: 'postmaster.pid',
 };
 
-it('R-HOST-3: a version that no repository has any more is kept, and installed again', async () => {
+it('R-HOST-3: repacks and reinstalls a version that no repository offers anymore', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-gone-'));
   const { cluster, destroy } = await createMachineCluster({ name: 'gone', directory });
   const [node] = cluster.nodes;
@@ -29,7 +29,7 @@ it('R-HOST-3: a version that no repository has any more is kept, and installed a
   const stateOf = async (version: string) =>
     (await host.software.verify(version, cluster.artifacts[version], ctx)).state;
   const fetch = (version: string) => host.software.fetch?.(version, cluster.artifacts[version], ctx);
-  /** The machine's repository has this version alone. */
+  /** Makes the host's repository offer only this version. */
   const offer = (version: string) =>
     onMachine(
       1,
@@ -47,7 +47,7 @@ it('R-HOST-3: a version that no repository has any more is kept, and installed a
     await offer('17.5');
     await onMachine(1, "echo 'deb [trusted=yes] copy:/repo ./' >/etc/apt/sources.list; apt-get update");
     expect(await stateOf('17.10')).toMatchObject({ kind: 'missing' });
-    // The release is out, and the machine has not heard of it.
+    // The version is published, but the host's package lists are outdated.
     await offer('17.10');
     expect(await stateOf('17.10')).toMatchObject({ kind: 'ok', fetch: true });
     await fetch('17.10');

@@ -8,10 +8,10 @@ import { crashPoints, forkSwitchover } from '../../../lab/patroni/mover.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 
 describe.each([
-  // Here a wrong successor would lose what was confirmed.
-  { then: 'nobody comes back', synchronous: false },
-  { then: 'another one goes on', synchronous: true },
-])('whoever moves the primary under Patroni dies, and $then', ({ synchronous }) => {
+  // With asynchronous replication, promoting the wrong replica would lose acknowledged writes.
+  { then: 'no worker takes over', synchronous: false },
+  { then: 'another worker takes over', synchronous: true },
+])('the worker dies during a switchover under Patroni, and $then', ({ synchronous }) => {
   let sample: PatroniCluster;
   let directory: string;
 
@@ -31,22 +31,22 @@ describe.each([
     const to = members.find((m) => m.role === (synchronous ? 'sync_standby' : 'replica'))?.name ?? '';
     const order = { cluster: sample.cluster, from, to, epoch };
     const clients = await startClients(lightLoad);
-    const go = async (): Promise<void> => {
+    const waitForWrites = async (): Promise<void> => {
       const before = clients.confirmed();
       await until('clients write', () => Promise.resolve(clients.confirmed() > before + 100));
     };
     try {
-      await go();
+      await waitForWrites();
       expect(await forkSwitchover({ ...order, dies: when })).toBe('died');
       if (synchronous) {
         const begun = when !== 'the maintenance mode has begun';
         expect(await forkSwitchover({ ...order, begun })).toMatchObject({ primary: to });
       }
-      await go();
+      await waitForWrites();
       await untilCleanedUp(sample, synchronous);
       const account = await clients.finish();
       console.log(`${when}: ${describeClientReport(account)}`);
-      // None has waited for longer than a minute, which would be one.
+      // A client that waited for more than a minute would also count as an error.
       expect(unexpectedErrors(account)).toEqual([]);
       expect(account.lost).toBe(0);
     } finally {

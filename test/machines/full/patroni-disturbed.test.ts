@@ -10,27 +10,27 @@ import { toldOf } from '../upgrade.js';
 
 type Context = ScenarioContext<ServedCluster>;
 
-/** Directly before the old primary is fenced. */
-const primaryMoves = (): Promise<void> =>
+/** Waits until Patroni is paused, which happens immediately before the primary is fenced. */
+const waitForSwitchover = (): Promise<void> =>
   until('the primary moves', async () => 'pause' in ((await callPatroniApi('n1', 'config')) as object), 600_000);
-const isReplaced = (context: Context, node: NodeId) =>
+const waitForUpgrade = (context: Context, node: NodeId) =>
   context.until(`${node} is replaced`, (s) => s.step === `replace/${node}`);
 
-describe('an upgrade under Patroni, disturbed', () => {
+describe('an upgrade under Patroni with injected faults', () => {
   it.each<{
     readonly what: string;
-    /** Sessions are ended by it, and not by us. */
+    /** Whether the fault itself terminates client sessions. */
     readonly endsSessions?: boolean;
     readonly happens: (context: Context) => Promise<(() => Promise<void>) | undefined>;
   }>([
     {
-      // On the replica that is next, and on the primary.
+      // Patroni is restarted first on the next replica, then on the primary.
       what: 'Patroni restarts with its server',
       endsSessions: true,
       async happens(context) {
-        await isReplaced(context, 'n2');
+        await waitForUpgrade(context, 'n2');
         await restartPatroni('n3');
-        await isReplaced(context, 'n3');
+        await waitForUpgrade(context, 'n3');
         await restartPatroni('n1');
         return undefined;
       },
@@ -38,7 +38,7 @@ describe('an upgrade under Patroni, disturbed', () => {
     {
       what: 'Patroni restarts in a switchover',
       async happens() {
-        await primaryMoves();
+        await waitForSwitchover();
         await restartPatroni('n1');
         return undefined;
       },
@@ -46,27 +46,27 @@ describe('an upgrade under Patroni, disturbed', () => {
     {
       what: 'etcd loses its leader in a switchover',
       async happens() {
-        await primaryMoves();
+        await waitForSwitchover();
         return freezeEtcdLeader();
       },
     },
     {
-      what: 'a colleague fails over in a switchover',
+      what: 'an operator fails over in a switchover',
       endsSessions: true,
       async happens({ sample }) {
-        await primaryMoves();
+        await waitForSwitchover();
         await failOverManually(sample);
         return undefined;
       },
     },
   ])('R-ROLL-8, R-TRUTH-1: $what', async ({ happens, endsSessions = false }) => {
-    let isOver: (() => Promise<void>) | undefined;
+    let endFault: (() => Promise<void>) | undefined;
     const { state } = await runPatroniScenario({
       during: async (context) => {
-        isOver = await happens(context);
+        endFault = await happens(context);
       },
       after: async ({ sample }, { state: ended }) => {
-        await isOver?.();
+        await endFault?.();
         expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
         await untilCleanedUp(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
@@ -74,7 +74,7 @@ describe('an upgrade under Patroni, disturbed', () => {
         console.log(`${toldOf(ended)}\n${describeClientReport(account)}`);
         expect(account.lost).toBe(0);
         const errors = Object.keys(account.errors);
-        // Held for too long, by PgBouncer's word or by their own.
+        // A timeout from PgBouncer or from a client means that clients were paused for too long.
         expect(endsSessions ? errors.filter((e) => /timeout/i.test(e)) : errors).toEqual([]);
       },
     });

@@ -24,7 +24,7 @@ const single = (fields: () => object): ScenarioSetup<PatroniCluster> => ({
 const slowCopy = (machine: number, rate: string) =>
   onMachine(machine, `sed -i '/checkpoint: fast/a\\  - max-rate: ${rate}' ${config}`);
 
-it('R-FORM-5: a single node under Patroni grows to three, and a replica is made anew by a copy that takes its time', async () => {
+it('R-FORM-5: grows a single Patroni node to three, then rebuilds a replica from a slow base backup', async () => {
   let fields: object = { add };
   await runOn(
     single(() => fields),
@@ -39,7 +39,7 @@ it('R-FORM-5: a single node under Patroni grows to three, and a replica is made 
         expect(outcomeOf(grown), toldOf(grown)).toBe('completed');
         expect((await context.handle.result()).writes).toMatchObject({ lost: 0 });
         await untilCleanedUp(context.sample);
-        // Longer than a host waits for a server.
+        // The base backup must take longer than the timeout for starting a server.
         await slowCopy(3, '400k');
         fields = { rebuild: ['n3'] };
         await context.startAgain();
@@ -55,7 +55,7 @@ it('R-FORM-5: a single node under Patroni grows to three, and a replica is made 
   );
 }, 1_200_000);
 
-it('R-FORM-5: a rollback leaves a single asynchronous node, also during a copy; a Patroni that would not join is refused', async () => {
+it('R-FORM-5: rolls back to a single asynchronous node, even during a copy, and rejects a misconfigured Patroni', async () => {
   await runOn(
     single(() => ({ add, approvals: { before: ['restart/n2', 'restart/n3'] } })),
     {

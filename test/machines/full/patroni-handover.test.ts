@@ -12,7 +12,7 @@ import {
 import { runOn } from '../../../lab/scenario/run.js';
 import { toldOf } from '../upgrade.js';
 
-/** Its server has been told to stop, or has stopped. */
+/** Waits until the node rejects connections because it is shutting down or stopped. */
 async function untilClosed(sample: PatroniCluster, node: string): Promise<void> {
   for (;;) {
     try {
@@ -24,8 +24,8 @@ async function untilClosed(sample: PatroniCluster, node: string): Promise<void> 
   }
 }
 
-describe.each([true, false])('Patroni moves the primary by itself; synchronous: %s', (synchronous) => {
-  it('R-ROLL-7, R-SAGA-1: the worker dies meanwhile: clients wait and see no error, nothing is lost, and it moves once', async () => {
+describe.each([true, false])('a switchover performed by Patroni (synchronous: %s)', (synchronous) => {
+  it('R-ROLL-7, R-SAGA-1: happens once, without client errors or lost writes, if the worker dies', async () => {
     let account: Awaited<ReturnType<Awaited<ReturnType<typeof startClients>>['finish']>> | undefined;
     const { state } = await runOn(
       {

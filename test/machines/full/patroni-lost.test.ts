@@ -20,14 +20,14 @@ import { createRouters } from '../../../registry/routers.js';
 import { createSystems } from '../../../registry/systems.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 
-interface Who {
+interface Roles {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly other: NodeId;
   readonly epoch: number;
 }
 
-describe('something of a cluster under Patroni is lost while we move its primary, and we are not', () => {
+describe('a server or host is lost during a switchover under Patroni while the worker survives', () => {
   let sample: PatroniCluster;
   let directory: string;
   const ctx: EffectContext = {
@@ -47,8 +47,8 @@ describe('something of a cluster under Patroni is lost while we move its primary
     await rm(directory, { recursive: true });
   });
 
-  /** As a run does: again as long as nobody leads. */
-  async function settle({ from, to, epoch }: Who): Promise<ReconcileResult> {
+  /** Repeats the reconciliation until there is a primary, as a run does. */
+  async function reconcile({ from, to, epoch }: Roles): Promise<ReconcileResult> {
     const { cluster } = sample;
     for (;;) {
       const settled = await settlePrimary(
@@ -74,21 +74,21 @@ describe('something of a cluster under Patroni is lost while we move its primary
 
   it.each<{
     readonly what: string;
-    readonly happens: (switchover: FencedSwitchover, who: Who) => Promise<unknown>;
-    /** The machine that is gone meanwhile. */
+    readonly happens: (switchover: FencedSwitchover, roles: Roles) => Promise<unknown>;
+    /** The host that loses power. */
     readonly gone?: 'from' | 'other';
     /** The state of the lost member is unknown, so the switchover is rejected and the primary keeps accepting writes. */
     readonly isRejected?: true;
   }>([
-    { what: 'the server of the primary dies', happens: (_, { from }) => killServer(from) },
+    { what: 'the primary server crashes', happens: (_, { from }) => killServer(from) },
     {
-      what: 'a third machine, before the fence',
+      what: 'a third host loses power before the fence',
       happens: (_, { other }) => cutPower(machineOf(other)),
       gone: 'other',
       isRejected: true,
     },
     {
-      what: 'a third machine, after the fence',
+      what: 'a third host loses power after the fence',
       async happens(switchover, { from, to, other, epoch }) {
         const limits = { timeoutMs: 20_000, pollMs: 20 };
         await switchover.fence(sample.cluster, from, { ...limits, epoch, heir: to }, ctx);
@@ -97,7 +97,7 @@ describe('something of a cluster under Patroni is lost while we move its primary
       gone: 'other',
     },
     {
-      what: 'the machine of the primary',
+      what: 'the primary host loses power',
       happens: (_, { from }) => cutPower(machineOf(from)),
       gone: 'from',
     },
@@ -106,23 +106,23 @@ describe('something of a cluster under Patroni is lost while we move its primary
     const members = await sample.members();
     const named = (role: string): NodeId => members.find((m) => m.role === role)?.name ?? '';
     const epoch = members.find((m) => m.role === 'leader')?.timeline ?? 0;
-    const who: Who = { from: named('leader'), to: named('sync_standby'), other: named('replica'), epoch };
+    const roles: Roles = { from: named('leader'), to: named('sync_standby'), other: named('replica'), epoch };
     const { switchover } = system;
     if (switchover?.kind !== 'fence') throw new Error('it has no fence');
     const clients = await startClients({ ...lightLoad, readers: 0 });
     try {
-      await switchover.prepare(sample.cluster, who.from, [who.to], ctx);
-      await happens(switchover, who);
-      const settling = settle(who);
+      await switchover.prepare(sample.cluster, roles.from, [roles.to], ctx);
+      await happens(switchover, roles);
+      const settling = reconcile(roles);
       const before = clients.confirmed();
       await until('writes go on', () => Promise.resolve(clients.confirmed() > before + 100));
       const settled = await settling;
       console.log(what, JSON.stringify(settled));
       if (isRejected)
-        expect(settled).toMatchObject({ did: [], primary: who.from, refused: { code: 'HOST_UNKNOWN' } });
-      if (gone) await boot(machineOf(who[gone]));
+        expect(settled).toMatchObject({ did: [], primary: roles.from, refused: { code: 'HOST_UNKNOWN' } });
+      if (gone) await boot(machineOf(roles[gone]));
       await untilPatroniHealthy(sample);
-      expect(await callPatroniApi(who.to, 'config')).not.toHaveProperty('pause');
+      expect(await callPatroniApi(roles.to, 'config')).not.toHaveProperty('pause');
       const account = await clients.finish();
       console.log(`${what}: ${describeClientReport(account)}`);
       expect(account.lost).toBe(0);

@@ -6,15 +6,15 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { migrateUnderPatroni } from '../patroni-pair.js';
 import { toldOf } from '../upgrade.js';
 
-it('R-MIG-2, R-MIG-5: a failover of Patroni on the source holds the cutover, and nothing of ours stays on any node', async () => {
+it('R-MIG-2, R-MIG-5: a Patroni failover on the source blocks the cutover, and the rollback leaves no slot', async () => {
   await migrateUnderPatroni({
     migration: { timeouts: { gate: '20s' } },
-    during: async ({ handle, sample, until: comes }) => {
-      const { plan } = await comes('it asks for the cutover', (s) => awaitedApproval(s)?.step === 'cutover');
+    during: async ({ handle, sample, until: untilRun }) => {
+      const { plan } = await untilRun('it asks for the cutover', (s) => awaitedApproval(s)?.step === 'cutover');
       await failOverManually(sample);
       await untilPatroniHealthy(sample);
       await handle.approve({ by: 'the test', planHash: plan?.hash });
-      const state = await comes('it holds', (s) => s.status.kind === 'blocked');
+      const state = await untilRun('it holds', (s) => s.status.kind === 'blocked');
       expect(currentFailure(state), toldOf(state)).toMatchObject({ step: 'cutover' });
       await handle.rollback({ by: 'the test', reason: 'the copy cannot go on' });
     },

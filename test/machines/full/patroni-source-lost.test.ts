@@ -13,7 +13,10 @@ import { migrateUnderPatroni } from '../patroni-pair.js';
 import { expectUntroubled } from '../routers.js';
 import { toldOf } from '../upgrade.js';
 
-/** A worker that was frozen while clients waited: the machine of PgBouncer looks for the primary, and both sides have one. */
+/**
+ * Simulates a worker that froze while clients were paused and resumes late. The watchdog on the PgBouncer
+ * host then searches for the primary, and both clusters have one.
+ */
 async function wakeUpLate(pair: Pair): Promise<void> {
   const router = createRouters();
   const both = combinedCluster({ router }, pair);
@@ -23,12 +26,12 @@ async function wakeUpLate(pair: Pair): Promise<void> {
   await sleep(8000);
 }
 
-it('R-MIG-2: a source that has failed over while the destination takes the writes does not get them back with some missing', async () => {
+it('R-MIG-2: blocks failback to a source that lost replicated writes in a failover', async () => {
   await migrateUnderPatroni({
     migration: { cutover: { approval: false, maxWritePause: '10s' }, timeouts: { gate: '10s' } },
-    during: async ({ handle, sample, clients, until: comes }) => {
-      await comes('it asks for the acceptance', (s) => awaitedApproval(s)?.step === 'accept');
-      // The shortest that Patroni takes.
+    during: async ({ handle, sample, clients, until: untilRun }) => {
+      await untilRun('it asks for the acceptance', (s) => awaitedApproval(s)?.step === 'accept');
+      // This is the shortest TTL that Patroni accepts.
       await callPatroniApi('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
       await sleep(5000);
       const cuts = [await cutReplication('n1', 'n2'), await cutReplication('n1', 'n3')];
@@ -45,14 +48,14 @@ it('R-MIG-2: a source that has failed over while the destination takes the write
       await untilPatroniHealthy(sample);
 
       await handle.rollback({ by: 'the test', reason: 'to go back' });
-      const held = await comes('it holds', (s) => s.status.kind === 'blocked');
+      const held = await untilRun('it holds', (s) => s.status.kind === 'blocked');
       expect(currentFailure(held), toldOf(held)).toMatchObject({ code: 'GATE_HELD' });
       await handle.skip({ by: 'the test', reason: 'there is no cut-back' });
-      const { plan } = await comes('it asks again', (s) => awaitedApproval(s)?.step === 'accept');
+      const { plan } = await untilRun('it asks again', (s) => awaitedApproval(s)?.step === 'accept');
       await handle.approve({ by: 'the test', planHash: plan?.hash });
 
       // The failover has lost the audit slot and broken reverse replication, so only an operator can vouch for the source.
-      const unverified = await comes('finalization is blocked', (s) => s.status.kind === 'blocked');
+      const unverified = await untilRun('finalization is blocked', (s) => s.status.kind === 'blocked');
       expect(currentFailure(unverified), toldOf(unverified)).toMatchObject({ code: 'FENCE_UNVERIFIED' });
       const leader = (await sample.members()).find(({ role }) => role === 'leader');
       await runSql(

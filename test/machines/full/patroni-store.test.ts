@@ -10,7 +10,7 @@ import { sudoers } from '../../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../../hosts/installed/settings.js';
 import { toldOf } from '../upgrade.js';
 
-it('R-ROLL-1: the etcd below Patroni is upgraded, and the clients of PostgreSQL notice nothing', async () => {
+it("R-ROLL-1: upgrades Patroni's etcd without affecting PostgreSQL clients", async () => {
   const programs = await Promise.all((['3.5.35', '3.6.16'] as const).map((v) => prepareEtcd(v)));
   const path = [...programs.map((p) => p.directory), process.env['PATH']].join(':');
   let account: Awaited<ReturnType<Awaited<ReturnType<typeof startClients>>['finish']>> | undefined;

@@ -24,7 +24,7 @@ import { createHosts } from '../../../registry/hosts.js';
 import { createSystems } from '../../../registry/systems.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 
-describe.each([true, false])('a switchover under Patroni that goes wrong; synchronous: %s', (synchronous) => {
+describe.each([true, false])('a failing switchover under Patroni (synchronous: %s)', (synchronous) => {
   let sample: PatroniCluster;
   let directory: string;
   const limits = { timeoutMs: 20_000, pollMs: 20 };
@@ -43,7 +43,7 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
     await rm(directory, { recursive: true });
   });
 
-  /** As a worker would, up to where `goesWrong` takes over. Nothing is done after it: that worker is dead. */
+  /** Prepares a switchover and calls `goesWrong`, then expects the cluster to recover without a worker. */
   async function switchOver(
     goesWrong: (
       switchover: FencedSwitchover,
@@ -80,12 +80,12 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
     }
   }
 
-  it('R-SAGA-1: nobody comes back after the fence', () =>
+  it('R-SAGA-1: recovers if no worker continues after the fence', () =>
     switchOver(async (switchover, { from, to, epoch }) => {
       await switchover.fence(sample.cluster, from, { ...limits, epoch, heir: to }, ctx);
     }));
 
-  it('R-ROLL-7: a colleague ends the maintenance mode after the fence', () =>
+  it('R-ROLL-7: recovers if an operator ends maintenance mode after the fence', () =>
     switchOver(async (switchover, { from, to, epoch }) => {
       const fence = await switchover.fence(sample.cluster, from, { ...limits, epoch, heir: to }, ctx);
       await callPatroniApi(to, 'config', { pause: null });
@@ -94,7 +94,7 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
         .catch(() => undefined);
     }));
 
-  it('R-ROLL-7: a colleague ends the maintenance mode during the promotion', () =>
+  it('R-ROLL-7: recovers if an operator ends maintenance mode during the promotion', () =>
     switchOver(async (switchover, { from, to, epoch }) => {
       const fence = await switchover.fence(sample.cluster, from, { ...limits, epoch, heir: to }, ctx);
       const promoted = switchover.promote(sample.cluster, to, fence, { ...limits, begun: false }, ctx);
@@ -102,7 +102,7 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
       await promoted.catch(() => undefined);
     }));
 
-  it('R-ROLL-7: the pre_promote of the candidate hangs: the old primary does not go on beside its lock', async () => {
+  it('R-ROLL-7: keeps the old primary fenced while the candidate holds the leader lock in pre_promote', async () => {
     const onAll = (change: string): Promise<unknown> =>
       Promise.all(
         sample.cluster.nodes.map(({ id }) =>
@@ -127,9 +127,9 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
     }
   });
 
-  it('R-ROLL-7: replication to the candidate is cut: the old primary goes on', () =>
+  it('R-ROLL-7: resumes the old primary if replication to the candidate is interrupted', () =>
     switchOver(async (switchover, { from, to, epoch }) => {
-      const mend = await cutReplication(from, to);
+      const restoreReplication = await cutReplication(from, to);
       try {
         const fence = await switchover.fence(sample.cluster, from, { ...limits, epoch, heir: to }, ctx);
         await expect(
@@ -138,7 +138,7 @@ describe.each([true, false])('a switchover under Patroni that goes wrong; synchr
         await switchover.resume(sample.cluster, from, limits, ctx);
         expect((await sample.members()).find((m) => m.role === 'leader')?.name).toBe(from);
       } finally {
-        await mend();
+        await restoreReplication();
       }
       await switchover.tidy(sample.cluster, to, ctx);
     }));

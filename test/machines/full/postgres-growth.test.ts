@@ -12,7 +12,7 @@ import { toldOf } from '../upgrade.js';
 const add = ['n2', 'n3'];
 const backups = 'SELECT pid FROM pg_stat_progress_basebackup WHERE backup_streamed > 0';
 
-it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, and is made again after a power cut', async () => {
+it('R-FORM-5: an incomplete base backup cannot be started, outlives its worker and is repeated after a power loss', async () => {
   await runOn(
     {
       make: (where) => createMachineCluster({ ...where, single: true }),
@@ -72,7 +72,7 @@ it('R-FORM-5: no unit starts a copy that is half made; it outlasts its worker, a
         expect(state.writes).toMatchObject({ lost: 0 });
         expect(await queryColumn(sample, 'n3', 'SELECT n FROM kept')).toEqual([7]);
 
-        // As the package leaves a machine.
+        // Restore the package's default configuration.
         await onMachine(
           3,
           `systemctl stop ${unit}; rm ${etc}/conf.d/lab.conf; sed -i /all,replication/d ${etc}/pg_hba.conf`,

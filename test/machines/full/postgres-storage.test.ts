@@ -44,9 +44,12 @@ const changeOf = (cluster: ClusterSpec, checksums: boolean) => ({
   }),
 });
 
-/** Once each old storage has shown that it follows its node, after all restarts and switchovers. */
+/**
+ * Approves finalization once every old storage has caught up with its node after all restarts and
+ * switchovers.
+ */
 async function accept(run: ScenarioContext<Sample>): Promise<void> {
-  // Each wait is bounded.
+  // Wait in two steps, because each wait has its own timeout.
   await run.until('two have changed', (s) => s.status.kind === 'blocked' || s.switchovers.length > 0);
   const state = await run.until(
     'it waits to be accepted',
@@ -73,7 +76,7 @@ async function expectMoved(data: string, checksums: string): Promise<void> {
   ).toEqual(thrice(`/mnt/fast/data\n${data}.rollgate-journal ${data}.rollgate-token\n0`));
 }
 
-it("R-MIG-6: Debian's clusters move to another file system and get checksums, by ssh with few rights", () =>
+it('R-MIG-6: moves Debian clusters to another file system and enables checksums with minimal permissions', () =>
   withDisks(() =>
     runOn(
       {
@@ -96,13 +99,13 @@ it("R-MIG-6: Debian's clusters move to another file system and get checksums, by
     ),
   ));
 
-it('R-MIG-6: under Patroni the storage changes once pg_rewind is off, and nothing stays in its settings', () =>
+it("R-MIG-6: changes storage under Patroni once pg_rewind is off, and restores Patroni's settings", () =>
   withDisks(() =>
     runOn(
       {
         make: createPatroniCluster,
         async start(client, cluster) {
-          // Its pages have checksums from the start.
+          // This cluster starts with checksums enabled.
           const change = changeOf(cluster, false);
           let plan = '';
           const isPlanned = async () =>

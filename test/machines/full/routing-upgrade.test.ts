@@ -4,11 +4,11 @@ import { type Clients, lightLoad, startClients } from '../../../lab/patroni/clie
 import { behindRouters, expectUntroubled, leadStraight } from '../routers.js';
 import { toldOf, upgradePostgres } from '../upgrade.js';
 
-describe('a whole upgrade behind PgBouncer and HAProxy', () => {
+describe('a complete upgrade behind PgBouncer and HAProxy', () => {
   it.each([
-    { way: 'PgBouncer knows it, and the worker is killed while clients wait', straight: true },
-    { way: 'PgBouncer knows it by its fallback entry alone', straight: true, entry: '*' as const },
-    { way: 'HAProxy tells who the primary is' },
+    { way: 'PgBouncer connects directly, and the worker is killed during the pause', straight: true },
+    { way: 'PgBouncer connects through its fallback entry', straight: true, entry: '*' as const },
+    { way: 'HAProxy selects the primary' },
   ])('R-ROUTE-1, R-ROUTE-2: clients see no error: $way', async ({ straight = false, entry }) => {
     let clients: Clients | undefined;
     const { state } = await upgradePostgres({

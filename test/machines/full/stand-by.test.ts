@@ -12,35 +12,38 @@ import { runPatroniScenario } from '../../../lab/scenario/patroni.js';
 import { behindRouters, leadStraight } from '../routers.js';
 import { toldOf, upgradePostgres } from '../upgrade.js';
 
-/** On a busy machine Temporal's next attempt may come first. Each run must be sound; one of three must be a takeover. */
+/**
+ * Repeats `run` up to three times until a backup worker takes over. On a busy host, Temporal's retry may come
+ * first. Every run must succeed either way.
+ */
 async function untilTakenOver(run: () => Promise<{ readonly state: RunState }>): Promise<void> {
-  let told = '';
+  let timeline = '';
   // If the backup worker could not finish, the reason follows the second worker ID.
   const taken = /Backup worker \d+@\S+ .* \d+@\S+$/m;
-  for (let runs = 0; runs < 3 && !taken.test(told); runs++) told = toldOf((await run()).state);
-  expect(told).toMatch(taken);
+  for (let runs = 0; runs < 3 && !taken.test(timeline); runs++) timeline = toldOf((await run()).state);
+  expect(timeline).toMatch(taken);
 }
 
-async function expectSound(state: RunState, clients: Clients | undefined): Promise<void> {
-  const told = toldOf(state);
-  expect(outcomeOf(state), told).toBe('completed');
+async function expectSuccess(state: RunState, clients: Clients | undefined): Promise<void> {
+  const timeline = toldOf(state);
+  expect(outcomeOf(state), timeline).toBe('completed');
   expect(state.writes?.lost).toBe(0);
-  expect(state.switchovers[0]?.clientsWaitedMs, told).toBeGreaterThan(750);
+  expect(state.switchovers[0]?.clientsWaitedMs, timeline).toBeGreaterThan(750);
   const account = await clients?.finish();
   if (!account) throw new Error('there were no clients');
   console.log(describeClientReport(account));
-  expect(unexpectedErrors(account), told).toEqual([]);
+  expect(unexpectedErrors(account), timeline).toEqual([]);
   expect(account.lost).toBe(0);
 }
 
 describe.each([
   { how: 'is killed', at: 'during' },
-  { how: 'is frozen, and wakes up later', at: 'frozen' },
-] as const)('R-SAGA-1, R-ROUTE-2: one of two workers $how while clients are held', ({ at }) => {
+  { how: 'freezes temporarily', at: 'frozen' },
+] as const)('R-SAGA-1, R-ROUTE-2: one of two workers $how while clients are paused', ({ at }) => {
   const fault = { activity: 'settlePrimary', node: 'n1', nth: 1, step: 'promote', at };
   const steps = { faults: [fault], workers: 2 };
 
-  it('over ssh the other one promotes, and the clients go on', () =>
+  it('the backup worker promotes the candidate over SSH and resumes the clients', () =>
     untilTakenOver(() => {
       let clients: Clients | undefined;
       return upgradePostgres({
@@ -51,16 +54,16 @@ describe.each([
           clients = await startClients(lightLoad);
           return cluster;
         },
-        after: (_context, { state }) => expectSound(state, clients),
+        after: (_context, { state }) => expectSuccess(state, clients),
       }).finally(() => clients?.leave());
     }));
 
-  it('under Patroni as well, which is left as it was', () =>
+  it('the backup worker also takes over under Patroni and restores its configuration', () =>
     untilTakenOver(() =>
       runPatroniScenario({
         ...steps,
         after: async ({ sample }, { state }) => {
-          await expectSound(state, sample.clients);
+          await expectSuccess(state, sample.clients);
           await untilCleanedUp(sample);
         },
       }),

@@ -14,7 +14,10 @@ const primaryAddress = `${virtualIp}:5432`;
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'virtual-ip' };
 const upstream = "SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming'";
 
-/** A clone of the other hosts that has the virtual IP while it runs the primary. `arp_notify` announces the address. */
+/**
+ * Gives a host the same machine ID as the others, and the virtual IP while it runs the primary. `arp_notify`
+ * announces the address.
+ */
 const setUp = `
   echo 0123456789abcdef0123456789abcdef >/run/cloned-id; mount --bind /run/cloned-id /etc/machine-id
   echo 1 >/proc/sys/net/ipv4/conf/host0/arp_notify
@@ -37,7 +40,7 @@ const throughVirtualIp = (cluster: ClusterSpec, id: string): ClusterSpec => {
   };
 };
 
-it('R-ROLL-1, R-SAFE-4: a cluster behind a virtual IP is upgraded, and that address is never taken for a node', async () => {
+it('R-ROLL-1, R-SAFE-4: upgrades a cluster behind a virtual IP and never mistakes that address for a node', async () => {
   await upgradePostgres({
     before: async (sample) => {
       for (const machine of [1, 2, 3]) await onMachine(machine, setUp);

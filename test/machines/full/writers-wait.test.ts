@@ -18,44 +18,44 @@ import { toldOf, upgradePostgres } from '../upgrade.js';
 
 const machines = [1, 2, 3];
 const home = '/var/lib/postgresql';
-const of = machineAddress;
+const address = machineAddress;
 
-/** How replicas log in, so that only the first primary lets them. */
-interface Way {
-  /** In `pg_hba.conf` of all nodes, or of the first alone. */
+/** A replication login setup that works only with the original primary. */
+interface LoginSetup {
+  /** The `pg_hba.conf` rule. It applies to all nodes unless `ruleOf` is set. */
   readonly rule: string;
   readonly ruleOf?: 'the first';
-  /** In `primary_conninfo` of each. */
+  /** Additional options for each node's `primary_conninfo`. */
   readonly options: string;
-  /** Files of each machine. */
+  /** Returns a function that builds the script which writes a host's files. */
   files?(directory: string): Promise<(machine: number) => string>;
-  /** What was forgotten. */
-  mend(directory: string): string;
+  /** Returns the script that fixes the setup. */
+  fix(directory: string): string;
 }
 
 const file = (name: string, text: string): string =>
   `install -o postgres -g postgres -m 600 /dev/null ${home}/${name}; cat > ${home}/${name} <<'X'\n${text}\nX`;
 const passwords = (host: string): string => file('replicas.pgpass', `${host}:5432:*:replicator:secret`);
 
-const ways: Readonly<Record<string, Way>> = {
+const loginSetups: Readonly<Record<string, LoginSetup>> = {
   'pg_hba.conf': {
     rule: 'host replication replicator 10.78.0.0/24 trust',
     ruleOf: 'the first',
     options: '',
-    mend: () => `echo 'host replication replicator 10.78.0.0/24 trust' >> ${etc}/pg_hba.conf`,
+    fix: () => `echo 'host replication replicator 10.78.0.0/24 trust' >> ${etc}/pg_hba.conf`,
   },
   'a password file': {
     rule: 'host replication replicator 10.78.0.0/24 scram-sha-256',
     options: `passfile=${home}/replicas.pgpass`,
-    files: () => Promise.resolve(() => passwords(of(1))),
-    mend: () => passwords('*'),
+    files: () => Promise.resolve(() => passwords(address(1))),
+    fix: () => passwords('*'),
   },
   'a service file': {
     rule: 'host replication replicator 10.78.0.0/24 trust',
     options: 'service=upstream',
     files: () =>
-      Promise.resolve(() => file('.pg_service.conf', `[upstream]\nhostaddr=${of(1)}\nuser=replicator`)),
-    mend: () => file('.pg_service.conf', '[upstream]\nuser=replicator'),
+      Promise.resolve(() => file('.pg_service.conf', `[upstream]\nhostaddr=${address(1)}\nuser=replicator`)),
+    fix: () => file('.pg_service.conf', '[upstream]\nuser=replicator'),
   },
   'a client certificate': {
     rule: 'hostssl replication replicator 10.78.0.0/24 trust clientcert=verify-ca',
@@ -82,7 +82,7 @@ ssl_ca_file = '${home}/ca.pem'
 X`,
         ].join('\n');
     },
-    mend: (directory) => file('ca.pem', readFileSync(join(directory, 'known/ca.pem'), 'utf8').trim()),
+    fix: (directory) => file('ca.pem', readFileSync(join(directory, 'known/ca.pem'), 'utf8').trim()),
   },
 };
 
@@ -90,13 +90,13 @@ const rules = `${etc}/pg_hba.conf`;
 const reload = 'su postgres -c "psql -XAtqc \'SELECT pg_reload_conf()\'"';
 const logInAgain = 'pkill -f walreceiver || true';
 
-async function setUp(sample: MachineCluster, way: Way): Promise<void> {
+async function setUp(sample: MachineCluster, setup: LoginSetup): Promise<void> {
   const primary = await sample.connect('n1');
   await primary.query("CREATE ROLE replicator REPLICATION LOGIN PASSWORD 'secret'");
-  const files = await way.files?.(sample.directory);
+  const files = await setup.files?.(sample.directory);
   for (const n of machines) {
-    const rule = way.ruleOf === undefined || n === 1 ? way.rule : '';
-    const conninfo = `host=${of(1)} port=5432 application_name=n${n} ${way.options === 'service=upstream' ? '' : 'user=replicator '}${way.options}`;
+    const rule = setup.ruleOf === undefined || n === 1 ? setup.rule : '';
+    const conninfo = `host=${address(1)} port=5432 application_name=n${n} ${setup.options === 'service=upstream' ? '' : 'user=replicator '}${setup.options}`;
     await onMachine(
       n,
       `[ -e ${rules}.before ] || cp -p ${rules} ${rules}.before
@@ -115,7 +115,7 @@ async function setUp(sample: MachineCluster, way: Way): Promise<void> {
   await primary.end();
 }
 
-const takeBack = (): Promise<unknown> =>
+const restoreConfig = (): Promise<unknown> =>
   Promise.all(
     machines.map((n) =>
       onMachine(
@@ -126,15 +126,15 @@ const takeBack = (): Promise<unknown> =>
     ),
   );
 
-describe('R-PLAN-2, R-SAGA-7: only the first primary lets replicas in', () => {
-  it.each(Object.entries(ways))(
-    'by %s: the plan refuses; without that check it is named, and a rollback ends it',
-    async (_, way) => {
+describe('R-PLAN-2, R-SAGA-7: only the original primary accepts replication logins', () => {
+  it.each(Object.entries(loginSetups))(
+    'because of %s: the plan is rejected; without that check, the stall is diagnosed and rolled back',
+    async (_, setup) => {
       const { state } = await upgradePostgres({
         env: { ROLLGATE_PLUGINS: inCheckout('test/support/plugin/unchecked.mjs') },
         upgrade: { onFailure: 'wait', timeouts: { start: '5s' }, approvals: { before: ['switchover'] } },
         before: async (sample) => {
-          await setUp(sample, way);
+          await setUp(sample, setup);
           return { ...sample.cluster, system: 'unchecked' };
         },
         during: async ({ sample, cluster, client, handle, until: untilRun }) => {
@@ -154,13 +154,13 @@ describe('R-PLAN-2, R-SAGA-7: only the first primary lets replicas in', () => {
           expect(stall?.causes.map((c) => c.code)).toContain('REPLICATION_LOGIN');
           await handle.rollback({ by: 'the test', reason: 'writes first' });
           await untilRun('writes pass', (s) => s.stall === undefined);
-          // A replica that has logged in elsewhere stays there until it logs in again.
+          // A replica that connected to the wrong node stays connected until it logs in again.
           for (const n of machines)
-            await onMachine(n, `${way.mend(sample.directory)}\n${reload}\n${logInAgain}`);
+            await onMachine(n, `${setup.fix(sample.directory)}\n${reload}\n${logInAgain}`);
           const { status } = await handle.status();
           if (status.kind === 'blocked') await handle.retry({ by: 'the test' });
         },
-      }).finally(takeBack);
+      }).finally(restoreConfig);
       console.log(toldOf(state));
       expect(outcomeOf(state), toldOf(state)).toBe('rolled-back');
       expect(state.writes?.lost).toBe(0);
@@ -168,9 +168,9 @@ describe('R-PLAN-2, R-SAGA-7: only the first primary lets replicas in', () => {
   );
 });
 
-describe('R-SAGA-7, R-ROUTE-2: clients who are held, and whom nothing can send to the new primary', () => {
+describe('R-SAGA-7, R-ROUTE-2: paused clients that cannot be routed to the new primary', () => {
   it.each(['app', '*'] as const)(
-    'get the former one back, and see no error: the entry is %s, in an included file',
+    'resume on the previous primary without errors (entry %s in an included file)',
     async (entry) => {
       let clients: Clients | undefined;
       const { state } = await upgradePostgres({

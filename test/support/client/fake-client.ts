@@ -7,31 +7,36 @@ import {
 } from '../../../core/index.js';
 import type { RollgateClient, RunHandle } from '../../../client/index.js';
 
-/** What a fake run was told to do. */
+/* Fakes of the rollgate client and its run handles for CLI tests. */
+
+/** A control request that a fake run has received. */
 export interface Told {
   readonly action: ControlAction;
   readonly input: ControlInput;
 }
 
-/** Each look at the run shows the next state, the last one again and again; an error is thrown instead. */
+/**
+ * Returns a run whose status queries yield `states` in order and then repeat the last one. An error in the
+ * list is thrown. Control requests are appended to `controls`, or rejected with `refusal`.
+ */
 export function fakeRun(
-  looks: readonly (RunState | RollgateError)[],
-  told: Told[] = [],
+  states: readonly (RunState | RollgateError)[],
+  controls: Told[] = [],
   refusal?: RollgateError,
 ): RunHandle {
-  let look = 0;
+  let index = 0;
   const control =
     (action: ControlAction) =>
     (input: ControlInput = {}): Promise<ControlReply> => {
       if (refusal) return Promise.reject(refusal);
-      told.push({ action, input });
+      controls.push({ action, input });
       return Promise.resolve({ accepted: true, effect: 'at once' });
     };
   const status = (): Promise<RunState> => {
-    const shown = looks[Math.min(look, looks.length - 1)];
-    look++;
-    if (!shown) return new Promise(() => undefined);
-    return shown instanceof RollgateError ? Promise.reject(shown) : Promise.resolve(structuredClone(shown));
+    const state = states[Math.min(index, states.length - 1)];
+    index++;
+    if (!state) return new Promise(() => undefined);
+    return state instanceof RollgateError ? Promise.reject(state) : Promise.resolve(structuredClone(state));
   };
   return {
     cluster: 'orders',
@@ -54,7 +59,7 @@ export function fakeRun(
   };
 }
 
-/** A client whose every method fails unless the test gives it. */
+/** Returns a client with the given methods. All others, except `workers` and `close`, fail. */
 export function fakeClient(methods: Partial<RollgateClient>): RollgateClient {
   const unexpected = (name: string) => (): Promise<never> =>
     Promise.reject(new Error(`the test did not expect ${name}`));

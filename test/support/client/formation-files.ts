@@ -22,7 +22,7 @@ metadata: { name: three }
 spec: { cluster: registry, seed: etcd-1, version: "3.6.16", expand: [etcd-2, etcd-3] }
 `;
 
-/** A directory with the cluster `registry` and its formation, in two files. */
+/** Writes the cluster `registry` and its formation to two files in a temporary directory. */
 export function formationFiles(): {
   readonly directory: string;
   readonly cluster: string;
@@ -32,7 +32,7 @@ export function formationFiles(): {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-formation-'));
   const paths = {
     cluster: join(directory, 'cluster.yaml'),
-    // A name that a shell would take apart.
+    // The space tests shell quoting.
     formation: join(directory, 'my formation.yaml'),
   };
   writeFileSync(paths.cluster, cluster);

@@ -14,6 +14,8 @@ import {
 import { running } from '../status.js';
 import { rolling } from './run-states.js';
 
+/* Fixtures for a formation, which turns a standalone etcd into a cluster: its plan, run state and views. */
+
 const registry = ClusterSpec.parse({
   name: 'registry',
   system: 'etcd',
@@ -51,7 +53,7 @@ export const formationPlan: Plan = {
 
 const at = '2026-01-01T00:00:02.000Z';
 
-/** A formation in the middle of its init. */
+/** Returns the state of a formation in the middle of its `init` stage. */
 export function forming(
   changes: Partial<FormationRunState> = {},
   state: Partial<FormationState> = {},
@@ -166,7 +168,7 @@ const clusterView = (primaries: readonly string[]): ClusterView => ({
   ],
 });
 
-/** A cluster of the seed, a learner that does not answer, and a member that no node of the file is. */
+/** Returns a view with the seed, an unreachable learner and a member that is not in the cluster file. */
 export const clusterOfThree = (primaries: readonly string[] = ['etcd-1']): FormationView => ({
   mode: known({
     mode: 'cluster',

@@ -6,11 +6,11 @@ import { temporalAddress } from './temporal.js';
 
 const main = inCheckout('dist/client/cli/main.js');
 
-/** The built program in a process of its own; `env` names the task queue. */
+/** Runs the built CLI in a child process. `env` selects the task queue. */
 export const program = (argv: readonly string[], env: Record<string, string>) =>
   execute(process.execPath, [main, ...argv], env);
 
-/** Any program, with the Temporal server of this test run in its environment. */
+/** Runs an executable with the shared Temporal server in its environment. */
 export function execute(file: string, argv: readonly string[], env: Record<string, string>) {
   const child = spawn(file, argv, {
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -29,7 +29,7 @@ export function execute(file: string, argv: readonly string[], env: Record<strin
   return {
     child,
     ended,
-    /** Until stdout holds the text. */
+    /** Waits until stdout contains `text`. */
     said: async (text: string): Promise<void> => {
       for (let tries = 0; !stdout.includes(text); tries++) {
         if (tries > 4000) throw new Error(`never said ${text}: ${stdout} ${stderr}`);

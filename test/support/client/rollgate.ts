@@ -9,7 +9,7 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** Run the command line in this process. */
+/** Runs the CLI in this process with a fake client and captures its output. */
 export async function rollgate(
   argv: readonly string[],
   options: {
@@ -17,7 +17,7 @@ export async function rollgate(
     readonly signal?: AbortSignal;
     readonly env?: Record<string, string>;
     readonly terminal?: boolean;
-    /** What somebody answers to a question. */
+    /** The user's response to any prompt. */
     readonly answer?: string;
   } = {},
 ): Promise<Ended> {

@@ -7,6 +7,8 @@ import {
 } from '../../../core/index.js';
 import { asking, over, running } from '../status.js';
 
+/* Fixtures for a rolling upgrade of the two-node cluster `orders`: its plan and run states. */
+
 export const cluster = ClusterSpec.parse({
   name: 'orders',
   system: 'postgres',
@@ -37,7 +39,7 @@ export const plan: Plan = {
 
 const at = (seconds: number): string => new Date(Date.UTC(2026, 0, 1, 0, 0, seconds)).toISOString();
 
-/** A run in the middle of its first replica. */
+/** Returns the state of a run that is draining its first replica. */
 export function rolling(changes: Partial<UpgradeRunState> = {}): UpgradeRunState {
   return {
     schemaVersion: 1,

@@ -18,7 +18,7 @@ metadata: { name: orders-17.10 }
 spec: { cluster: orders, to: "17.10" }
 `;
 
-/** A directory with a file that holds the cluster `orders` and its upgrade to 17.10. */
+/** Writes the cluster `orders` and its upgrade to 17.10 to one file in a temporary directory. */
 export function specFile(): {
   readonly directory: string;
   readonly file: string;

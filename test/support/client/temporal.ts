@@ -10,7 +10,7 @@ import { createTrainPorts } from '../../../trains/ports.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
 
-/** The Temporal server of this test run. */
+/** Returns the address of the shared Temporal server. */
 export function temporalAddress(): string {
   const address = process.env.ROLLGATE_TEST_TEMPORAL;
   if (address === undefined) throw new Error('ROLLGATE_TEST_TEMPORAL is not set: run through vitest');
@@ -28,7 +28,9 @@ export interface Stage {
   close(): Promise<void>;
 }
 
-/** A cluster of the model, on a task queue of its own, that a worker in this process serves when told to. */
+/**
+ * Creates an in-memory model cluster with its own task queue. `startWorker` serves the queue in this process.
+ */
 export async function createStage(): Promise<Stage> {
   const address = temporalAddress();
   const connection = await Connection.connect({ address });
@@ -38,7 +40,7 @@ export async function createStage(): Promise<Stage> {
   const model = new Model();
   let stop: (() => Promise<void>) | undefined;
 
-  const stage: Stage = {
+  const fixture: Stage = {
     connection,
     taskQueue,
     model,
@@ -82,9 +84,9 @@ export async function createStage(): Promise<Stage> {
       stop = undefined;
     },
     close: async () => {
-      await stage.stopWorker();
+      await fixture.stopWorker();
       await connection.close();
     },
   };
-  return stage;
+  return fixture;
 }

@@ -19,15 +19,16 @@ import {
 } from '../../../core/train/state.js';
 import { packTrain } from '../../../temporal/train-payload.js';
 
-/** What people and servers say may be anything. */
+/** Untrusted text from a user or server, which HTML, Markdown and terminal output must escape. */
 const hostile = '<script>alert(1)</script> [a](http://b.example) *c* `d` | _e_ \u001b[2J';
 
 const minuteMs = 60_000;
 const digest = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 /**
- * Each state of a train from Monday on, by its real decisions: `db-2` fails once, a person retries it after an hour and approves the
- * last wave after two; a run takes twenty minutes.
+ * Simulates a release train with the real decision logic and returns every state. The train starts on a
+ * Monday, and each run takes twenty minutes. `db-2` fails once and is retried after an hour. The last wave is
+ * approved after two hours.
  */
 export function trainStates(count = 6): Train[] {
   const spec = ReleaseTrainSpec.parse({
@@ -52,11 +53,11 @@ export function trainStates(count = 6): Train[] {
   let now = Date.parse('2027-01-11T20:00:00Z');
   const at = (): string => new Date(now).toISOString();
   const train = newTrain(packTrain(spec, clusters), '7f3c1c1e-0000-4000-8000-000000000002', at());
-  const ask = (action: TrainControl, input: TrainControlInput): void => {
-    const said = { by: 'ada', reason: hostile, ...input };
-    recordRequest(train, action, said, at(), true, applyTrainControl(train, action, said, at()));
+  const sendControl = (action: TrainControl, input: TrainControlInput): void => {
+    const request = { by: 'ada', reason: hostile, ...input };
+    recordRequest(train, action, request, at(), true, applyTrainControl(train, action, request, at()));
   };
-  const seen = (cluster: string, runId: string | undefined, attempt: number): RunObservation => {
+  const observeRun = (cluster: string, runId: string | undefined, attempt: number): RunObservation => {
     const { startedAt = '' } = train.progress.clusters[cluster] ?? {};
     if (runId === undefined) return { kind: 'none' };
     if (now < Date.parse(startedAt) + 20 * minuteMs) return { kind: 'open', runId, startedAt };
@@ -85,7 +86,7 @@ export function trainStates(count = 6): Train[] {
   const states: Train[] = [];
   while (!train.progress.isOver) {
     const runs = Object.fromEntries(
-      runQueries(train).map((a) => [a.cluster, seen(a.cluster, a.runId, a.attempt)]),
+      runQueries(train).map((a) => [a.cluster, observeRun(a.cluster, a.runId, a.attempt)]),
     );
     const decision = decide(train, { runs, metrics: {} }, now, digest);
     if (decision) {
@@ -97,27 +98,27 @@ export function trainStates(count = 6): Train[] {
     now += 10 * minuteMs;
     const { status, halt, approval } = train.progress;
     if (status === 'halted' && now > Date.parse(halt?.at ?? '') + 60 * minuteMs) {
-      ask('retry', { cluster: 'db-2' });
-      ask('resume', {});
+      sendControl('retry', { cluster: 'db-2' });
+      sendControl('resume', {});
     } else if (approval && now > Date.parse(approval.since) + 120 * minuteMs)
-      ask('approve', { planHash: approval.hash });
+      sendControl('approve', { planHash: approval.hash });
     if (now > Date.parse('2027-03-01'))
       throw new Error(`the train does not end: ${JSON.stringify(train.progress.waits)}`);
   }
   return states;
 }
 
-const ofSix = trainStates();
+const defaultStates = trainStates();
 
-function first(holds: (train: Train) => boolean): Train {
-  const found = ofSix.find(holds);
-  if (!found) throw new Error(`the train is never so: ${holds.toString()}`);
+function first(predicate: (train: Train) => boolean): Train {
+  const found = defaultStates.find(predicate);
+  if (!found) throw new Error(`the train is never so: ${predicate.toString()}`);
   return found;
 }
 
-/** A train of six clusters. */
+/** Selected states of a train with six clusters. */
 export const trains = {
-  all: ofSix,
+  all: defaultStates,
   closed: first((t) => t.progress.waits.some((w) => w.kind === 'window')),
   halted: first((t) => t.progress.status === 'halted'),
   asking: first((t) => t.progress.approval !== undefined),

@@ -9,12 +9,17 @@ import { layoutOf } from '../../../hosts/local/layout.js';
 import { launch, launchAmong } from '../../../systems/etcd/launch.js';
 import { EtcdSettings } from '../../../systems/etcd/settings.js';
 
+/*
+ * Manual operations on the members of a sample cluster, as an administrator performs them outside a run.
+ * Membership changes call the etcd API directly.
+ */
+
 const host = createLocalHost();
 
-/** What an administrator does to members beside a run: by etcd's own calls, none of them rollgate's. */
-
-/** Changes of the member list are refused for some seconds after a member's start; asked again until done. */
-const patienceMs = 240_000;
+/**
+ * etcd rejects membership changes for several seconds after a member starts, so they are retried this long.
+ */
+const timeoutMs = 240_000;
 
 const Any = z.looseObject({});
 
@@ -22,16 +27,16 @@ function call(sample: EtcdSampleCluster, node: NodeId, path: string, body: objec
   return post(nodeSpec(sample.cluster, node).address, path, body, Any, 10_000);
 }
 
-/** The id of a node by its peer address, which it has before it has a name. */
-async function memberOf(sample: EtcdSampleCluster, by: NodeId, node: NodeId) {
+/** Finds a member by its peer URL, because an unstarted member has no name. */
+async function findMember(sample: EtcdSampleCluster, via: NodeId, node: NodeId) {
   const url = `http://${EtcdSettings.parse(sample.cluster.settings).peers[node] ?? ''}`;
-  return (await sample.members(by)).find((m) => m.peerUrls.includes(url));
+  return (await sample.members(via)).find((m) => m.peerUrls.includes(url));
 }
 
-/** @param by the member that is asked */
+/** Adds `node` to the cluster through the member `via`. */
 export async function addMember(
   sample: EtcdSampleCluster,
-  by: NodeId,
+  via: NodeId,
   node: NodeId,
   { learner = false } = {},
 ): Promise<void> {
@@ -40,41 +45,41 @@ export async function addMember(
   await until(
     `${node} is added`,
     async () => {
-      if (await memberOf(sample, by, node)) return true;
-      await call(sample, by, '/v3/cluster/member/add', body);
+      if (await findMember(sample, via, node)) return true;
+      await call(sample, via, '/v3/cluster/member/add', body);
       return true;
     },
-    patienceMs,
+    timeoutMs,
   );
 }
 
-export async function promote(sample: EtcdSampleCluster, by: NodeId, node: NodeId): Promise<void> {
+export async function promote(sample: EtcdSampleCluster, via: NodeId, node: NodeId): Promise<void> {
   await until(
     `${node} is promoted`,
     async () => {
-      const member = await memberOf(sample, by, node);
+      const member = await findMember(sample, via, node);
       if (member?.isLearner === false) return true;
-      await call(sample, by, '/v3/cluster/member/promote', { ID: member?.id });
+      await call(sample, via, '/v3/cluster/member/promote', { ID: member?.id });
       return true;
     },
-    patienceMs,
+    timeoutMs,
   );
 }
 
-export async function removeMember(sample: EtcdSampleCluster, by: NodeId, node: NodeId): Promise<void> {
+export async function removeMember(sample: EtcdSampleCluster, via: NodeId, node: NodeId): Promise<void> {
   await until(
     `${node} is removed`,
     async () => {
-      const member = await memberOf(sample, by, node);
+      const member = await findMember(sample, via, node);
       if (!member) return true;
-      await call(sample, by, '/v3/cluster/member/remove', { ID: member.id });
+      await call(sample, via, '/v3/cluster/member/remove', { ID: member.id });
       return true;
     },
-    patienceMs,
+    timeoutMs,
   );
 }
 
-/** Leadership to `to`, from whoever leads; every member agrees when this returns. */
+/** Transfers leadership to `to` and waits until every member agrees. */
 export async function transferLeadership(sample: EtcdSampleCluster, to: NodeId): Promise<void> {
   await until(
     `${to} leads`,
@@ -85,11 +90,11 @@ export async function transferLeadership(sample: EtcdSampleCluster, to: NodeId):
       await call(sample, from, '/v3/maintenance/transfer-leadership', { targetID: memberId });
       return false;
     },
-    patienceMs,
+    timeoutMs,
   );
 }
 
-/** Raise or disarm the alarm that a full database raises. */
+/** Raises or disarms the `NOSPACE` alarm. */
 export async function alarm(
   sample: EtcdSampleCluster,
   node: NodeId,
@@ -99,11 +104,11 @@ export async function alarm(
   await call(sample, node, '/v3/maintenance/alarm', { action, memberID: memberId, alarm: 'NOSPACE' });
 }
 
-/** Everything that a stopped node knows is gone. */
+/** Deletes the data directory of a stopped node. */
 export const emptyData = (sample: EtcdSampleCluster, node: NodeId): Promise<void> =>
   rm(layoutOf(nodeSpec(sample.cluster, node)).dataDir, { recursive: true });
 
-/** Start an added member that has no data yet. `members`: exactly those in the list, itself among them. */
+/** Starts an added member without data. `members` must be the exact member list, including `node`. */
 export async function join(
   sample: EtcdSampleCluster,
   node: NodeId,
@@ -114,15 +119,15 @@ export async function join(
   await host(spec).lifecycle.start(launchAmong(sample.cluster, node, members), ctx);
 }
 
-/** What the node's program has said so far. */
+/** Returns the node's server log. */
 export const logOf = (sample: EtcdSampleCluster, node: NodeId): Promise<string> =>
   readFile(layoutOf(nodeSpec(sample.cluster, node)).log, 'utf8');
 
-/** Start a member with its data as another cluster file says. */
+/** Starts a member on its existing data with the settings of `cluster`. */
 export const startOn = (cluster: ClusterSpec, node: NodeId): Promise<void> =>
   host(nodeSpec(cluster, node)).lifecycle.start(launch(cluster, node), ctx);
 
-/** Give a stopped node another version; no table is asked. */
+/** Installs a version on a stopped node without checking the upgrade path. */
 export async function install(sample: EtcdSampleCluster, node: NodeId, version: string): Promise<void> {
   const artifact = sample.cluster.artifacts[version];
   if (!artifact) throw new Error(`the sample has no artifact of ${version}`);
@@ -130,19 +135,19 @@ export async function install(sample: EtcdSampleCluster, node: NodeId, version: 
   await host(spec).software.install(version, artifact, launch(sample.cluster, node), ctx);
 }
 
-/** A member that `by` and itself know, with the data of the others: `key` is written on `by` and read on it. */
+/** Writes a key on `from` and waits until each of `nodes` has it locally. */
 export async function replicates(
   sample: EtcdSampleCluster,
   from: NodeId,
-  on: readonly NodeId[],
+  nodes: readonly NodeId[],
 ): Promise<void> {
   const key = `canary/${Math.random().toString(36).slice(2)}`;
   await sample.put(from, key, from);
-  for (const node of on) {
+  for (const node of nodes) {
     await until(
       `what ${from} writes is on ${node}`,
       async () => (await sample.get(node, key, { local: true })) === from,
-      patienceMs,
+      timeoutMs,
     );
   }
 }

@@ -9,7 +9,9 @@ import {
 } from '../../../core/index.js';
 import { ClusterFormationSpec } from '../../../core/spec.js';
 
-/** A formation as the scenarios run it, for runs besides the scenario's own. */
+/* Helpers for starting and following additional runs on the cluster of an etcd scenario. */
+
+/** Returns the formation spec that the scenarios use, with `change` applied. */
 export const formationOf = (
   cluster: ClusterSpec,
   change: Record<string, unknown> = {},
@@ -35,12 +37,12 @@ export const startFormation = (
 
 export const ended = (handle: RunHandle): Promise<RunState> => handle.wait();
 
-/** Ask again while no worker is there: one that was killed is being started. */
-export async function patiently<T>(ask: () => Promise<T>): Promise<T> {
+/** Retries `request` on retryable errors for up to a minute, for example while a killed worker restarts. */
+export async function patiently<T>(request: () => Promise<T>): Promise<T> {
   const deadline = Date.now() + 60_000;
   for (;;) {
     try {
-      return await ask();
+      return await request();
     } catch (error) {
       if (!(error instanceof RollgateError) || !error.retryable || Date.now() > deadline) throw error;
     }
@@ -48,11 +50,11 @@ export async function patiently<T>(ask: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Poll the status of a run until it holds; a dead worker is waited for. */
+/** Polls the run until its state satisfies `predicate`. Tolerates a worker restart. */
 export async function until(
   handle: RunHandle,
-  what: string,
-  holds: (state: RunState) => boolean,
+  description: string,
+  predicate: (state: RunState) => boolean,
 ): Promise<RunState> {
   const deadline = Date.now() + 180_000;
   for (;;) {
@@ -60,9 +62,11 @@ export async function until(
       if (error instanceof RollgateError && error.retryable) return undefined;
       throw error;
     });
-    if (state && holds(state)) return state;
+    if (state && predicate(state)) return state;
     if (Date.now() > deadline) {
-      throw new Error(`never: ${what}; ${state?.status.kind ?? ''} ${state?.status.failure?.message ?? ''}`);
+      throw new Error(
+        `never: ${description}; ${state?.status.kind ?? ''} ${state?.status.failure?.message ?? ''}`,
+      );
     }
     await delay(100);
   }

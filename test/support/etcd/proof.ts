@@ -7,7 +7,12 @@ import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.
 import { readJournal } from '../../../hosts/local/journal.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 
-/** Clients were served, nothing that they were told was untrue, and nothing of theirs is still held. */
+/* Assertions and approval helpers for runs on a sample etcd cluster. */
+
+/**
+ * Expects the outcome, a linearizable history without lost writes, and no remaining overrides or undo
+ * actions.
+ */
 export function expectProof(state: RunState, outcome: Outcome): void {
   expect(outcomeOf(state), currentFailure(state)?.message).toBe(outcome);
   expect(state.writes?.acknowledged).toBeGreaterThan(0);
@@ -15,7 +20,7 @@ export function expectProof(state: RunState, outcome: Outcome): void {
   expect(state).toMatchObject({ borrowed: [], leftUndone: [], compensations: [] });
 }
 
-/** Every member is a started voter on this version and feature level, one of them leads, and nothing of ours is left. */
+/** Expects one leader, only started voters on this version and feature level, and no leftover test keys. */
 export async function expectMembers(
   sample: EtcdSampleCluster,
   version: string,
@@ -39,13 +44,13 @@ export async function expectMembers(
   expect(facts.filter((f) => f.kind === 'answering' && f.isLeader)).toHaveLength(1);
 }
 
-/** How often each node was started by the run. */
+/** Returns how often the run started each node. */
 export const starts = ({ journals }: Pick<ScenarioResult, 'journals'>): Record<NodeId, number> =>
   Object.fromEntries(
     Object.entries(journals).map(([node, lines]) => [node, lines.filter((l) => l.action === 'start').length]),
   );
 
-/** What the run in progress has done to the nodes so far. */
+/** Returns the host actions that the current run has performed so far. */
 export async function touches({
   cluster,
   handle,
@@ -57,7 +62,10 @@ export async function touches({
   return (await Promise.all(nodes)).flat().sort();
 }
 
-/** Approve whatever waits until the run is over or a step in `except` waits. @returns the step that waits then */
+/**
+ * Approves each step until the run ends, is blocked, or waits at a step for which `stop` is true.
+ * @returns that step, or `undefined` if no approval is pending
+ */
 export async function approveUntil(
   { until, handle }: ScenarioContext<EtcdSampleCluster>,
   stop: (step: string) => boolean = () => false,

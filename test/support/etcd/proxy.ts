@@ -2,12 +2,15 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** A TCP proxy whose connections can be cut in the middle of whatever they carry. */
+/** A TCP proxy that can reset its connections at any time. */
 export interface Proxy {
   readonly port: number;
-  /** Cut every connection, and refuse new ones until `mend`. @returns how many there were */
+  /**
+   * Resets every connection and rejects new ones until `restore`.
+   * @returns the number of connections reset
+   */
   cut(): number;
-  mend(): void;
+  restore(): void;
   close(): Promise<void>;
 }
 
@@ -40,7 +43,7 @@ export async function createProxy(target: number): Promise<Proxy> {
   return {
     port: (server.address() as AddressInfo).port,
     cut,
-    mend: () => void (down = false),
+    restore: () => void (down = false),
     close: async () => {
       cut();
       server.close();
@@ -49,13 +52,16 @@ export async function createProxy(target: number): Promise<Proxy> {
   };
 }
 
-/** Cut all of them again and again until `stop`. @returns how many connections were cut */
+/**
+ * Cuts and restores the proxies repeatedly until `stop` is aborted.
+ * @returns the number of connections reset
+ */
 export async function flap(proxies: readonly Proxy[], stop: AbortSignal): Promise<number> {
   let cuts = 0;
   while (!stop.aborted) {
     for (const proxy of proxies) cuts += proxy.cut();
     await delay(120);
-    for (const proxy of proxies) proxy.mend();
+    for (const proxy of proxies) proxy.restore();
     await delay(350);
   }
   return cuts;

@@ -17,34 +17,38 @@ export interface Tls {
   readonly key: string;
 }
 
-/** An authority of its own, and what it signs for a server on the loopback interface and for a client. */
+/** Creates a CA, a server certificate for the loopback interface and a client certificate. */
 export async function makeCertificates(directory: string): Promise<{ server: Tls; client: Tls }> {
   await mkdir(directory);
   const { program } = await prepareGoTool('certificates');
   await run(program, [directory]);
-  const of = (name: string): Tls => ({
+  const filesFor = (name: string): Tls => ({
     ca: join(directory, 'ca.pem'),
     cert: join(directory, `${name}.pem`),
     key: join(directory, `${name}.key`),
   });
-  return { server: of('server'), client: of('client') };
+  return { server: filesFor('server'), client: filesFor('client') };
 }
 
-/** `/health` of a member, by nothing of rollgate's. */
-async function healthy(address: string, tls: Tls): Promise<boolean> {
+/** Queries a member's `/health` endpoint without using rollgate's client. */
+async function isHealthy(address: string, tls: Tls): Promise<boolean> {
   const [ca, cert, key] = await Promise.all([tls.ca, tls.cert, tls.key].map((path) => readFile(path)));
   return new Promise((resolve, reject) => {
-    const asked = request(`https://${address}/health`, { ca, cert, key, timeout: 2000 }, (answer) => {
-      let text = '';
-      answer.on('data', (chunk: Buffer) => (text += chunk.toString()));
-      answer.on('end', () => resolve(text.includes('"true"')));
-    });
-    asked.on('error', reject);
-    asked.end();
+    const healthRequest = request(
+      `https://${address}/health`,
+      { ca, cert, key, timeout: 2000 },
+      (response) => {
+        let text = '';
+        response.on('data', (chunk: Buffer) => (text += chunk.toString()));
+        response.on('end', () => resolve(text.includes('"true"')));
+      },
+    );
+    healthRequest.on('error', reject);
+    healthRequest.end();
   });
 }
 
-/** The same members, which from now on speak TLS to their clients and want a certificate of each. */
+/** Restarts the members with mutual TLS for clients and returns the updated cluster spec. */
 export async function withClientTls(sample: EtcdSampleCluster): Promise<ClusterSpec> {
   const { server, client } = await makeCertificates(join(sample.directory, 'certificates'));
   await sample.stop();
@@ -63,7 +67,7 @@ export async function withClientTls(sample: EtcdSampleCluster): Promise<ClusterS
   };
   await Promise.all(cluster.nodes.map((node) => startOn(cluster, node.id)));
   for (const { id, address } of cluster.nodes) {
-    await until(`${id} is healthy over TLS`, () => healthy(address, client));
+    await until(`${id} is healthy over TLS`, () => isHealthy(address, client));
   }
   return cluster;
 }

@@ -8,19 +8,18 @@ const ctx: EffectContext = {
 };
 
 /**
- * What every router must do. A new one calls this in its own test.
- *
- * @param setUp a cluster of two nodes or more whose nodes are all routed to, and how a worker makes the router
+ * Defines the contract test that every router must pass. Call it from the router's test file.
+ * @param setUp returns a cluster of at least two nodes, none of them drained, and a factory for the router
  */
 export function routerContract(
   kind: string,
   setUp: () => Promise<{ readonly cluster: ClusterSpec; readonly create: () => Router }>,
 ): void {
-  test(`R-ROUTE-1, R-SAGA-1: ${kind} takes one node out and puts it back, whichever worker asks, and however often`, async () => {
+  test(`R-ROUTE-1, R-SAGA-1: ${kind} drains and restores a node idempotently from any worker`, async () => {
     const { cluster, create } = await setUp();
     const [node, ...others] = cluster.nodes;
     if (!node || others.length === 0) throw new Error('the contract needs two nodes or more');
-    // Each call is made by another worker, which remembers nothing.
+    // Each call uses a new router instance, as a different worker would.
     const states = (): Promise<RoutingState[]> =>
       Promise.all(cluster.nodes.map((n) => create().state(cluster, n, ctx)));
     const before = await states();

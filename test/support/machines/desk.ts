@@ -13,41 +13,41 @@ import { delimiter, dirname, join } from 'node:path';
 import type { HostConnection } from '../../../shell/settings.js';
 
 /**
- * A machine for programs of ours that needs no root and no server: other programs stand in for what they call, first on its PATH.
- * Each notes how it was called, and answers as the test says.
+ * A simulated host for testing rollgate's shell scripts without root or a database server. Stub executables
+ * come first on its PATH. Each stub records its arguments and runs the script that the test supplies.
  */
 export interface Desk {
   readonly directory: string;
-  /** As settings of a host or router have it. */
+  /** The value for the `machine` setting of a host or router. */
   readonly machine: HostConnection;
-  /** A program in its directory, which is `$desk` there; `script` is of a POSIX shell. */
+  /** Installs a stub executable. `script` is POSIX shell code, in which `$desk` is the host's directory. */
   stand(name: string, script?: string): void;
-  /** Whoever logs in is called so, and is root where `uid` is 0; others he is by stand-ins of sudo and runuser. */
+  /** Sets the login user, who is root if `uid` is 0, and installs permissive stubs for sudo and runuser. */
   login(user: string, uid: number): void;
-  /** Programs that it does not have, of all that are here. */
+  /** Removes these system executables from the PATH. */
   lacks(...names: string[]): void;
-  /** How a program was called, a line each; of all of them without a name. */
+  /** Returns the arguments of each call of a stub. Without `name`, returns the command lines of all stubs. */
   calls(name?: string): string[];
   write(path: string, text: string): string;
   read(path: string): string;
   remove(): void;
 }
 
-/** @returns a PATH with everything that is on ours, but for these programs */
+/** Fills `directory` with links to every executable on the PATH except `programs`, and returns it. */
 export function pathWithout(programs: readonly string[], directory: string): string {
   mkdirSync(directory);
   const seen = new Set(programs);
-  for (const place of (process.env['PATH'] ?? '').split(delimiter).filter((path) => existsSync(path))) {
-    for (const name of readdirSync(place)) {
-      if (!seen.has(name)) symlinkSync(join(place, name), join(directory, name));
+  for (const binDir of (process.env['PATH'] ?? '').split(delimiter).filter((path) => existsSync(path))) {
+    for (const name of readdirSync(binDir)) {
+      if (!seen.has(name)) symlinkSync(join(binDir, name), join(directory, name));
       seen.add(name);
     }
   }
   return directory;
 }
 
-/** For sudo, which permits everything, and runuser: the command alone. */
-const asOther = `while :; do
+/** The stub for sudo and runuser. It permits everything and runs the command as the current user. */
+const sudoStub = `while :; do
   case $1 in
     -n | -k) shift ;; -u) shift 2 ;; -l) exit ;; --) shift; break ;;
     -ll) printf '    %s\\n' 'RunAsUsers: ALL' 'Options: !authenticate' Commands:; printf '\\tALL\\n'; exit ;;
@@ -64,11 +64,11 @@ export function createDesk(): Desk {
     return at(path);
   };
   const stand = (name: string, script = ''): void => {
-    const note = `echo "\${0##*/}\${*:+ $*}" >>"$desk/calls"`;
-    write(`bin/${name}`, `#!/bin/sh\n${note}\n${script}\n`, 0o755);
+    const recordCall = `echo "\${0##*/}\${*:+ $*}" >>"$desk/calls"`;
+    write(`bin/${name}`, `#!/bin/sh\n${recordCall}\n${script}\n`, 0o755);
   };
   mkdirSync(at('home'));
-  // Errands lie in the home of whoever logs in.
+  // Watchdogs keep their files in the login user's home directory.
   stand(
     'getent',
     'if [ "$1" = passwd ]; then echo "x:x:0:0:x:$desk/home:"; else exec /usr/bin/getent "$@"; fi',
@@ -81,7 +81,7 @@ export function createDesk(): Desk {
     stand,
     login(user, uid) {
       stand('id', `case $1 in -un) echo ${user} ;; -u) echo ${uid} ;; *) exec /usr/bin/id "$@" ;; esac`);
-      for (const name of ['sudo', 'runuser']) stand(name, asOther);
+      for (const name of ['sudo', 'runuser']) stand(name, sudoStub);
     },
     lacks: (...names) => void pathWithout(names, at('path')),
     calls: (name) =>

@@ -1,14 +1,14 @@
 import type { Desk } from './desk.js';
 
 /** Logs in as a user whom sudo permits exactly these commands as root, and any command as another user. */
-export function permitOnly(desk: Desk, commands: readonly string[]): void {
-  desk.login('rollgate', 1000);
-  desk.write('permitted', `${commands.join('\n')}\n`);
+export function permitOnly(stubHost: Desk, commands: readonly string[]): void {
+  stubHost.login('rollgate', 1000);
+  stubHost.write('permitted', `${commands.join('\n')}\n`);
   const entry = (users: string, rules: readonly string[]): string =>
     `Sudoers entry:\n    RunAsUsers: ${users}\n    Options: !authenticate\n    Commands:\n\t${rules.join('\n\t')}\n`;
   const rules = commands.map((command) => `/usr/bin/${command.replace(/[*?[\]]/g, '\\$&')}`);
-  desk.write('rules', entry('ALL', ['/bin/sh']) + entry('root', rules));
-  desk.stand(
+  stubHost.write('rules', entry('ALL', ['/bin/sh']) + entry('root', rules));
+  stubHost.stand(
     'sudo',
     `case "$*" in
       '-n -k -ll') cat "$desk/rules" ;;

@@ -1,9 +1,20 @@
-# Stands in for psql before two kinds of servers. A directory is a PgBouncer, and these are files there: `conf.ini` is what it reads,
-# `config` its settings, `auto` who uses its fallback entry, `servers` its connections, `busy.NAME` a transaction that goes on,
-# `users` those with a pool mode of their own, `session.NAME` a client who keeps his server until he leaves,
-# `on-pause` what happens at a PAUSE, `deaf` keeps it from reading its file again, `down` is what psql says where none runs,
-# `stuck` keeps `server_login_retry` at 0.
-# Any other host is a node: `nodes/HOST` says whether it takes no writes.
+# A psql stub for the stub host, whose directory is `$desk`. It prints rows with `|` between columns and
+# exits with 2 if the connection fails.
+#
+# A `host=` that is a directory simulates the PgBouncer admin console, controlled by these files:
+# - `conf.ini`: the configuration file.
+# - `config`: the current settings.
+# - `auto`: the databases that use the fallback entry.
+# - `servers`: the server connections.
+# - `busy.NAME`: the database has an open transaction.
+# - `users`: the users with their own pool mode.
+# - `session.NAME`: the database has a client in session mode.
+# - `on-pause`: a script to run on PAUSE.
+# - `deaf`: RELOAD has no effect.
+# - `down`: PgBouncer is not running, and psql prints this error.
+# - `stuck`: `server_login_retry` can only be set to 0.
+#
+# Any other host simulates a database node. `nodes/HOST` contains whether the node is read-only.
 # shellcheck disable=SC2154,SC2319 # The caller sets `$desk`, and `$?` prints a condition as 0 or 1.
 for word; do case $word in host=*) to=${word#host=}; at=${to%% *} ;; esac; done
 case $at in /*) ;; *)

@@ -5,7 +5,12 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Desk } from './desk.js';
 
-/** As PostgreSQL's own packages for Red Hat belong together, and restart their service: https://yum.postgresql.org */
+/* Simulates a Red Hat host by running the real dnf and rpm on a temporary root directory. */
+
+/**
+ * An RPM spec with the dependencies and restart scriptlet of the upstream packages:
+ * https://yum.postgresql.org
+ */
 const spec = `
 Name: postgresql17
 Version: %{exact}
@@ -46,13 +51,13 @@ while io.open("/busy") do posix.sleep(1) end
 `;
 
 export interface RedHat {
-  /** Where its own files lie on the desk. */
+  /** The installation root inside the stub host's directory. */
   readonly root: string;
-  /** Whether its repository answers. */
+  /** Whether the repository is reachable. */
   online: boolean;
-  /** Its repository is a directory of its own from now on, as where a mirror is mounted. */
+  /** Switches the repository to a `file://` URL, as with a mounted mirror. */
   mount(): void;
-  /** Its repository has this version no more. */
+  /** Removes a version from the repository. */
   drop(version: string): void;
   /** Publishes a version that requires a library which is not installed, and that library. */
   publishWithDependency(version: string, library: string): void;
@@ -60,8 +65,8 @@ export interface RedHat {
 }
 
 /**
- * For rpmrebuild, which Debian has not, and which would look for the files outside the tree: packages of what is installed there, by the
- * real rpmbuild. Unlike the real ones they have no scripts.
+ * Returns a stub for rpmrebuild, which Debian lacks and which would look for files outside `root`. The stub
+ * repackages installed files with rpmbuild and, unlike the real tool, omits scriptlets.
  */
 export const remaker = (root: string): string => `
 for word; do case $word in --directory=*) into=\${word#*=} ;; esac; name=$word; done
@@ -74,9 +79,9 @@ for word; do case $word in --directory=*) into=\${word#*=} ;; esac; name=$word; 
 } >"$desk/remade.spec"
 exec rpmbuild -bb --quiet -D "_topdir $desk/build" -D "_rpmdir ${root}$into" -D 'debug_package %{nil}' "$desk/remade.spec"`;
 
-/** Has the dnf and rpm of this machine work on a tree of their own, whose repository has these versions of PostgreSQL 17. */
-export async function createRedHat(desk: Desk, versions: readonly string[]): Promise<RedHat> {
-  const [root, repository] = ['red-hat', 'repository'].map((name) => join(desk.directory, name)) as [
+/** Sets up dnf and rpm on the stub host, with a repository that offers these versions of PostgreSQL 17. */
+export async function createRedHat(stubHost: Desk, versions: readonly string[]): Promise<RedHat> {
+  const [root, repository] = ['red-hat', 'repository'].map((name) => join(stubHost.directory, name)) as [
     string,
     string,
   ];
@@ -84,29 +89,29 @@ export async function createRedHat(desk: Desk, versions: readonly string[]): Pro
   const run = (program: string, ...args: string[]): void => {
     execFileSync(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   };
-  const source = desk.write('postgresql17.spec', spec);
+  const source = stubHost.write('postgresql17.spec', spec);
   const build = (file: string, ...macros: string[]): void => {
-    const all = [`_topdir ${desk.directory}/build`, `_rpmdir ${repository}`, ...macros];
-    run('rpmbuild', '-bb', '--quiet', ...all.flatMap((one) => ['-D', one]), file);
+    const all = [`_topdir ${stubHost.directory}/build`, `_rpmdir ${repository}`, ...macros];
+    run('rpmbuild', '-bb', '--quiet', ...all.flatMap((macro) => ['-D', macro]), file);
   };
   for (const version of versions) build(source, `exact ${version}`);
   run('createrepo_c', '-q', repository);
 
-  const knows = (baseurl: string): void => {
+  const setRepositoryUrl = (baseurl: string): void => {
     const text = `[pgdg17]\nname=pgdg17\nbaseurl=${baseurl}\ngpgcheck=0\n`;
-    desk.write('red-hat/etc/yum.repos.d/pgdg.repo', text);
+    stubHost.write('red-hat/etc/yum.repos.d/pgdg.repo', text);
   };
-  const found: RedHat = {
+  const redHat: RedHat = {
     root,
     online: true,
-    mount: () => knows(`file://${repository}`),
+    mount: () => setRepositoryUrl(`file://${repository}`),
     drop(version) {
       run('find', repository, '-name', `*-${version}-*.rpm`, '-delete');
       run('createrepo_c', '-q', repository);
     },
     publishWithDependency(version, library) {
       const text = `Name: ${library}\nVersion: 3.5\nRelease: 1\nSummary: For tests\nLicense: none\n%description\n%files\n`;
-      build(desk.write('library.spec', text));
+      build(stubHost.write('library.spec', text));
       build(source, `exact ${version}`, `needs ${library}`);
       run('createrepo_c', '-q', repository);
     },
@@ -114,26 +119,26 @@ export async function createRedHat(desk: Desk, versions: readonly string[]): Pro
   };
   const server: Server = createServer((request, response) => {
     const file = join(repository, request.url ?? '');
-    if (found.online && existsSync(file)) createReadStream(file).pipe(response);
+    if (redHat.online && existsSync(file)) createReadStream(file).pipe(response);
     else response.writeHead(404).end();
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
 
-  desk.write('home/.rpmmacros', '%_dbpath /var/lib/rpm\n');
-  const settings = desk.write('red-hat/etc/dnf/dnf.conf', '[main]\nreposdir=/etc/yum.repos.d\n');
-  knows(`http://127.0.0.1:${port}/`);
-  const locks = desk.write('red-hat/etc/dnf/plugins/versionlock.list', '');
-  desk.write('red-hat/etc/dnf/plugins/versionlock.conf', `[main]\nenabled = 1\nlocklist = ${locks}\n`);
-  const own = `--installroot=${root} --releasever=9 --config=${settings} --setopt=pluginconfpath=${root}/etc/dnf/plugins`;
-  desk.stand('rpm', `echo $$ >"$desk/rpm.pid"; exec /usr/bin/rpm --root ${root} "$@"`);
-  // What is kept lies on the same tree.
-  for (const [name, words] of Object.entries({ dnf: own, find: '', mkdir: '' }))
-    desk.stand(
+  stubHost.write('home/.rpmmacros', '%_dbpath /var/lib/rpm\n');
+  const settings = stubHost.write('red-hat/etc/dnf/dnf.conf', '[main]\nreposdir=/etc/yum.repos.d\n');
+  setRepositoryUrl(`http://127.0.0.1:${port}/`);
+  const locks = stubHost.write('red-hat/etc/dnf/plugins/versionlock.list', '');
+  stubHost.write('red-hat/etc/dnf/plugins/versionlock.conf', `[main]\nenabled = 1\nlocklist = ${locks}\n`);
+  const dnfOptions = `--installroot=${root} --releasever=9 --config=${settings} --setopt=pluginconfpath=${root}/etc/dnf/plugins`;
+  stubHost.stand('rpm', `echo $$ >"$desk/rpm.pid"; exec /usr/bin/rpm --root ${root} "$@"`);
+  // Redirect the package cache into the installation root.
+  for (const [name, options] of Object.entries({ dnf: dnfOptions, find: '', mkdir: '' }))
+    stubHost.stand(
       name,
-      `for word; do case $word in /var/cache*) word=${root}$word ;; --downloaddir=*) word=--downloaddir=${root}\${word#*=} ;; esac; set -- "$@" "$word"; shift; done; exec /usr/bin/${name} ${words} "$@"`,
+      `for word; do case $word in /var/cache*) word=${root}$word ;; --downloaddir=*) word=--downloaddir=${root}\${word#*=} ;; esac; set -- "$@" "$word"; shift; done; exec /usr/bin/${name} ${options} "$@"`,
     );
-  // Where ours looks for what is locked.
-  desk.stand('sed', `case "$*" in */versionlock.conf) echo ${locks} ;; *) exec /bin/sed "$@" ;; esac`);
-  return found;
+  // rollgate reads the path of the version lock list with sed.
+  stubHost.stand('sed', `case "$*" in */versionlock.conf) echo ${locks} ;; *) exec /bin/sed "$@" ;; esac`);
+  return redHat;
 }

@@ -1,4 +1,5 @@
-// PgBouncer whose file can be written until clients wait, and not any more then: for tests of what becomes of them.
+// A PgBouncer router whose configuration file becomes read-only once clients are paused, so that they cannot
+// be routed to the new primary.
 import { z } from 'zod';
 import { onMachine } from '../../../dist/lab/machines/machine.js';
 import { routerMachine } from '../../../dist/lab/patroni/routers.js';
@@ -12,12 +13,12 @@ export default {
     locked: {
       settings,
       create: ({ settings: given }) => {
-        const own = createRouters()({ name: 'locked', routing: settings.parse(given).as });
+        const router = createRouters()({ name: 'locked', routing: settings.parse(given).as });
         const hold = async (...input) => {
-          await own.hold(...input);
+          await router.hold(...input);
           await onMachine(routerMachine, 'chown root /etc/pgbouncer/databases.ini');
         };
-        return { ...own, hold };
+        return { ...router, hold };
       },
     },
   },

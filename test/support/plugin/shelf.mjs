@@ -1,11 +1,12 @@
-// A plugin as a team would write it, of what the package exports alone: its service as a system of its own, spoken for by
-// its adapter program; its machines as a kind of host; and a router that is a directory with a file for each closed node.
+// A sample third-party plugin that uses only the package's public exports. It defines a system backed by an
+// adapter executable (`shelf`), a host kind (`rack`), and a router that keeps one file per drained node in a
+// directory (`doors`).
 import { appendFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RollgateError } from 'rollgate/core';
 import { z } from 'zod';
 
-/** Who has loaded it: the worker, and the probe that it starts. */
+/** A file that records which processes loaded the plugin: the worker and its probe. */
 const loads = process.env.SHELF_PLUGIN_LOADS;
 if (loads !== undefined) await appendFile(loads, `${process.argv[1]}\n`);
 
@@ -25,7 +26,7 @@ const Rack = z.strictObject({
   user: z.string(),
 });
 
-/** A machine of the rack as rollgate's own kind `installed` has it. */
+/** Converts a `rack` node to the built-in host kind `installed`. Returns any other value unchanged. */
 function asInstalled(node) {
   if (node?.host?.kind !== 'rack') return node;
   const { directory, script, user } = Rack.parse(node.host);
@@ -41,12 +42,12 @@ function asInstalled(node) {
   return { ...node, host };
 }
 
-/** Every call is that of the kind `installed`, with the nodes among its arguments as that one has them. */
+/** Delegates every call to the `installed` host, converting the nodes among its arguments. */
 const createRack = ({ installed }) =>
   Object.fromEntries(
-    Object.entries(installed).map(([name, own]) => [
+    Object.entries(installed).map(([name, member]) => [
       name,
-      typeof own === 'function' ? (...args) => own(...args.map(asInstalled)) : own,
+      typeof member === 'function' ? (...args) => member(...args.map(asInstalled)) : member,
     ]),
   );
 
@@ -57,7 +58,7 @@ const Doors = z.strictObject({
 
 /** @returns {import('../../../core/index.js').Router} */
 const createDoors = ({ settings: { directory } }) => {
-  const closed = async ({ name }) => {
+  const listDrained = async ({ name }) => {
     try {
       return await readdir(directory);
     } catch (error) {
@@ -68,16 +69,16 @@ const createDoors = ({ settings: { directory } }) => {
   };
   return {
     async drain(cluster, node) {
-      if ((await closed(cluster)).includes(node.id)) return;
+      if ((await listDrained(cluster)).includes(node.id)) return;
       await writeFile(join(directory, node.id), '');
       await appendFile(`${directory}.log`, `${node.id} closed\n`);
     },
     async restore(cluster, node) {
-      await closed(cluster);
+      await listDrained(cluster);
       await rm(join(directory, node.id), { force: true });
       await appendFile(`${directory}.log`, `${node.id} open\n`);
     },
-    state: async (cluster, node) => ((await closed(cluster)).includes(node.id) ? 'drained' : 'routed'),
+    state: async (cluster, node) => ((await listDrained(cluster)).includes(node.id) ? 'drained' : 'routed'),
   };
 };
 

@@ -1,4 +1,4 @@
-// PostgreSQL without what is tried before a switchover: for tests of what a run does when something goes wrong all the same.
+// PostgreSQL without the switchover preflight checks, for testing failures that those checks would prevent.
 import { z } from 'zod';
 
 export default {
@@ -7,11 +7,11 @@ export default {
     unchecked: {
       settings: z.record(z.string(), z.unknown()),
       create: ({ system }) => {
-        const own = system('postgres');
-        // Of one node alone it is asked why writes wait.
-        const rehearse = async (cluster, heirs, ctx) =>
-          heirs.length === 1 ? own.switchover.rehearse?.(cluster, heirs, ctx) : [];
-        return { ...own, switchover: { ...own.switchover, rehearse } };
+        const postgres = system('postgres');
+        // A call for a single node diagnoses blocked writes, which must still work.
+        const rehearse = async (cluster, candidates, ctx) =>
+          candidates.length === 1 ? postgres.switchover.rehearse?.(cluster, candidates, ctx) : [];
+        return { ...postgres, switchover: { ...postgres.switchover, rehearse } };
       },
     },
   },

@@ -17,23 +17,27 @@ import { connectTemporal } from '../../../temporal/connection.js';
 /** A run in progress. */
 export interface Going {
   readonly handle: RunHandle;
-  /** Poll the status until it holds; a run that is blocked or over meanwhile is an error that says why. */
-  until(what: string, holds: (state: RunState) => boolean): Promise<RunState>;
+  /**
+   * Polls until the state satisfies `predicate`. Throws with the reason if the run is blocked or ends first.
+   */
+  until(description: string, predicate: (state: RunState) => boolean): Promise<RunState>;
 }
 
-/** One real cluster and one worker, for several runs one after the other: what a run leaves meets the next. */
+/** A real cluster and a worker shared by consecutive runs, so that leftovers of one run affect the next. */
 export interface Bench {
   readonly sample: SampleCluster;
-  /** Where the worker writes the artifacts of all runs. */
+  /** The directory for the artifacts of all runs. */
   readonly artifacts: string;
-  /** One run to its end. Failures wait for an operator, so that no rollback is anybody's but his. */
+  /**
+   * Runs an upgrade to its end. Failures block the run, so a rollback happens only if the test requests it.
+   */
   run(upgrade: Record<string, unknown>, during?: (going: Going) => Promise<void>): Promise<RunState>;
-  /** What a run has changed on each node's host. */
+  /** Returns the actions that a run performed on each node's host. */
   changes(runId: string): Promise<Readonly<Record<NodeId, readonly JournalLine['action'][]>>>;
   close(): Promise<void>;
 }
 
-const patienceMs = 240_000;
+const timeoutMs = 240_000;
 
 export async function createBench(options: SampleClusterOptions = {}): Promise<Bench> {
   const work = await mkdtemp(join(tmpdir(), 'rollgate-bench-'));
@@ -64,16 +68,16 @@ export async function createBench(options: SampleClusterOptions = {}): Promise<B
 
     const until = async (
       handle: RunHandle,
-      what: string,
-      holds: (state: RunState) => boolean,
+      description: string,
+      predicate: (state: RunState) => boolean,
     ): Promise<RunState> => {
-      const deadline = Date.now() + patienceMs;
+      const deadline = Date.now() + timeoutMs;
       for (;;) {
         const state = await statusOrNothing(handle);
-        if (state && holds(state)) return state;
+        if (state && predicate(state)) return state;
         if (death !== undefined) throw new Error(`the worker died (${death}): ${await tail(log)}`);
         const stuck = state?.status.kind === 'blocked' || state?.status.kind === 'ended';
-        if (stuck || Date.now() > deadline) throw new Error(`never: ${what}; ${told(state)}`);
+        if (stuck || Date.now() > deadline) throw new Error(`never: ${description}; ${describeState(state)}`);
         await delay(250);
       }
     };
@@ -93,9 +97,9 @@ export async function createBench(options: SampleClusterOptions = {}): Promise<B
           ...fields,
         });
         const handle = await client.start({ cluster: sample.cluster, upgrade });
-        await during?.({ handle, until: (what, holds) => until(handle, what, holds) });
+        await during?.({ handle, until: (description, predicate) => until(handle, description, predicate) });
         await until(handle, 'the run has ended', (s) => s.status.kind === 'ended');
-        // The outcome stands before the last effect, the report, has been written.
+        // The status shows the outcome before the report is written, so wait for the workflow's result.
         return handle.result();
       },
       async changes(runId) {
@@ -114,7 +118,7 @@ export async function createBench(options: SampleClusterOptions = {}): Promise<B
 
 const tail = async (file: string): Promise<string> => (await readFile(file, 'utf8')).slice(-2000);
 
-function told(state: RunState | undefined): string {
+function describeState(state: RunState | undefined): string {
   if (!state) return 'the run never answered';
   const { step, status } = state;
   return `outcome ${outcomeOf(state)}, phase ${phaseOf(state)}, step ${step ?? 'none'}, failure ${status.failure?.message ?? 'none'}`;

@@ -1,4 +1,7 @@
-/** The checksum of a control file, made here by itself: https://www.rfc-editor.org/rfc/rfc3720#appendix-B.4 */
+/**
+ * Computes the `pg_control` checksum independently of rollgate:
+ * https://www.rfc-editor.org/rfc/rfc3720#appendix-B.4
+ */
 export function crc32c(bytes: Buffer): number {
   let crc = 0xffffffff;
   for (const byte of bytes) {

@@ -4,7 +4,9 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { type CutOptions, type Link, openLink } from '../../../lab/network-cut.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 
-/** A cluster of one node behind a link, through which everybody goes who is given the cluster. */
+/* Simulates network partitions with links, which are TCP proxies that a test can cut and restore. */
+
+/** Opens a link to a single-node cluster and returns a cluster spec that connects through it. */
 export async function behindLink(
   cluster: ClusterSpec,
   latencyMs = 0,
@@ -17,11 +19,11 @@ export async function behindLink(
 
 export interface Cut extends CutOptions {
   readonly links: readonly Link[];
-  /** Whether connections that were silent are reset when the network is mended; otherwise they go on. */
+  /** Whether stalled connections are reset when the partition ends. Otherwise they resume. */
   readonly forgotten?: boolean;
 }
 
-/** Cut for half a minute; `meanwhile` is what has to be so although it is cut. */
+/** Cuts the links for 30 seconds and runs `meanwhile` during the partition. */
 export async function cutOff(
   { links, forgotten = false, ...options }: Cut,
   meanwhile: () => Promise<void> = () => Promise.resolve(),
@@ -36,7 +38,7 @@ export async function cutOff(
   }
 }
 
-/** The same from the moment on at which a message with that text has passed through a link. */
+/** Starts a partition as soon as messages containing `texts` have passed through a link, in that order. */
 export async function cutOffAt(
   { through, texts }: { through: Link; texts: readonly string[] },
   cut: Cut,
@@ -50,7 +52,7 @@ export async function cutOffAt(
   const { links, forgotten, ...options } = cut;
   await new Promise<void>((resolve) => {
     through.whenPassed(texts.at(-1) ?? '', () => {
-      // In the same turn, before any answer comes back.
+      // Cut synchronously, before the response can arrive.
       for (const link of links) link.cut(options);
       resolve();
     });
@@ -59,15 +61,15 @@ export async function cutOffAt(
 }
 
 export interface DirectWriter {
-  /** Wait until it has been let write some more. */
-  writesOn(what: string): Promise<void>;
-  /** @returns the numbers of the writes that were acknowledged */
+  /** Waits until 20 more writes have been acknowledged. */
+  writesOn(description: string): Promise<void>;
+  /** Stops writing and returns the sequence numbers of the acknowledged writes. */
   stop(): Promise<readonly number[]>;
 }
 
 /**
- * A client that goes to the server itself, past every link, and comes again when it is turned away.
- * @param statement is given the number of the write
+ * Starts a client that writes directly to the server, bypassing the links, and reconnects after errors.
+ * @param statement receives the sequence number of the write as `$1`
  */
 export function writeDirectly(login: () => Promise<Client>, statement: string): DirectWriter {
   const ending = new AbortController();
@@ -80,7 +82,7 @@ export function writeDirectly(login: () => Promise<Client>, statement: string): 
         await client.query(statement, [number]);
         acknowledged.push(number);
       } catch {
-        // Turned away by a fence: what becomes of such a write is not known, and nobody counts it.
+        // A fence rejected the client. The outcome of the write is unknown, so it is not counted.
         await client?.end();
         client = undefined;
       }
@@ -89,9 +91,9 @@ export function writeDirectly(login: () => Promise<Client>, statement: string): 
     await client?.end();
   })();
   return {
-    async writesOn(what) {
+    async writesOn(description) {
       const before = acknowledged.length;
-      await until(what, () => Promise.resolve(acknowledged.length >= before + 20));
+      await until(description, () => Promise.resolve(acknowledged.length >= before + 20));
     },
     async stop() {
       ending.abort();

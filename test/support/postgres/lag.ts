@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from 'pg';
 import type { SampleCluster } from '../../../lab/postgres/sample-cluster.js';
 
-/** Statements on one node, each in a connection of its own. */
+/** Runs a statement on a node in a new connection and returns its rows. */
 export async function sql<T extends object>(
   sample: SampleCluster,
   node: string,
@@ -18,9 +18,8 @@ export async function sql<T extends object>(
 }
 
 /**
- * Lag on one replica, as a stalled network makes it: the sender that serves it on the primary is stopped, while
- * the other replicas go on confirming commits. Returns when at least `bytes` are missing there; call what it
- * returns to let them flow again.
+ * Makes one replica lag by freezing its WAL sender, while the other replicas keep acknowledging commits.
+ * Waits until the lag reaches `bytes`, and returns a function that resumes replication.
  */
 export async function stall(
   sample: SampleCluster,
@@ -39,7 +38,7 @@ export async function stall(
     try {
       process.kill(sender.pid, 'SIGCONT');
     } catch (error) {
-      // It may have ended with its server.
+      // The WAL sender may have exited with its server.
       if (!(error instanceof Error && 'code' in error && error.code === 'ESRCH')) throw error;
     }
   };

@@ -1,7 +1,12 @@
-// The probe's process with a system that is a file: keys are appended to <directory>/store; `outage` in the
-// directory makes it refuse, `hang` makes it not answer, `drop` makes it acknowledge and forget, `stale` makes it read
-// what was there before. With FAKE_REGISTERS it has registers; what they hold is what the file says. Its clients
-// can keep to a group: `outage-<group>` and `drop-<group>` are for that one alone, and a register is in one group only.
+// Runs the probe process against a fake system that appends keys to `$FAKE_STORE/store`. Files in that
+// directory inject faults:
+// - `outage`: operations are rejected.
+// - `hang`: writes do not return.
+// - `drop`: writes are acknowledged but not stored.
+// - `stale`: reads return an old value.
+//
+// `outage-<group>` and `drop-<group>` affect only that group. `FAKE_REGISTERS` sets the number of registers
+// for linearizability checks. Each belongs to one group and is restored from the store file.
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -10,14 +15,14 @@ const { runProbe } = await import(join(dist, 'probe/process.js'));
 const { stopSignal } = await import(join(dist, 'probe/process.js'));
 
 const directory = process.env.FAKE_STORE;
-const is = (name) => existsSync(join(directory, name));
-const answer = async () => {
-  while (is('hang')) await new Promise((resolve) => setTimeout(resolve, 10));
+const exists = (name) => existsSync(join(directory, name));
+const waitWhileHung = async () => {
+  while (exists('hang')) await new Promise((resolve) => setTimeout(resolve, 10));
 };
 const registers = process.env.FAKE_REGISTERS === undefined ? undefined : Number(process.env.FAKE_REGISTERS);
 const history = Array.from({ length: registers ?? 0 }, () => []);
 const set = (writer, seq) => history[writer % registers]?.push({ runId: 'run-1', writer, seq });
-if (is('store')) {
+if (exists('store')) {
   for (const line of readFileSync(join(directory, 'store'), 'utf8').trimEnd().split('\n')) {
     set(...line.split(' ').map(Number));
   }
@@ -27,19 +32,19 @@ const probe = {
   byGroup: true,
   connect: ({ nodes }, { group }) => ({
     async write({ writer, seq }) {
-      await answer();
-      if (is('outage') || is(`outage-${group}`))
+      await waitWhileHung();
+      if (exists('outage') || exists(`outage-${group}`))
         return { kind: 'refused', reason: 'outage, said canary-secret' };
-      if (!is('drop') && !is(`drop-${group}`)) {
+      if (!exists('drop') && !exists(`drop-${group}`)) {
         appendFileSync(join(directory, 'store'), `${writer} ${seq}\n`);
         set(writer, seq);
       }
       return { kind: 'acknowledged' };
     },
     async read(_, register) {
-      if (is('outage') || is(`outage-${group}`)) throw new Error('outage');
+      if (exists('outage') || exists(`outage-${group}`)) throw new Error('outage');
       if (group !== undefined && nodes[register % nodes.length].group !== group) return undefined;
-      return history[register]?.at(is('stale') ? -20 : -1);
+      return history[register]?.at(exists('stale') ? -20 : -1);
     },
     close: async () => undefined,
   }),

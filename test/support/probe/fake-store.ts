@@ -2,36 +2,39 @@ import type { ProbeClient, ProbeFacet, ProbeKey } from '../../../core/index.js';
 
 export type Fault =
   | 'none'
-  /** Acknowledged, and never stored: the loss that a ledger exists to find. */
+  /** The write is acknowledged but not stored. The ledger must report it as lost. */
   | 'drop'
-  /** Stored, and the answer does not come. */
+  /** The write is stored, but the response is lost. */
   | 'late'
-  /** Neither stored nor answered. */
+  /** The write is not stored and gets no response. */
   | 'vanish'
   | 'refuse'
-  /** Refused, and stored all the same. */
+  /** The write is rejected but stored anyway. */
   | 'keep-refused'
-  /** Stored twice. */
+  /** The write is stored twice. */
   | 'twice'
-  /** Not answered, and stored some operations later. */
+  /** The write gets no response and is stored several operations later. */
   | 'delayed';
 
 export interface FakeStoreOptions {
   readonly registers?: number;
-  /** Whether this read of a register, counted from 1, sees the value before the last one. */
+  /** Returns whether the given read, counted from 1, sees the register's previous value. */
   readonly stale?: (read: number) => boolean;
 }
 
-/** How many operations later. */
+/** The number of operations after which a `delayed` write is stored. */
 const delay = 7;
 
-/** A data system in memory whose faults are chosen write by write; it counts what the ledger must find. */
+/**
+ * Creates an in-memory store that injects a fault per write and counts the faults for comparison with the
+ * ledger.
+ */
 export function createFakeStore(fault: (key: ProbeKey) => Fault, options: FakeStoreOptions = {}) {
   const { registers, stale = () => false } = options;
   const keys: ProbeKey[] = [];
   const done: { key: ProbeKey; fault: Fault }[] = [];
   const history = new Map<number, ProbeKey[]>();
-  const underWay: { key: ProbeKey; at: number }[] = [];
+  const pending: { key: ProbeKey; at: number }[] = [];
   let operations = 0;
   let reads = 0;
   const set = (key: ProbeKey): void => {
@@ -45,8 +48,8 @@ export function createFakeStore(fault: (key: ProbeKey) => Fault, options: FakeSt
   };
   const tick = (): void => {
     operations += 1;
-    while (underWay[0] && underWay[0].at <= operations) {
-      const arrived = underWay.shift();
+    while (pending[0] && pending[0].at <= operations) {
+      const arrived = pending.shift();
       if (arrived) store(arrived.key);
     }
   };
@@ -56,7 +59,7 @@ export function createFakeStore(fault: (key: ProbeKey) => Fault, options: FakeSt
       const chosen = fault(key);
       done.push({ key, fault: chosen });
       if (chosen === 'none' || chosen === 'late' || chosen === 'keep-refused') store(key);
-      if (chosen === 'delayed') underWay.push({ key, at: operations + delay });
+      if (chosen === 'delayed') pending.push({ key, at: operations + delay });
       if (chosen === 'twice') {
         store(key);
         keys.push(key);

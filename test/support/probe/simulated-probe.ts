@@ -4,6 +4,8 @@ import type { Step } from '../../../probe/journal.js';
 import type { StepBatches } from '../../../probe/keys.js';
 import { computeLedger, type ProbeRecord } from '../../../probe/ledger.js';
 
+/* Generates the journals of the probe, rollgate's test client, in simulated time for write ledger tests. */
+
 export const cluster: ClusterSpec = ClusterSchema.parse({
   name: 'fake',
   system: 'fake',
@@ -13,7 +15,7 @@ export const cluster: ClusterSpec = ClusterSchema.parse({
 export const start = Date.UTC(2026, 0, 1);
 export const runId = 'run-1';
 
-/** Numbers that look random and are the same at every run of the test. */
+/** Returns a deterministic pseudorandom number generator (Mulberry32). */
 export function seeded(seed: number): () => number {
   let state = seed;
   return () => {
@@ -24,7 +26,7 @@ export function seeded(seed: number): () => number {
   };
 }
 
-/** What the journals of the writers would hold after `writes` writes each, one every 10 ms. */
+/** Returns the writers' journals after `writes` writes each, one every 10 ms. */
 export async function write(
   facet: ProbeFacet,
   options: { writers: number; writes: number },
@@ -45,15 +47,15 @@ export async function write(
 export interface Conversation {
   readonly seed: number;
   readonly writers: number;
-  /** Writes of each writer. */
+  /** The number of writes per writer. */
   readonly writes: number;
-  /** Pause of a writer between two writes, ms: at least this, at most half as much again. */
+  /** The minimum pause between a writer's writes, in ms. Jitter adds up to 50%. */
   readonly pause: number;
 }
 
 /**
- * What the journals hold after clients talked to a store at the same time: each operation takes effect at one moment
- * between its call and its answer. The one reader hardly pauses and goes on until the writers are done.
+ * Simulates concurrent clients and returns their journals. Each operation takes effect at one instant between
+ * its call and its response. One reader reads continuously until the writers finish.
  */
 export async function converse(
   facet: ProbeFacet,
@@ -103,12 +105,12 @@ export function batchesOf(steps: readonly Step[], size: number): StepBatches {
   };
 }
 
-/** The ledger of journals, as the runner computes it. */
+/** Computes the write ledger from journals, as the probe runner does. */
 export function ledgerOf(
   writers: readonly (readonly Step[])[],
   rest: Partial<ProbeRecord> & {
     readers?: never;
-    reading?: readonly Step[]; /** With groups: of each. */
+    reading?: readonly Step[]; /** One reader journal per group. */
     readings?: readonly (readonly Step[])[];
     batch?: number;
   } = {},

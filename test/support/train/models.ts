@@ -1,10 +1,14 @@
 import type { ClusterSpec, NodeSpec } from '../../../core/index.js';
 import { Model } from '../../fakes/model.js';
 
-/** The smallest cluster that can be upgraded: a primary and its replica. */
+/* In-memory model clusters for release train tests, and their serialization. */
+
+/** Returns the smallest cluster that can be upgraded: a primary and one replica. */
 export const smallModel = (version = '1.0'): Model => new Model(version, ['a', 'b']);
 
-/** Hosts are looked up by node alone: so its nodes carry the name of their cluster. */
+/**
+ * Returns the model's cluster spec. Each node includes the cluster name, because hosts are looked up by node.
+ */
 export function documentOf(model: Model, name: string): ClusterSpec {
   const cluster = model.cluster(name);
   return { ...cluster, nodes: cluster.nodes.map((n) => ({ ...n, host: { kind: 'model', cluster: name } })) };
@@ -12,16 +16,16 @@ export function documentOf(model: Model, name: string): ClusterSpec {
 
 export const clusterNameOf = ({ host }: NodeSpec): string => String(host['cluster']);
 
-/** What an upgrade changes of a model, for processes that share it by a file. */
+/** Serializes the state that an upgrade changes, so that processes can share a model through a file. */
 export const textOf = ({ nodes, epochs, settings, effects, scratch }: Model): string =>
   JSON.stringify({ nodes, epochs: [...epochs], settings: [...settings], effects, scratch });
 
 export function modelOf(text: string): Model {
-  type Kept = Pick<Model, 'nodes' | 'effects' | 'scratch'> &
+  type Stored = Pick<Model, 'nodes' | 'effects' | 'scratch'> &
     Record<'epochs' | 'settings', [string, unknown][]>;
-  const kept = JSON.parse(text) as Kept;
-  return Object.assign(smallModel(), kept, {
-    epochs: new Map(kept.epochs),
-    settings: new Map(kept.settings),
+  const stored = JSON.parse(text) as Stored;
+  return Object.assign(smallModel(), stored, {
+    epochs: new Map(stored.epochs),
+    settings: new Map(stored.settings),
   });
 }

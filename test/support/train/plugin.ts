@@ -8,10 +8,13 @@ import { modelSystem } from '../../fakes/model-system.js';
 import type { Model } from '../../fakes/model.js';
 import { clusterNameOf, modelOf, smallModel, textOf } from './models.js';
 
-/* Model clusters for real workers. Each is a file in the folder `MODEL_FLEET`: it outlives a worker, and two can share it. */
+/*
+ * A plugin that gives real worker processes access to model clusters. Each model is a file in the directory
+ * `MODEL_FLEET`, so it survives a worker crash and can be shared by two workers.
+ */
 
 const directory = process.env['MODEL_FLEET'] ?? '';
-const known = new Map<string, { text: string; readonly model: Model }>();
+const cache = new Map<string, { text: string; readonly model: Model }>();
 
 process.once('exit', () => {
   writeFileSync(join(directory, `${process.pid}.peak`), String(process.resourceUsage().maxRSS * 1024));
@@ -20,15 +23,15 @@ process.once('exit', () => {
 async function withModel(name: string, use: (model: Model) => unknown): Promise<unknown> {
   const file = join(directory, `${name}.json`);
   const text = readFileSync(file, 'utf8');
-  const last = known.get(name);
-  const kept = last?.text === text ? last : { text, model: modelOf(text) };
-  known.set(name, kept);
+  const last = cache.get(name);
+  const entry = last?.text === text ? last : { text, model: modelOf(text) };
+  cache.set(name, entry);
   try {
-    return await use(kept.model);
+    return await use(entry.model);
   } finally {
-    const changed = textOf(kept.model);
-    if (changed !== kept.text) {
-      kept.text = changed;
+    const changed = textOf(entry.model);
+    if (changed !== entry.text) {
+      entry.text = changed;
       writeFileSync(`${file}.${process.pid}`, changed);
       renameSync(`${file}.${process.pid}`, file);
     }
@@ -37,17 +40,17 @@ async function withModel(name: string, use: (model: Model) => unknown): Promise<
 
 type Call = (...args: unknown[]) => unknown;
 
-/** A port whose calls go to the model of the cluster or node that they are about. */
+/** Returns a port that dispatches each call to the model of the cluster or node in its first argument. */
 function dispatched<Port extends object>(portOf: (model: Model) => Port): Port {
   const parts = Object.entries(portOf(smallModel())).map(([key, part]: [string, unknown]) => {
     const partOf = (model: Model): unknown => Reflect.get(portOf(model), key);
     if (['switchover', 'scratch', 'settings'].includes(key))
       return [key, dispatched((model) => partOf(model) as object)];
-    // These answer at once, and the same for every model.
+    // These members are synchronous and identical for every model.
     if (typeof part !== 'function' || ['launch', 'scratchNode'].includes(key)) return [key, part];
-    const call = (about: ClusterSpec | NodeSpec, ...more: unknown[]) =>
-      withModel('nodes' in about ? about.name : clusterNameOf(about), (model) =>
-        (partOf(model) as Call)(about, ...more),
+    const call = (target: ClusterSpec | NodeSpec, ...args: unknown[]) =>
+      withModel('nodes' in target ? target.name : clusterNameOf(target), (model) =>
+        (partOf(model) as Call)(target, ...args),
       );
     return [key, call];
   });

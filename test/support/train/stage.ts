@@ -23,7 +23,9 @@ import { connectWorker, workerOptions } from '../temporal-worker.js';
 import { clusterNameOf, documentOf, smallModel } from './models.js';
 import { eventually, patientRuns, startTrain, type TestTrain } from './trains.js';
 
-/** Where something waits until a test lets it go on. */
+/* A fixture for release train tests with model clusters, an in-process worker and webhook receivers. */
+
+/** Blocks callers of `pass` until the test calls `open`. */
 export interface Barrier {
   pass(): Promise<void>;
   readonly reached: Promise<void>;
@@ -31,11 +33,11 @@ export interface Barrier {
 }
 
 export function barrier(): Barrier {
-  const later = (): [Promise<void>, () => void] => {
+  const deferred = (): [Promise<void>, () => void] => {
     let resolve = (): void => undefined;
     return [new Promise<void>((given) => (resolve = given)), () => resolve()];
   };
-  const [[reached, reach], [opened, open]] = [later(), later()];
+  const [[reached, reach], [opened, open]] = [deferred(), deferred()];
   return { reached, open, pass: () => (reach(), opened) };
 }
 
@@ -43,48 +45,51 @@ export interface FleetCluster {
   readonly name: string;
   readonly document: ClusterSpec;
   readonly model: Model;
-  /** Its runs and plans stand at their first look at it. */
+  /** Blocks runs and plans when they first observe this cluster. */
   holdLooks(): Barrier;
-  /** Its run stands in the middle of its first node. */
+  /** Blocks the cluster's run during the installation on its first node. */
   holdStep(): Barrier;
 }
 
-/** Around each attempt of an activity of one train; `action` is absent for a watch. */
-type Around = (
+/** Wraps each activity attempt of one train. `action` is absent for `watchTrain`. */
+type ActivityWrapper = (
   call: { action?: TrainAction; attempt: number },
   next: () => Promise<unknown>,
 ) => Promise<unknown>;
 
 export interface TrainStage {
   readonly client: Client;
-  /** As its worker has them. */
+  /** The port through which the worker starts and observes runs. */
   readonly runs: TrainRuns;
-  /** The variables in which the worker finds secrets. */
+  /** The environment from which the worker resolves secrets. */
   readonly env: Record<string, string>;
   cluster(version?: string): FleetCluster;
   start(
     clusters: readonly FleetCluster[],
     fields?: Record<string, unknown>,
-    options?: { readonly name?: string; readonly around?: Around },
+    options?: { readonly name?: string; readonly around?: ActivityWrapper },
   ): Promise<TestTrain>;
-  /** A run that a person starts. */
+  /** Starts a run outside any train, as an operator would. */
   startRun(cluster: FleetCluster, to: string): Promise<WorkflowHandle>;
-  /** A webhook of its own, which answers with `status`. */
+  /** Creates a webhook endpoint that records messages and responds with `status`. */
   receiver(status?: number): { url: string; got: { message: TrainMessage; headers: IncomingHttpHeaders }[] };
   close(): Promise<void>;
 }
 
-interface StageOptions {
-  /** The search attributes of a namespace of its own. Default: all, in that of all tests. */
+interface FixtureOptions {
+  /**
+   * Creates a namespace with only these search attributes. By default, the shared namespace is used, with
+   * all.
+   */
   readonly attributes?: readonly string[];
   readonly encoded?: boolean;
 }
 
-const short = (): string => randomUUID().slice(0, 8);
+const shortId = (): string => randomUUID().slice(0, 8);
 const allAttributes = [...Object.values(searchAttributes), trainAttribute];
 
-/** Trains and their runs on the real server, over model clusters, with one worker in this process. */
-export async function createTrainStage({ attributes, encoded }: StageOptions = {}): Promise<TrainStage> {
+/** Creates the fixture on the shared Temporal server. */
+export async function createTrainStage({ attributes, encoded }: FixtureOptions = {}): Promise<TrainStage> {
   const connection = await Connection.connect({ address: temporalAddress() });
   const namespace = attributes ? await newNamespace(connection) : 'default';
   await registerSearchAttributes(connection, namespace, attributes ?? allAttributes);
@@ -103,13 +108,13 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
   const taskQueue = `test-${randomUUID()}`;
   const env: Record<string, string> = {};
   const models = new Map<string, ActivityDependencies>();
-  const deps = { ...overAll(models), secrets: createSecretResolver(env) };
+  const deps = { ...dispatchByCluster(models), secrets: createSecretResolver(env) };
   const ports = createTrainPorts({ client, connection, taskQueue, missing, secrets: deps.secrets });
-  const arounds = new Map<string, Around>();
+  const wrappers = new Map<string, ActivityWrapper>();
   const intercept: ActivityInterceptorsFactory = ({ info }) => ({
     inbound: {
       execute: (input, next) => {
-        const around = arounds.get(info.workflowExecution?.workflowId ?? '');
+        const around = wrappers.get(info.workflowExecution?.workflowId ?? '');
         const { action } = input.args[0] as { action?: TrainAction };
         return around ? around({ action, attempt: info.attempt }, () => next(input)) : next(input);
       },
@@ -128,7 +133,7 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
   });
   const running = worker.run();
   const barriers: Barrier[] = [];
-  const kept = (one: Barrier): Barrier => (barriers.push(one), one);
+  const track = (one: Barrier): Barrier => (barriers.push(one), one);
   const hooks = await webhooks();
   return {
     client,
@@ -136,30 +141,33 @@ export async function createTrainStage({ attributes, encoded }: StageOptions = {
     runs: ports.runs,
     receiver: hooks.receiver,
     cluster(version) {
-      const [name, model] = [`c-${short()}`, smallModel(version)];
-      const own = modelDependencies(model);
-      let looks: Barrier | undefined;
+      const [name, model] = [`c-${shortId()}`, smallModel(version)];
+      const modelDeps = modelDependencies(model);
+      let observeBarrier: Barrier | undefined;
       models.set(name, {
-        ...own,
+        ...modelDeps,
         system(cluster) {
-          const system = own.system(cluster);
-          return { ...system, observe: async (...args) => (await looks?.pass(), system.observe(...args)) };
+          const system = modelDeps.system(cluster);
+          return {
+            ...system,
+            observe: async (...args) => (await observeBarrier?.pass(), system.observe(...args)),
+          };
         },
       });
       return {
         name,
         model,
         document: documentOf(model, name),
-        holdLooks: () => (looks = kept(barrier())),
+        holdLooks: () => (observeBarrier = track(barrier())),
         holdStep() {
-          const step = kept(barrier());
+          const step = track(barrier());
           model.onEffect = (effect) => (effect.startsWith('install ') ? step.pass() : undefined);
           return step;
         },
       };
     },
-    start(clusters, fields, { name = `t-${short()}`, around } = {}) {
-      if (around) arounds.set(trainIdOf(name), around);
+    start(clusters, fields, { name = `t-${shortId()}`, around } = {}) {
+      if (around) wrappers.set(trainIdOf(name), around);
       const documents = clusters.map((c) => c.document);
       return startTrain({ client, taskQueue }, name, documents, fields);
     },
@@ -188,29 +196,31 @@ async function newNamespace({ workflowService }: Connection): Promise<string> {
   return namespace;
 }
 
-/** Each call goes to the model of its cluster. */
-function overAll(models: ReadonlyMap<string, ActivityDependencies>): Omit<ActivityDependencies, 'secrets'> {
-  const of = (name = ''): ActivityDependencies => {
+/** Returns dependencies that dispatch each call to the model of its cluster. */
+function dispatchByCluster(
+  models: ReadonlyMap<string, ActivityDependencies>,
+): Omit<ActivityDependencies, 'secrets'> {
+  const depsFor = (name = ''): ActivityDependencies => {
     const found = models.get(name);
     if (!found) throw new Error(`no model for ${name}`);
     return found;
   };
   const probed = new Map<string, string>();
   return {
-    system: (cluster) => of(cluster.name).system(cluster),
-    host: (node) => of(clusterNameOf(node)).host(node),
-    router: (cluster) => of(cluster.name).router(cluster),
+    system: (cluster) => depsFor(cluster.name).system(cluster),
+    host: (node) => depsFor(clusterNameOf(node)).host(node),
+    router: (cluster) => depsFor(cluster.name).router(cluster),
     probe: {
-      start(cluster, runId, ...more) {
+      start(cluster, runId, ...args) {
         probed.set(runId, cluster.name);
-        return of(cluster.name).probe.start(cluster, runId, ...more);
+        return depsFor(cluster.name).probe.start(cluster, runId, ...args);
       },
-      stop: (runId, ctx) => of(probed.get(runId)).probe.stop(runId, ctx),
-      ledger: (cluster, ...more) => of(cluster.name).probe.ledger(cluster, ...more),
+      stop: (runId, ctx) => depsFor(probed.get(runId)).probe.stop(runId, ctx),
+      ledger: (cluster, ...args) => depsFor(cluster.name).probe.ledger(cluster, ...args),
     },
     temporal: 'the model',
     backupFile: (runId, name) => Promise.resolve(`/backups/${runId}/${name}`),
-    writeArtifacts: (state) => of(state.run.cluster).writeArtifacts(state),
+    writeArtifacts: (state) => depsFor(state.run.cluster).writeArtifacts(state),
   };
 }
 

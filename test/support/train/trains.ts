@@ -19,25 +19,30 @@ import {
 } from '../../../core/train/state.js';
 import { packTrain } from '../../../temporal/train-payload.js';
 
+/* Helpers for starting release train workflows and inspecting their runs and histories. */
+
 export type History = proto.temporal.api.history.v1.IHistory;
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Only what hangs takes as long, however busy the machine is. */
-const patienceMs = 240_000;
+/** This timeout is long enough that only a hang reaches it, even on a busy host. */
+const timeoutMs = 240_000;
 
-/** Ask until it holds. */
-export async function eventually<T>(ask: () => T | Promise<T>, holds: (seen: T) => boolean): Promise<T> {
-  const deadline = Date.now() + patienceMs;
+/** Polls `read` until its result satisfies `predicate`. */
+export async function eventually<T>(
+  read: () => T | Promise<T>,
+  predicate: (value: T) => boolean,
+): Promise<T> {
+  const deadline = Date.now() + timeoutMs;
   for (let pauseMs = 50; ; pauseMs = Math.min(pauseMs * 2, 600)) {
-    const seen = await ask();
-    if (holds(seen)) return seen;
+    const value = await read();
+    if (predicate(value)) return value;
     if (Date.now() > deadline)
-      throw new Error(`never: ${holds.toString()}; ${JSON.stringify(seen).slice(-4000)}`);
+      throw new Error(`never: ${predicate.toString()}; ${JSON.stringify(value).slice(-4000)}`);
     await delay(pauseMs);
   }
 }
 
-/** On a busy machine a worker may answer later than Temporal waits. */
+/** Queries the status and retries on timeouts, which occur on a busy host. */
 export async function statusOf<State>(handle: WorkflowHandle, triesLeft = 5): Promise<State> {
   try {
     return await handle.query<State>(statusQuery);
@@ -47,7 +52,7 @@ export async function statusOf<State>(handle: WorkflowHandle, triesLeft = 5): Pr
   }
 }
 
-/** Nothing waits for these in a run that goes well, so that a busy machine makes it slow and nothing else. */
+/** Upgrade settings with generous timeouts, so that a busy host slows a run down but does not fail it. */
 export const patientRuns = {
   soak: '0ms',
   poll: '10ms',
@@ -69,17 +74,17 @@ export interface TestTrain {
   readonly name: string;
   readonly handle: WorkflowHandle;
   status(): Promise<Train>;
-  until(holds: (train: Train) => boolean): Promise<Train>;
+  until(predicate: (train: Train) => boolean): Promise<Train>;
   control(action: TrainControl, input?: TrainControlInput): Promise<unknown>;
-  /** With the fields that it was started with, but for these. */
+  /** Updates the train to its initial spec with `fields` overridden. */
   update(fields: Fields, clusters?: readonly ClusterSpec[]): Promise<unknown>;
-  /** However it has ended by itself. */
+  /** Returns the final state, whether the train completed or failed. */
   result(): Promise<Train>;
-  /** One for each time that it has continued as new, and the last. */
+  /** Returns the history of every execution in the continue-as-new chain. */
   histories(): Promise<History[]>;
 }
 
-/** The workflow alone, with none of the checks of rollgate's client. */
+/** Starts the train workflow directly, without the checks of rollgate's client. */
 export async function startTrain(
   { client, taskQueue }: { readonly client: Client; readonly taskQueue: string },
   name: string,
@@ -100,7 +105,7 @@ export async function startTrain(
     handle,
     status,
     control,
-    until: (holds) => eventually(status, holds),
+    until: (predicate) => eventually(status, predicate),
     update: (others, now = clusters) =>
       control('update', { documents: packTrain(trainSpec(name, { ...fields, ...others }), now) }),
     result: () =>
@@ -121,13 +126,17 @@ export async function startTrain(
   };
 }
 
-/** In small pages: those of `fetchHistory` may have more than the 4 MiB that a client takes. */
+/** Fetches a history in small pages, because those of `fetchHistory` can exceed the 4 MiB gRPC limit. */
 async function historyOf(client: Client, workflowId: string, runId: string): Promise<History> {
-  const ask = { namespace: client.options.namespace, execution: { workflowId, runId }, maximumPageSize: 16 };
+  const request = {
+    namespace: client.options.namespace,
+    execution: { workflowId, runId },
+    maximumPageSize: 16,
+  };
   const events: NonNullable<History['events']> = [];
   let nextPageToken: Uint8Array | undefined;
   do {
-    const page = await client.workflowService.getWorkflowExecutionHistory({ ...ask, nextPageToken });
+    const page = await client.workflowService.getWorkflowExecutionHistory({ ...request, nextPageToken });
     events.push(...(page.history?.events ?? []));
     ({ nextPageToken } = page);
   } while (nextPageToken.length > 0);
@@ -140,10 +149,12 @@ export const statusesOf = (train: Train): string[] =>
 export const runOf = (client: Client, { name }: { readonly name: string }): WorkflowHandle =>
   client.workflow.getHandle(workflowIdOf(name));
 
-export const untilRun = (run: WorkflowHandle, holds: (state: RunState) => boolean): Promise<RunState> =>
-  eventually(() => statusOf<RunState>(run), holds);
+export const untilRun = (run: WorkflowHandle, predicate: (state: RunState) => boolean): Promise<RunState> =>
+  eventually(() => statusOf<RunState>(run), predicate);
 
-/** Every run that a cluster has had, the first one first, once none is in progress and Temporal's list has the last. */
+/**
+ * Waits until all runs of a cluster have ended and are listed by Temporal, then returns them oldest first.
+ */
 export async function endedRuns(client: Client, cluster: { readonly name: string }) {
   const last = await runOf(client, cluster).describe();
   const list = async () => {
@@ -155,14 +166,14 @@ export async function endedRuns(client: Client, cluster: { readonly name: string
   return eventually(list, (runs) => runs.at(-1)?.runId === last.runId && runs.every((run) => run.closeTime));
 }
 
-/** The bytes of every payload in it. */
+/** Returns the bytes of every Temporal payload nested in `value`. */
 export function payloadsIn(value: unknown): Buffer[] {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return [];
   if ('data' in value && value.data instanceof Uint8Array) return [Buffer.from(value.data)];
   return Object.values(value).flatMap(payloadsIn);
 }
 
-/** The scheduled actions, as `<kind> <cluster>`. */
+/** Returns the scheduled actions as `<kind> <cluster>`. */
 export const actionsIn = (histories: readonly History[]): string[] =>
   histories
     .flatMap((history) => history.events ?? [])

@@ -13,17 +13,23 @@ import type { Model } from '../../fakes/model.js';
 import { documentOf, modelOf, smallModel, textOf } from './models.js';
 import { eventually, startTrain, type TestTrain } from './trains.js';
 
-/** Model clusters, and real workers in processes of their own. The probe is off: it needs real clients. */
+/**
+ * A fleet of model clusters served by real worker processes. The probe is disabled because it needs real
+ * servers.
+ */
 export interface Yard {
   readonly client: Client;
   readonly directory: string;
   cluster(version?: string): ClusterSpec;
   model(cluster: ClusterSpec): Model;
-  /** A copy of this build, with the models. @returns its folder, which has `dist` */
+  /**
+   * Copies the current build and adds the model plugin.
+   * @returns the directory that contains `dist`
+   */
   build(): Promise<string>;
-  /** Resolves when it serves. */
+  /** Starts a worker and waits until it is ready. */
   worker(build: string, env?: Record<string, string>): Promise<WorkerProcess>;
-  /** The most memory that a worker has had, once it has stopped; bytes. */
+  /** Returns the peak memory of a stopped worker in bytes. */
   peakOf(worker: WorkerProcess): number;
   start(clusters: readonly ClusterSpec[], fields: Record<string, unknown>): Promise<TestTrain>;
   close(): Promise<void>;
@@ -79,11 +85,11 @@ export async function createYard(): Promise<Yard> {
         },
       });
       workers.push(worker);
-      const said = await eventually(
+      const output = await eventually(
         () => readFileSync(log, 'utf8'),
         (text) => text.includes('worker started') || worker.pids.length > 1,
       );
-      if (!said.includes('worker started')) throw new Error(`the worker does not start: ${said}`);
+      if (!output.includes('worker started')) throw new Error(`the worker does not start: ${output}`);
       return worker;
     },
     peakOf: ({ pids }) => Number(readFileSync(join(directory, `${pids.at(-1) ?? ''}.peak`), 'utf8')),
