@@ -77,7 +77,8 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     withdrawNode: async (input, ctx) => {
       const { record, retire, reach, forget } = await openJoiner(deps, input, ctx);
       const isAdded = input.how === 'add';
-      if (!isPartiallyJoined(record) && !(isAdded && record?.runId === input.runId)) return { isOut: isAdded };
+      if (!isPartiallyJoined(record) && !(isAdded && record?.runId === input.runId))
+        return { isOut: isAdded };
       const { kept } = await retire('withdrawn', isAdded);
       // A previous member stays in mode `preparing`, because it has no data from which to start.
       await (isAdded ? forget() : reach('cleared', record?.kept ?? kept));

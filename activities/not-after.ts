@@ -56,7 +56,11 @@ const unchangedChecks: UnchangedChecks = {
  * available.
  * @throws `WINDOW_CLOSED`.
  */
-export async function requireOpenWindow(deps: Dependencies, input: NotAfter, ctx: EffectContext): Promise<void> {
+export async function requireOpenWindow(
+  deps: Dependencies,
+  input: NotAfter,
+  ctx: EffectContext,
+): Promise<void> {
   const { notAfter } = input;
   if (notAfter === undefined || Date.now() < notAfter) return;
   const { attempt, activityType } = Context.current().info;

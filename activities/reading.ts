@@ -90,11 +90,10 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     },
 
     compareCopies: async (input, ctx) => {
-      const { verdict, observed, required } = await requireFacet(deps.system(input.cluster), 'backup').compare(
-        input.cluster,
-        ctx,
-        input.without,
-      );
+      const { verdict, observed, required } = await requireFacet(
+        deps.system(input.cluster),
+        'backup',
+      ).compare(input.cluster, ctx, input.without);
       return { name: 'copies-identical', verdict, observed, required, at: new Date().toISOString() };
     },
 

@@ -180,7 +180,11 @@ export async function runPreflight(
   const nodes = cluster.nodes.map((n) => n.id);
   const asides = specialReplicasOf(nodesOf(view));
   // Check every promotable node, because a rollback may need a different candidate than the upgrade.
-  const candidates = { nodes: nodes.filter((id) => !asides[id]), versions, staying: cascadingReplicas(asides) };
+  const candidates = {
+    nodes: nodes.filter((id) => !asides[id]),
+    versions,
+    staying: cascadingReplicas(asides),
+  };
   const names = new Set(checksFor(Object.keys(checksByActivity) as ActivityName[]));
   names.delete('switchover');
   if (!savesBackup) names.delete('backup');
@@ -214,7 +218,11 @@ export async function requirePreflight(
   scope: CheckScope & { readonly accept?: readonly string[] },
   ctx: EffectContext,
 ): Promise<void> {
-  await requireNoBlockers(() => runChecks(deps, cluster, scope, checksFor(activities), ctx), ctx, scope.accept);
+  await requireNoBlockers(
+    () => runChecks(deps, cluster, scope, checksFor(activities), ctx),
+    ctx,
+    scope.accept,
+  );
 }
 
 /**

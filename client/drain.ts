@@ -66,7 +66,8 @@ export async function rejoinNode(
   { by, reason, withinMs, ...options }: RejoinOptions = {},
 ): Promise<RunState> {
   const isInService = (state: RunState): boolean => {
-    const drainsNode = 'upgrade' in state.spec ? usesExternalUpdater(state.spec.upgrade) : isDrainOf(state, node);
+    const drainsNode =
+      'upgrade' in state.spec ? usesExternalUpdater(state.spec.upgrade) : isDrainOf(state, node);
     const progress = state.nodes.find((n) => n.id === node);
     return drainsNode && progress?.status === 'complete' && progress.withCaller === undefined;
   };

@@ -27,7 +27,8 @@ export function createRunHandle(sessions: SessionSource, run: RunKey): RunHandle
   return {
     ...run,
     ...(controls as Record<ControlAction, ReturnType<typeof control>>),
-    status: async () => withFormerNames(await readCurrentState(sessions, run, markTerminated, withLiveEvents)),
+    status: async () =>
+      withFormerNames(await readCurrentState(sessions, run, markTerminated, withLiveEvents)),
     result: () => wait(),
     wait,
   };

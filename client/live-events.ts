@@ -18,7 +18,8 @@ export async function withLiveEvents(
   for (const codec of payloadCodecs.toReversed()) payloads = await codec.decode(payloads);
   const events = payloads
     .flatMap(
-      (payload) => payloadConverter.fromPayload<{ changes?: NodeChange[] } | undefined>(payload)?.changes ?? [],
+      (payload) =>
+        payloadConverter.fromPayload<{ changes?: NodeChange[] } | undefined>(payload)?.changes ?? [],
     )
     .flatMap((change): TimelineEvent[] =>
       change.at === undefined

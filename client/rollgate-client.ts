@@ -418,7 +418,11 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     planTrain: (input) => planTrain(input, { plan, isBusy }),
     startTrain: async (input) => {
       const documents = validateAndPack(input);
-      return createTrainHandle(sessions, input.train.name, await startTrain(await sessions.open(), documents));
+      return createTrainHandle(
+        sessions,
+        input.train.name,
+        await startTrain(await sessions.open(), documents),
+      );
     },
     getTrain: (name, runId) => getTrain(sessions, name, runId),
     listTrains: async ({ limit = 50 } = {}) => listTrains(await sessions.open(), limit),

@@ -29,7 +29,10 @@ export interface ValidationOptions {
  * Builds the input of the workflow that compares the source and target clusters.
  * @throws `CONTROL_REFUSED` unless the run is a major upgrade that is replicating changes.
  */
-export function validationInput(state: RunState, overrides: ValidationOptions | number = {}): ValidationInput {
+export function validationInput(
+  state: RunState,
+  overrides: ValidationOptions | number = {},
+): ValidationInput {
   const options = typeof overrides === 'number' ? { sample: overrides } : overrides;
   const { run } = state;
   if (!('migration' in state)) {

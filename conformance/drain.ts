@@ -27,8 +27,7 @@ export const drain: Check = {
       );
     const [node] = nodes.toSorted((a, b) => (leaderCount(b) ?? 0) - (leaderCount(a) ?? 0));
     const led = leaderCount(node) ?? 0;
-    if (!node || led === 0)
-      return skipped('no node has leadership to transfer ("leads" is 0 on every node)');
+    if (!node || led === 0) return skipped('no node has leadership to transfer ("leads" is 0 on every node)');
     const { id } = node;
     const totalLeaders = (all: readonly NodeView[]): number =>
       all.reduce((sum, n) => sum + (leaderCount(n) ?? 0), 0);

@@ -20,9 +20,7 @@ export const level: Check = {
       return unsupported(`${system.name} changes its feature level automatically`);
     const { raise, lower } = versionSwitch;
     if (!offers.versionSwitch.lowers || !lower)
-      return skipped(
-        'the adapter does not implement "lower", so a feature level change could not be undone',
-      );
+      return skipped('the adapter does not implement "lower", so a feature level change could not be undone');
     const { group } = await harness.waitHealthy();
     const original = group.featureLevel && valueOf(group.featureLevel.active);
     const supported = group.nodes.map((n) => (n.understands && valueOf(n.understands)) ?? []);

@@ -171,7 +171,10 @@ async function start({ harness, target }: Change, ctx: EffectContext): Promise<v
   const responds = async (): Promise<boolean> =>
     findNode(await system.observe(cluster, ctx), target.node)?.role.kind === 'known';
   if (!(await waitUntil(responds, { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs }, ctx)))
-    throw new PreconditionError(`${target.node} was started but does not respond`, "Check the node's server log.");
+    throw new PreconditionError(
+      `${target.node} was started but does not respond`,
+      "Check the node's server log.",
+    );
 }
 
 async function cutOver(change: Change, use: WhichStorage, ctx: EffectContext): Promise<void> {

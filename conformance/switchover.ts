@@ -131,7 +131,12 @@ async function switchOver(
 }
 
 /** Verifies that a completed switchover can be requested again, as happens after a worker crash. */
-async function requireIdempotent(harness: Harness, from: HealthyGroup, to: NodeId, epoch: number): Promise<void> {
+async function requireIdempotent(
+  harness: Harness,
+  from: HealthyGroup,
+  to: NodeId,
+  epoch: number,
+): Promise<void> {
   const newEpoch = await switchOver(harness, from, to, 'repeating the switchover request failed: ');
   if (newEpoch === epoch) return;
   throw new CheckFailure(

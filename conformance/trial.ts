@@ -110,7 +110,10 @@ interface Undo {
   readonly run: (ctx: EffectContext) => Promise<void>;
 }
 
-export function createHarness(options: HarnessOptions, ctx: EffectContext): Harness & { undoAll(): Promise<string[]> } {
+export function createHarness(
+  options: HarnessOptions,
+  ctx: EffectContext,
+): Harness & { undoAll(): Promise<string[]> } {
   const { cluster, system, host, timeouts } = options;
   const undos: Undo[] = [];
   const recovery = { timeoutMs: timeouts.recoveryMs, pollMs: timeouts.pollMs };
@@ -133,7 +136,8 @@ export function createHarness(options: HarnessOptions, ctx: EffectContext): Harn
   };
   const signal = async (node: NodeId, name: 'KILL' | 'STOP'): Promise<void> => {
     const state = await status(node, ctx);
-    if (state.kind !== 'running') throw new PreconditionError(`could not find the process of ${node} on its host`);
+    if (state.kind !== 'running')
+      throw new PreconditionError(`could not find the process of ${node} on its host`);
     addUndo(`resume or restart ${node}`, async (callCtx) => {
       await restoreNode(node, callCtx);
     });

@@ -9,8 +9,9 @@ import type { SpecialReplica, ClusterView, NodeId } from './view.js';
 /** The special-purpose replicas of a cluster, by node ID. */
 export type SpecialReplicas = Readonly<Record<NodeId, SpecialReplica>>;
 
-export const specialReplicasOf = (nodes: readonly { readonly id: NodeId; readonly aside?: SpecialReplica }[] = []): SpecialReplicas =>
-  Object.fromEntries(nodes.flatMap(({ id, aside }) => (aside ? [[id, aside]] : [])));
+export const specialReplicasOf = (
+  nodes: readonly { readonly id: NodeId; readonly aside?: SpecialReplica }[] = [],
+): SpecialReplicas => Object.fromEntries(nodes.flatMap(({ id, aside }) => (aside ? [[id, aside]] : [])));
 
 /** Returns the nodes that the cluster file excludes from promotion. */
 export const declaredSpecialReplicas = ({ nodes }: Pick<ClusterSpec, 'nodes'>): SpecialReplicas =>

@@ -93,7 +93,10 @@ export interface DiscoveredUpgrade {
  * target hosts in `options.machines`. This function is read-only and does not require Temporal.
  */
 export async function discoverUpgrade(
-  options: Omit<DiscoverOptions, 'to'> & { readonly major: number; readonly machines: readonly TargetHostAddress[] },
+  options: Omit<DiscoverOptions, 'to'> & {
+    readonly major: number;
+    readonly machines: readonly TargetHostAddress[];
+  },
 ): Promise<DiscoveredUpgrade> {
   const { url, major } = options;
   const upgrade = await discoverMajor(await findCluster(options), options, secretsOf(url));

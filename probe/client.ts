@@ -135,7 +135,10 @@ export function openHeartbeat(layout: ProbeLayout, session: number) {
 }
 
 /** Returns the session's latest heartbeat, or `undefined` if the session never opened its journals. */
-export async function readHeartbeat(layout: ProbeLayout, session: number): Promise<ProbeHeartbeat | undefined> {
+export async function readHeartbeat(
+  layout: ProbeLayout,
+  session: number,
+): Promise<ProbeHeartbeat | undefined> {
   const match = /^(opens|works|ended) (\d+\.\d{3})\n/.exec(
     (await readOptionalText(heartbeatPath(layout, session))) ?? '',
   );

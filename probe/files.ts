@@ -99,4 +99,5 @@ export async function readConfig(layout: ProbeLayout): Promise<ProbeConfig> {
 }
 
 /** Returns the text of a file, or undefined if the file does not exist. */
-export const readOptionalText = (path: string): Promise<string | undefined> => ifExists(readFile(path, 'utf8'));
+export const readOptionalText = (path: string): Promise<string | undefined> =>
+  ifExists(readFile(path, 'utf8'));

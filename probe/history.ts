@@ -45,7 +45,11 @@ export interface Journals {
  * - A failed read is omitted.
  * @param timeOf Returns the time of a step in milliseconds, on a clock that all sessions share.
  */
-export function buildProbeHistory(journals: Journals, registers: number, timeOf: (step: Step) => number): History {
+export function buildProbeHistory(
+  journals: Journals,
+  registers: number,
+  timeOf: (step: Step) => number,
+): History {
   const { writers, readers } = journals;
   const micros = (step: Step): number => Math.round(timeOf(step) * 1000);
   return {

@@ -158,7 +158,10 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
           await client.read(timeout, 0);
           return { kind: 'acknowledged' };
         }
-        const key = await client.read(timeout, registerForRead(reader, seq, readerJournals.length, registers));
+        const key = await client.read(
+          timeout,
+          registerForRead(reader, seq, readerJournals.length, registers),
+        );
         return { kind: 'acknowledged', saw: toRegisterValue(key, runId) };
       },
       acknowledged: () => undefined,

@@ -16,7 +16,14 @@ import {
 } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
 import { poll, type PollContext, waitUntil } from '../util/poll.js';
-import { type ProbeLayout, probeLayout, readConfig, readOptionalText, writeConfig, writeLease } from './files.js';
+import {
+  type ProbeLayout,
+  probeLayout,
+  readConfig,
+  readOptionalText,
+  writeConfig,
+  writeLease,
+} from './files.js';
 import { assignClients } from './groups.js';
 import { createHistoryChecker } from './history-checker.js';
 import type { HistoryChecker } from './history.js';

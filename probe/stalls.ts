@@ -73,7 +73,10 @@ export async function tryWrites(
     const client = probe.connect(cluster, { name: 'final write', group });
     let seq = 0;
     const write = (): ReturnType<typeof awaitOutcome> =>
-      awaitOutcome(client.write({ runId, writer, seq: ++seq }, Math.ceil(timeoutMs / minAttempts)), timeoutMs);
+      awaitOutcome(
+        client.write({ runId, writer, seq: ++seq }, Math.ceil(timeoutMs / minAttempts)),
+        timeoutMs,
+      );
     const isExhausted = (): boolean => seq >= minAttempts && performance.now() >= deadline;
     try {
       const outcome = await poll(

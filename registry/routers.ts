@@ -37,7 +37,9 @@ const builtInRouters = (
  * front of the cluster. Several `routing` entries are combined into one router. The lookup throws
  * SPEC_INVALID for an unknown kind or invalid settings.
  */
-export function createRouters(pluginKinds: PluginKinds<RouterFactory> = {}): (cluster: ClusterSpec) => Router {
+export function createRouters(
+  pluginKinds: PluginKinds<RouterFactory> = {},
+): (cluster: ClusterSpec) => Router {
   const routerOf = adaptersByKind(routingSettings, builtInRouters(createScripts()), pluginKinds);
   return ({ name, routing }) => {
     const [first = createNoRouter(), ...rest] = [routing]

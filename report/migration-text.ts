@@ -72,7 +72,8 @@ export function describeEvidence({ migration, writes }: Summary): (readonly [str
 }
 
 /** Describes each validation and the differences that it found. */
-export const validationLines = ({ migration }: Summary): string[] => (migration?.cuts ?? []).flatMap(validationText);
+export const validationLines = ({ migration }: Summary): string[] =>
+  (migration?.cuts ?? []).flatMap(validationText);
 
 const validationText = (result: MigrationSummary['cuts'][number]): string[] => [
   `${result.name}  ${formatEquality(result)}: compared ${counted(result.rows, 'row')} in ${counted(result.tables, 'table')} at ${result.position}, writes paused for ${formatMs(result.writePauseMs)}`,

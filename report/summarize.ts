@@ -1,6 +1,13 @@
 import { type FormationRunState, migrationIn, type NodeProgress, type RunState } from '../core/index.js';
 import { kindOfSpec } from '../core/kinds/registry.js';
-import { endedAtOf, currentFailure, outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from '../core/run/status.js';
+import {
+  endedAtOf,
+  currentFailure,
+  outcomeOf,
+  phaseOf,
+  awaitedApproval,
+  awaitedWindow,
+} from '../core/run/status.js';
 import { withStructuredFields } from './legacy-events.js';
 import { gapOfSwitchover, measurementOf, summarizeMigration, summarizeWrites } from './summarize-writes.js';
 import type { Summary } from './summary-schema.js';

@@ -24,7 +24,13 @@ import {
   wasFenced,
   whyNotMeasured,
 } from './format.js';
-import { validationLines, describeEvidence, formatLossWindow, migrationLines, cutoverLines } from './migration-text.js';
+import {
+  validationLines,
+  describeEvidence,
+  formatLossWindow,
+  migrationLines,
+  cutoverLines,
+} from './migration-text.js';
 import { nodeTable, shardTable } from './run-tables.js';
 import { formatSwitchoverGap, formatSwitchover } from './shards.js';
 import type { Summary } from './summary-schema.js';

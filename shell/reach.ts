@@ -15,7 +15,10 @@ export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`
 const sshOptions = ['BatchMode=yes', 'ConnectTimeout=5', 'ServerAliveInterval=2', 'ServerAliveCountMax=3'];
 
 /** Returns the local command that runs `argv` on a host and forwards its standard input and output. */
-export function buildInvocation(connection: HostConnection, argv: readonly [string, ...string[]]): Invocation {
+export function buildInvocation(
+  connection: HostConnection,
+  argv: readonly [string, ...string[]],
+): Invocation {
   switch (connection.kind) {
     case 'local':
       return { program: argv[0], args: argv.slice(1), env: environment({}) };

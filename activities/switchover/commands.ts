@@ -110,7 +110,9 @@ async function applyChange(
     // This comes last so that its checks of the candidate are still valid at the fence.
     await switchover.makeReady?.(cluster, command.node, command.candidate, ctx);
   } else if (command.kind === 'clean-up') {
-    await Promise.all(command.replicas.map((node) => switchover.tidy(cluster, node, ctx, cascadingReplicas(asides))));
+    await Promise.all(
+      command.replicas.map((node) => switchover.tidy(cluster, node, ctx, cascadingReplicas(asides))),
+    );
     journal.did.push(...timestamped(await switchover.reconcile?.(cluster, command.primary, ctx)));
   } else if (command.kind === 'release') await releaseClients(deps, command.node);
   else await changeNode(deps, command);

@@ -50,7 +50,10 @@ const takeOverAfterMs = 750;
 /** The polling interval once a heartbeat is overdue. */
 const pollMs = 100;
 
-export const createBackupWorkerActivities = (deps: Dependencies, readStatus: ReadAttemptStatus): BackupWorkerActivities => ({
+export const createBackupWorkerActivities = (
+  deps: Dependencies,
+  readStatus: ReadAttemptStatus,
+): BackupWorkerActivities => ({
   standBy: (input) =>
     effect(input, deps.secrets, async (ctx) => {
       const { info, log } = Context.current();

@@ -183,7 +183,10 @@ export function formationFrame(status: FormationStatus, paint: Paint): string {
   const blocks = sections.flatMap((lines): ViewBlock[] =>
     lines.length > 0 ? [{ kind: 'lines', lines }] : [],
   );
-  return renderView([...blocks, ...(status.run ? buildRunView(status.run, new Date().toISOString()) : [])], paint);
+  return renderView(
+    [...blocks, ...(status.run ? buildRunView(status.run, new Date().toISOString()) : [])],
+    paint,
+  );
 }
 
 function headerLines(status: FormationStatus): ViewLine[] {

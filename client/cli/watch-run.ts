@@ -3,7 +3,14 @@ import { capitalized } from '../../core/format.js';
 import { isOver, RollgateError, type RunState } from '../../core/index.js';
 import { kindOf } from '../../core/kinds/registry.js';
 import { stageText, describePipelineRollback } from '../../core/pipeline/next-stage.js';
-import { endedAtOf, currentFailure, outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from '../../core/run/status.js';
+import {
+  endedAtOf,
+  currentFailure,
+  outcomeOf,
+  phaseOf,
+  awaitedApproval,
+  awaitedWindow,
+} from '../../core/run/status.js';
 import { approveCommand, decisionText, pauseTexts, windowTexts } from '../../core/run/view.js';
 import type { RunHandle } from '../run-handle.js';
 import type { Invocation } from './cli.js';
@@ -42,7 +49,8 @@ export async function watchRun(
       signal: run.context.signal,
       timeoutMs: options.timeout,
       remedy: `The run continues in the background. To watch it, use: rollgate watch ${handle.cluster}`,
-      isEnd: (state) => isOver(state) || (options.exitOnApproval === true && awaitedApproval(state) !== undefined),
+      isEnd: (state) =>
+        isOver(state) || (options.exitOnApproval === true && awaitedApproval(state) !== undefined),
       pollMs: live ? 300 : 500,
       onState: (state) => display.state(withPaths(state)),
       onOutage: (error) => display.outage(error),

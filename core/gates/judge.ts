@@ -312,5 +312,7 @@ function someNode(
   });
   const passing = results.filter((f) => !f.objection).map((f) => f.id);
   if (passing.length > 0) return pass(describePass(passing));
-  return mergeObjections(results.flatMap((f) => f.objection ?? [])) ?? hold('there is no promotion candidate');
+  return (
+    mergeObjections(results.flatMap((f) => f.objection ?? [])) ?? hold('there is no promotion candidate')
+  );
 }

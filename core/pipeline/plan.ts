@@ -74,7 +74,8 @@ function overallVerdict(kinds: readonly Plan['kind'][]): Plan['kind'] {
  */
 function projectCluster({ version, level: commanded }: Projection, facts: ClusterFacts): ClusterFacts {
   if (version === undefined && commanded === undefined) return facts;
-  const expected = version === undefined || setsLevelByCommand(facts) ? commanded : series(version, facts.rules);
+  const expected =
+    version === undefined || setsLevelByCommand(facts) ? commanded : series(version, facts.rules);
   const level = expected === undefined ? undefined : known(expected);
   return {
     ...facts,

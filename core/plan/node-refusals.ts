@@ -153,7 +153,10 @@ export function softwareRefusals(input: PlanInput, changes: readonly PlanNode[])
 /**
  * Checks the installed version for a run that installs nothing. Such a run restarts only a fenced primary.
  */
-export const primarySoftwareRefusals = (input: PlanInput, changes: readonly PlanNode[]): readonly Refusal[] =>
+export const primarySoftwareRefusals = (
+  input: PlanInput,
+  changes: readonly PlanNode[],
+): readonly Refusal[] =>
   reconcilesPrimary(input.capabilities)
     ? changes.filter((n) => n.role === 'primary').flatMap((n) => installedRefusal(input, n))
     : [];

@@ -1,7 +1,12 @@
 import { findNode, type NodeId, nodesOf, wrongGroup } from '../view.js';
 import { groupRefusals, versionRefusals } from './group-refusals.js';
 import { usesExternalUpdater, type PlanInput, planNodes } from './input.js';
-import { primarySoftwareRefusals, nodeRefusals, unreachableRefusal, softwareRefusals } from './node-refusals.js';
+import {
+  primarySoftwareRefusals,
+  nodeRefusals,
+  unreachableRefusal,
+  softwareRefusals,
+} from './node-refusals.js';
 import type { PlanNode, PlanStep, Refusal } from './plan.js';
 import { obstacleRefusals, probeRefusals, unknownStepRefusals } from './refusals.js';
 import { unsupportedLevelRefusals } from './understands.js';

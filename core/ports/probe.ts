@@ -98,7 +98,12 @@ export interface UnwritableGroup {
  */
 export interface ProbeRunner {
   /** Starts the probe, or adopts the one that is already running for this run. */
-  start(cluster: ClusterSpec, runId: string, options: ProbeOptions, ctx: EffectContext): Promise<ProbeLocation>;
+  start(
+    cluster: ClusterSpec,
+    runId: string,
+    options: ProbeOptions,
+    ctx: EffectContext,
+  ): Promise<ProbeLocation>;
   /** Stops the probe, if it is running, and waits until its journal is complete. */
   stop(runId: string, ctx: EffectContext, location?: ProbeLocation): Promise<void>;
   /**

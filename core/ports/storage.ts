@@ -66,7 +66,11 @@ export interface StorageComparison {
  */
 export interface StorageFacet {
   /** Runs read-only preflight checks during planning and again before each node. */
-  inspect(cluster: ClusterSpec, nodes: readonly ChangingNode[], ctx: EffectContext): Promise<StoragePreflight>;
+  inspect(
+    cluster: ClusterSpec,
+    nodes: readonly ChangingNode[],
+    ctx: EffectContext,
+  ): Promise<StoragePreflight>;
   /** Suggests a different storage for `rollgate adapter test` to move the node to, or returns `undefined`. */
   another?(cluster: ClusterSpec, node: NodeId, ctx: EffectContext): Promise<WantedStorage | undefined>;
   /**

@@ -542,7 +542,9 @@ export interface MigrationChangingActivities {
   fenceSide(
     input: PairTarget & { direction: Direction; maxWritePauseMs: number; timeoutMs: number },
   ): Promise<SideFence>;
-  unfenceSide(input: PairTarget & { direction: Direction }): Promise<{ readonly node: NodeId } & RedirectResult>;
+  unfenceSide(
+    input: PairTarget & { direction: Direction },
+  ): Promise<{ readonly node: NodeId } & RedirectResult>;
   openSide(
     input: PairTarget & { direction: Direction; fence: SideFence; validation: PassedValidation },
   ): Promise<CutoverResult & RedirectResult>;

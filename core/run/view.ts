@@ -9,7 +9,15 @@ import { lostByGroup } from './ledger.js';
 import { groupsOf } from './members.js';
 import { isRollingBack, isPausedBy, pausesOf, describePause } from './pauses.js';
 import type { NodeStatus, RunState, Stall, SwitchoverRecord, SwitchRecord, Takeover } from './state.js';
-import { drainedNode, endedAtOf, currentFailure, outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from './status.js';
+import {
+  drainedNode,
+  endedAtOf,
+  currentFailure,
+  outcomeOf,
+  phaseOf,
+  awaitedApproval,
+  awaitedWindow,
+} from './status.js';
 import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';

@@ -106,7 +106,9 @@ function whyUpdateRejected(train: Train, { spec, fleet }: TrainDocuments): strin
   if (spec.name !== current.name) return `the document defines train ${spec.name}, not ${current.name}`;
   if (spec.to !== current.to || fleet.system !== train.fleet.system)
     return `cannot change the train's target from ${train.fleet.system} ${current.to} to ${fleet.system} ${spec.to}; abort this train and start a new train`;
-  const startedClusters = train.fleet.clusters.filter((c) => storedProgress(train, c.name).status !== 'pending');
+  const startedClusters = train.fleet.clusters.filter(
+    (c) => storedProgress(train, c.name).status !== 'pending',
+  );
   const waveOf = new Map(fleet.clusters.map((c) => [c.name, c.wave]));
   const moved = startedClusters.filter((c) => waveOf.get(c.name) !== c.wave).map((c) => c.name);
   if (moved.length > 0)

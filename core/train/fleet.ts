@@ -148,7 +148,9 @@ function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], a
       add([...path, 'clusters'], `wave ${wave.name} has no clusters: ${reason}`, remedy);
     }
     for (const label of wave.apart) {
-      const unlabeled = clusters.filter((c) => getOwn(c.labels ?? {}, label) === undefined).map((c) => c.name);
+      const unlabeled = clusters
+        .filter((c) => getOwn(c.labels ?? {}, label) === undefined)
+        .map((c) => c.name);
       if (unlabeled.length > 0)
         add(
           [...path, 'apart'],

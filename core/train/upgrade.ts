@@ -32,7 +32,11 @@ const irreversibleRisk = 'a point of no return';
  * Returns the parts of a plan that an approval covers: the versions to replace, the data loss risks
  * (`windows`), and any point of no return.
  */
-export const approvalTerms = ({ nodes, windows, pointOfNoReturn }: Plan): { from: string[]; risks: string[] } => ({
+export const approvalTerms = ({
+  nodes,
+  windows,
+  pointOfNoReturn,
+}: Plan): { from: string[]; risks: string[] } => ({
   from: [...new Set(nodes.filter((n) => n.from !== n.to).map((n) => n.from))].sort(),
   risks: [...windows.map((w) => w.name).sort(), ...(pointOfNoReturn === undefined ? [] : [irreversibleRisk])],
 });

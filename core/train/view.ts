@@ -146,7 +146,9 @@ export function viewOfApproval(
   { wave, hash, clusters }: NonNullable<TrainProgress['approval']>,
 ): ViewBlock[] {
   const { name, to, waves } = train.spec;
-  const settings = waves.filter((w) => w.name === wave).map((w) => describeWaveSettings({ ...w, approval: false }));
+  const settings = waves
+    .filter((w) => w.name === wave)
+    .map((w) => describeWaveSettings({ ...w, approval: false }));
   const title = `Wave ${wave} of train ${name}: ${[counted(clusters.length, 'cluster'), ...settings].join(', ')}`;
   const rows = clusters.map((cluster) => {
     const { from = '?', risks = ['none'] } = storedProgress(train, cluster).terms ?? {};
@@ -207,7 +209,9 @@ const waitSubjects: Readonly<Partial<Record<TrainWait['kind'], string>>> = {
 export function summarizeTrain(train: Train): string {
   const { status, wave, waits } = train.progress;
   const { clusters } = train.fleet;
-  const done = clusters.filter((c) => ['done', 'already'].includes(storedProgress(train, c.name).status)).length;
+  const done = clusters.filter((c) =>
+    ['done', 'already'].includes(storedProgress(train, c.name).status),
+  ).length;
   const number = train.spec.waves.findIndex((w) => w.name === wave) + 1;
   const waveText = number === 0 ? '' : ` in wave ${number} of ${train.spec.waves.length}`;
   const [subject] = waits.flatMap(({ kind }) => waitSubjects[kind] ?? []);

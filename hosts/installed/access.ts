@@ -140,7 +140,11 @@ export function rootCommands(
   if (installer.kind === 'dnf') {
     for (const { packages } of Object.values(artifacts)) {
       if (packages)
-        commands.push(installCachedRpms({ packages }), installCachedRpms({ packages }, '--test'), tryRpms({ packages }));
+        commands.push(
+          installCachedRpms({ packages }),
+          installCachedRpms({ packages }, '--test'),
+          tryRpms({ packages }),
+        );
     }
   }
   if (installer.kind === 'apt') {

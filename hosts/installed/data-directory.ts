@@ -52,7 +52,10 @@ export async function moveDataAside(
 }
 
 /** Returns undefined if the directory does not exist. */
-export async function inspectDataDirectory(host: InstalledNode, subdirectory = ''): Promise<DataDirectoryFacts | undefined> {
+export async function inspectDataDirectory(
+  host: InstalledNode,
+  subdirectory = '',
+): Promise<DataDirectoryFacts | undefined> {
   const path = subdirectory === '' ? host.dataDir : `${host.dataDir}/${subdirectory}`;
   const result = await host.asOwner(measureScript, [path, stateDirEntry(host)], 600_000);
   if (result.code === absentCode) return undefined;

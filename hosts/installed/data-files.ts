@@ -122,7 +122,9 @@ export async function readHead(
   { directory, suffix, bytes }: { directory: string; suffix: string; bytes: number },
 ): Promise<Buffer | undefined> {
   const result = await host.asOwner(readFirstBytes, [host.dataDir, directory, suffix, String(bytes)]);
-  return result.code === absentCode ? undefined : requireSuccess(host, `read the latest ${suffix} file`, result).stdout;
+  return result.code === absentCode
+    ? undefined
+    : requireSuccess(host, `read the latest ${suffix} file`, result).stdout;
 }
 
 /** Replaces a file in the data directory, or removes it if `content` is undefined. */

@@ -71,7 +71,10 @@ function isRoleAlias(name: string, hostnames: readonly string[]): boolean {
 /**
  * Reports a floating address. It leaves the host when the primary stops, so the fence could not be verified.
  */
-export async function floatingObstacles({ node, asLogin }: InstalledNode, address: string): Promise<Obstacle[]> {
+export async function floatingObstacles(
+  { node, asLogin }: InstalledNode,
+  address: string,
+): Promise<Obstacle[]> {
   const virtualIp = await findFloatingAddress(asLogin, address);
   if (!virtualIp) return [];
   return [

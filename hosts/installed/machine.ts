@@ -56,7 +56,8 @@ export function createNodeBinder(): (node: NodeSpec, ctx: EffectContext) => Inst
       manager: serviceOf(settings.service),
       asLogin: bind(scripts.asLogin(settings.user)),
       asOwner: bind(scripts.as(settings.user)),
-      query: async (action, ...script) => requireSuccess(host, action, await host.asLogin(...script)).stdout.toString(),
+      query: async (action, ...script) =>
+        requireSuccess(host, action, await host.asLogin(...script)).stdout.toString(),
       queryAsOwner: async (action, ...script) =>
         requireSuccess(host, action, await host.asOwner(...script)).stdout.toString(),
     };

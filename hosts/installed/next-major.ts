@@ -8,7 +8,12 @@ type HostSettings = Partial<InstalledHostSettings>;
  * node's settings. The version appears in package names, units and paths, such as postgresql14-server,
  * postgresql@14-main and /var/lib/pgsql/14/data.
  */
-export function hostForMajor(host: HostSettings, connection: HostConnection, from: number, to: number): HostSettings {
+export function hostForMajor(
+  host: HostSettings,
+  connection: HostConnection,
+  from: number,
+  to: number,
+): HostSettings {
   const replaceMajor = (name: string): string =>
     name.replaceAll(new RegExp(`(?<![\\d.])${from}(?!\\d|\\.\\d)`, 'g'), String(to));
   const { service, package: software, dataDir, record } = host;

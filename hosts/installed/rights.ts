@@ -35,7 +35,10 @@ export async function choosePermitted(
  * Returns a blocker for the first permission problem that would prevent a run from executing the `wanted`
  * commands as root, acting as the data's owner, or writing its state files. This function is read-only.
  */
-export async function checkPermissions(host: InstalledNode, wanted: readonly RootCommand[]): Promise<Obstacle[]> {
+export async function checkPermissions(
+  host: InstalledNode,
+  wanted: readonly RootCommand[],
+): Promise<Obstacle[]> {
   const commands = await choosePermitted(host, wanted);
   const { node, user } = host;
   const stateDir = dirname(statePaths(host).token);
@@ -65,7 +68,9 @@ export async function checkPermissions(host: InstalledNode, wanted: readonly Roo
     );
   }
   const needsPassword = /(?:password|authentication) is required/.test(sudoError);
-  const displayed = new Map(commands.map((command) => [`missing ${quoteCommand(command)}`, forDisplay(command)]));
+  const displayed = new Map(
+    commands.map((command) => [`missing ${quoteCommand(command)}`, forDisplay(command)]),
+  );
   const missing = lines.flatMap((line) =>
     line.startsWith('missing ') && !(needsPassword && line.startsWith('missing any command'))
       ? [displayed.get(line) ?? line.slice('missing '.length)]

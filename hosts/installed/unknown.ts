@@ -21,7 +21,11 @@ export const unknownHost = (node: string, reason: string, cause?: unknown): Roll
  * @param action Completes the message "could not ...", for example `read the mode file`.
  * @throws HOST_UNKNOWN if the script failed.
  */
-export function requireSuccess({ node }: { readonly node: string }, action: string, result: ScriptResult): ScriptResult {
+export function requireSuccess(
+  { node }: { readonly node: string },
+  action: string,
+  result: ScriptResult,
+): ScriptResult {
   if (result.code === 0) return result;
   const output = (result.stderr || result.stdout.toString('utf8').trim()).slice(-1000);
   throw unknownHost(node, `could not ${action} (exit code ${result.code}): ${output || 'no output'}`);

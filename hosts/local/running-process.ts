@@ -36,7 +36,11 @@ export const findServer = (layout: Layout, launch: LaunchSpec): Promise<ProcessF
     throw unknownState(layout, messageOf(error));
   });
 
-export async function recordProcess(layout: Layout, facts: ProcessFacts, { move }: GuardedOps): Promise<void> {
+export async function recordProcess(
+  layout: Layout,
+  facts: ProcessFacts,
+  { move }: GuardedOps,
+): Promise<void> {
   const record: PidRecord = { pid: facts.pid, token: facts.token };
   await writeDurably(layout.pid, `${JSON.stringify(record)}\n`, { mode: 0o644, move });
 }

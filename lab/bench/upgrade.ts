@@ -86,7 +86,8 @@ export async function benchKilled(): Promise<void> {
 
 export const localRoll = (
   options: Pick<Scenario, 'faults' | 'workers' | 'env' | 'firstBuild'> = withoutFaults,
-): Promise<RunState> => runScenario({ ...options, upgrade: { soak: '0ms', probe: writers } }).then(requireCompleted);
+): Promise<RunState> =>
+  runScenario({ ...options, upgrade: { soak: '0ms', probe: writers } }).then(requireCompleted);
 
 /** Returns the longest write gap, and the time from the first drain until the last node is upgraded. */
 function figuresOf(state: RunState): { gapMs: number; tookMs: number } {

@@ -9,7 +9,8 @@ import { scriptDirectories } from '../source-directories.js';
 
 async function install(name: string, version: string): Promise<string> {
   const binary = join(cacheDirectory(), `${name}-${version}`);
-  if (!(await isRunnable(binary))) await installCondaBinary(`${name}=${version}`, name, binary, console.error);
+  if (!(await isRunnable(binary)))
+    await installCondaBinary(`${name}=${version}`, name, binary, console.error);
   return binary;
 }
 

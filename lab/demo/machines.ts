@@ -55,7 +55,9 @@ export async function playMachines(stage: DemoStage): Promise<boolean> {
     },
   });
 
-  printHeading('Checking that plain apt still works: downgrading each host to 17.5 and upgrading it to 17.10 again');
+  printHeading(
+    'Checking that plain apt still works: downgrading each host to 17.5 and upgrading it to 17.10 again',
+  );
   for (const { id } of cluster.nodes) {
     const number = machineOf(id);
     const versions = [];

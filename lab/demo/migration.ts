@@ -41,7 +41,9 @@ export async function playMigration(stage: DemoStage): Promise<boolean> {
   });
   const input = { cluster, destination, migration };
   const plan = await stage.show(() => client.planMigration(input));
-  printHeading('Upgrading while eight clients write continuously and four simulated shop customers place orders');
+  printHeading(
+    'Upgrading while eight clients write continuously and four simulated shop customers place orders',
+  );
   const handle = await client.startMigration({ ...input, expectPlan: plan.hash });
   const { source, destination: target } = sample.pair;
   const customers = startShoppers(

@@ -16,7 +16,9 @@ const kills: readonly PlannedFault[] = [
  */
 export async function playPatroni(stage: DemoStage): Promise<boolean> {
   const { client, work } = stage;
-  printHeading('Three Debian hosts: PostgreSQL 17.5 with Patroni in synchronous mode, behind HAProxy and PgBouncer');
+  printHeading(
+    'Three Debian hosts: PostgreSQL 17.5 with Patroni in synchronous mode, behind HAProxy and PgBouncer',
+  );
   const sample = await createPatroniCluster({ directory: join(work, 'cluster'), name: 'orders' });
   stage.onCleanup(() => sample.destroy());
   const { cluster } = sample;

@@ -25,7 +25,9 @@ export async function playValkey(stage: DemoStage): Promise<boolean> {
   const run = async (fields: object, killed: number): Promise<boolean> => {
     const upgrade = valkeyUpgrade(cluster, fields);
     const plan = await stage.show(() => client.plan(cluster, upgrade));
-    printHeading(`Changing the version to ${upgrade.to} while sixteen clients write continuously, each to one shard`);
+    printHeading(
+      `Changing the version to ${upgrade.to} while sixteen clients write continuously, each to one shard`,
+    );
     const handle = await client.start({ cluster, upgrade, expectPlan: plan.hash });
     return stage.follow(handle, { expected: 'completed', kills: killed });
   };

@@ -99,7 +99,10 @@ export async function createEtcdMachines({
   await Promise.all(
     cluster.nodes.map(({ host }, i) => {
       const sudoRules = sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts);
-      return onMachine(i + 1, `${resetScript(i + 1, dataDir)}\n${install(version)}\n${grantAccessScript(sudoRules)}`);
+      return onMachine(
+        i + 1,
+        `${resetScript(i + 1, dataDir)}\n${install(version)}\n${grantAccessScript(sudoRules)}`,
+      );
     }),
   );
   const members = single ? [1] : numbers;

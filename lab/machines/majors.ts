@@ -1,7 +1,16 @@
 import type { ClusterSpec, NodeId } from '../../core/index.js';
 import { sudoers } from '../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../hosts/installed/settings.js';
-import { boot, isUp, grantAccessScript, machineAddress, machineName, onMachine, destroyMachine, sshConfig } from './machine.js';
+import {
+  boot,
+  isUp,
+  grantAccessScript,
+  machineAddress,
+  machineName,
+  onMachine,
+  destroyMachine,
+  sshConfig,
+} from './machine.js';
 import { machineOf } from './postgres-cluster.js';
 
 /* Installs PostgreSQL 14 and 18 on the test machines, whose base image contains only 17. */
@@ -41,8 +50,10 @@ export const packagedNode = (
 export const newIds = (count: number): NodeId[] => Array.from({ length: count }, (_, i) => `n${5 + i}`);
 
 /** Returns a script that grants the worker the permissions that `rollgate host-access` prints. */
-export const workerAccessScript = ({ artifacts }: ClusterSpec, { host }: ClusterSpec['nodes'][number]): string =>
-  grantAccessScript(sudoers('rollgate', InstalledHostSettings.parse(host), artifacts));
+export const workerAccessScript = (
+  { artifacts }: ClusterSpec,
+  { host }: ClusterSpec['nodes'][number],
+): string => grantAccessScript(sudoers('rollgate', InstalledHostSettings.parse(host), artifacts));
 
 /**
  * Boots a new test machine for each node, with PostgreSQL 14 and 18 installed and no data.

@@ -5,7 +5,14 @@ import { InstalledHostSettings } from '../../hosts/installed/settings.js';
 import { queryValues } from '../../systems/postgres/server/query.js';
 import { until } from '../postgres/sample-cluster.js';
 import type { Sample } from '../scenario/run.js';
-import { execPrefix, grantAccessScript, machineAddress, machineName, onMachine, sshConfig } from './machine.js';
+import {
+  execPrefix,
+  grantAccessScript,
+  machineAddress,
+  machineName,
+  onMachine,
+  sshConfig,
+} from './machine.js';
 
 export const dataDir = '/var/lib/postgresql/17/main';
 export const etc = '/etc/postgresql/17/main';

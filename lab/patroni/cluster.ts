@@ -64,7 +64,10 @@ export async function createPatroniCluster({
     cluster.nodes.map(({ id, host }) => {
       const sudoRules =
         sudoers('rollgate', InstalledHostSettings.parse(host), cluster.artifacts) + routeRule('rollgate');
-      return onMachine(machineOf(id), `${resetScript(id, name, synchronous, major)}\n${grantAccessScript(sudoRules)}`);
+      return onMachine(
+        machineOf(id),
+        `${resetScript(id, name, synchronous, major)}\n${grantAccessScript(sudoRules)}`,
+      );
     }),
   );
   const sample: PatroniCluster = {

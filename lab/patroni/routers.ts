@@ -1,4 +1,12 @@
-import { boot, isUp, grantAccessScript, machineAddress, machineName, onMachine, sshConfig } from '../machines/machine.js';
+import {
+  boot,
+  isUp,
+  grantAccessScript,
+  machineAddress,
+  machineName,
+  onMachine,
+  sshConfig,
+} from '../machines/machine.js';
 import { until } from '../postgres/sample-cluster.js';
 
 /* Sets up HAProxy and PgBouncer (the routers) in front of a sample PostgreSQL cluster. */

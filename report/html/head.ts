@@ -47,7 +47,8 @@ export function statusLines(summary: Summary): Markup {
       >${run.outcome === 'running' && html` <span>${summary.phase}${summary.direction === 'back' ? ', rolling back' : ''}</span>`}
     </p>
     <p class="meta">
-      ${periodText(run, asOf)} · run <code>${run.id}</code> · plan <code>${summary.plan?.hash ?? 'none'}</code>
+      ${periodText(run, asOf)} · run <code>${run.id}</code> · plan
+      <code>${summary.plan?.hash ?? 'none'}</code>
     </p>`;
 }
 

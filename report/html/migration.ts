@@ -28,7 +28,10 @@ export function migrationSection(summary: Summary): Content {
   if (!migration) return undefined;
   const { phase, authority, source, destination, copy, standby, cuts, switches } = migration;
   const lost = formatLossWindow(migration);
-  const evidence = describeEvidence(summary).map(([scope, finding]) => ({ Scope: bold(scope), Finding: finding }));
+  const evidence = describeEvidence(summary).map(([scope, finding]) => ({
+    Scope: bold(scope),
+    Finding: finding,
+  }));
   const overview = facts({
     Phase: phase,
     'Active cluster': `${migration[authority]} (${sideLabel(authority)})`,
@@ -77,7 +80,10 @@ function validationsSection(validations: MigrationSummary['cuts']): Markup {
 function cutoversSection(migration: MigrationSummary): Markup {
   const rows = migration.switches.map((cutover) => ({
     Direction: bold(formatCutover(cutover, migration)),
-    Result: chip(`h-${cutover.result === 'undone' ? 'restored' : cutover.result}`, cutoverLabels[cutover.result]),
+    Result: chip(
+      `h-${cutover.result === 'undone' ? 'restored' : cutover.result}`,
+      cutoverLabels[cutover.result],
+    ),
     'Write pause': formatMeasuredMs(cutover.writeGapMs),
     'Probe write gap': formatMeasuredMs(cutover.measuredGapMs),
     'Writes resumed': cutover.openedAt && formatClock(cutover.openedAt),

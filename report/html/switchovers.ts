@@ -31,7 +31,9 @@ export function switchoversSection(summary: Summary): Content {
       Epoch: `${s.epochBefore ?? 'unknown'} → ${s.epochAfter ?? 'unknown'}`,
       'Old primary fenced at': isFenced && (s.fencePosition ?? 'not fenced'),
       'Candidate replayed up to': isFenced && (s.candidatePosition ?? 'no candidate selected'),
-      Method: !isFenced && (s.how === 'transfer' ? 'leadership transfer (no node was stopped)' : managedSwitchoverLabel),
+      Method:
+        !isFenced &&
+        (s.how === 'transfer' ? 'leadership transfer (no node was stopped)' : managedSwitchoverLabel),
       'Write gap': formatSwitchoverGap(s) ?? 'not measured',
       'Client pause': s.clientsWaitedMs !== undefined && `at most ${s.clientsWaitedMs} ms`,
       Takeover: s.takeover && takeoverText(s.takeover),

@@ -30,7 +30,10 @@ const noop = (): Promise<void> => Promise.resolve();
  * sessions and health checks running. After a switchover, the router overrides the health states in the write
  * backends, so that clients need not wait for the next checks.
  */
-export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection: HostConnection) => Scripts): Router {
+export function createHaproxy(
+  settings: HaproxySettings,
+  scriptsOn: (connection: HostConnection) => Scripts,
+): Router {
   const scripts = scriptsOn(settings.machine);
   const run = settings.user === undefined ? scripts.asLogin() : scripts.as(settings.user);
   const { machine } = settings;
@@ -164,7 +167,9 @@ export function createHaproxy(settings: HaproxySettings, scriptsOn: (connection:
         ...haproxyObstacles(name, settings, cluster, servers, [...new Set(denied)]),
         ...checkProcessSockets(name, settings, cluster, await send(['show info'], ctx)),
       ];
-      return writing.length === 0 ? obstacles : [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
+      return writing.length === 0
+        ? obstacles
+        : [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
     },
 
     prepareRelease,

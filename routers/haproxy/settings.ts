@@ -7,7 +7,9 @@ const Identifier = z.string().regex(/^[A-Za-z0-9_.:-]+$/, 'a valid HAProxy backe
 /** The schema of a `routing` entry of kind `haproxy` in the cluster file. */
 export const HaproxySettings = z.strictObject({
   kind: z.literal('haproxy').describe('Control HAProxy through its runtime API.'),
-  machine: HostConnection.default({ kind: 'local' }).describe('Host on which HAProxy runs. Default: the worker host.'),
+  machine: HostConnection.default({ kind: 'local' }).describe(
+    'Host on which HAProxy runs. Default: the worker host.',
+  ),
   user: UserName.optional().describe(
     'Operating system user with access to the stats socket. Default: the SSH user.',
   ),

@@ -115,7 +115,10 @@ export function createPgbouncer(
         ctx,
       );
       const nodes = cluster.nodes.map(addressOf);
-      const obstacles = pgbouncerObstacles(name, settings, nodes, output, { migrates, here: localAddress(cluster) });
+      const obstacles = pgbouncerObstacles(name, settings, nodes, output, {
+        migrates,
+        here: localAddress(cluster),
+      });
       return [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
     },
 

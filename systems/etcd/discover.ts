@@ -106,7 +106,11 @@ const etcdProcess: DiscoveredProcess = {
  * Converts a member to a node of the cluster file. `decide` lists the problems that the operator must
  * resolve.
  */
-async function describeMember(etcd: EtcdConnection, member: ListedMember, index: number): Promise<DiscoveredNode> {
+async function describeMember(
+  etcd: EtcdConnection,
+  member: ListedMember,
+  index: number,
+): Promise<DiscoveredNode> {
   const decide: string[] = [];
   if (member.role === 'learner') decide.push('this member is a learner: promote or remove it');
   const id = NodeName.safeParse(member.name).success ? member.name : `etcd-${index + 1}`;

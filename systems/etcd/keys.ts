@@ -26,9 +26,18 @@ export async function readRange(
   { key, end, limit, keysOnly = false, serializable = false }: KeyRange,
   options?: RequestOptions,
 ): Promise<KeyPage> {
-  const body = { key: toBase64(key), range_end: end && toBase64(end), limit, keys_only: keysOnly, serializable };
+  const body = {
+    key: toBase64(key),
+    range_end: end && toBase64(end),
+    limit,
+    keys_only: keysOnly,
+    serializable,
+  };
   const page = await post(etcd, node, '/v3/kv/range', body, Range, options);
-  return { kvs: page.kvs.map((kv) => ({ key: fromBase64(kv.key), value: fromBase64(kv.value) })), more: page.more };
+  return {
+    kvs: page.kvs.map((kv) => ({ key: fromBase64(kv.key), value: fromBase64(kv.value) })),
+    more: page.more,
+  };
 }
 
 /**

@@ -95,7 +95,8 @@ function groupView(id: string, context: Context, level: FeatureLevelView): Group
 
 function nodeView(report: MemberReport, context: Context): NodeView {
   const { spec, status, failure } = report;
-  const problem = context.members.kind === 'known' ? addressMismatch(report, context.members.value) : undefined;
+  const problem =
+    context.members.kind === 'known' ? addressMismatch(report, context.members.value) : undefined;
   const notListed = whyNotListed(report, context);
   const unavailable = unknown(problem ?? failure ?? 'no response');
   const fromStatus = <T>(read: (s: MemberStatus) => Observed<T>): Observed<T> =>

@@ -66,7 +66,12 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
 const pageReader =
   (client: EtcdClient, cluster: ClusterSpec, key: string, end: string) =>
   (node: NodeId): Promise<KeyPage> =>
-    readRange({ client, cluster }, node, { key, end, limit: pageSize, keysOnly: true }, { timeoutMs: 10_000 });
+    readRange(
+      { client, cluster },
+      node,
+      { key, end, limit: pageSize, keysOnly: true },
+      { timeoutMs: 10_000 },
+    );
 
 /** Returns the first successful result. Any member will do, because the read is linearizable. */
 async function readFromAny<T>(cluster: ClusterSpec, read: (node: NodeId) => Promise<T>): Promise<T> {

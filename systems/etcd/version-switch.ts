@@ -194,7 +194,10 @@ export function nodeLevel(report: MemberReport): Observed<string> {
 }
 
 /** Returns the cluster version on which the members agree, and the target of any enabled downgrade. */
-export async function readGroupLevel(etcd: EtcdContext, reports: readonly MemberReport[]): Promise<FeatureLevelView> {
+export async function readGroupLevel(
+  etcd: EtcdContext,
+  reports: readonly MemberReport[],
+): Promise<FeatureLevelView> {
   const active = activeLevel(reports);
   const leader = leaderOf(reports);
   if (!leader?.status) return { active, downgrade: unknown('no leader is responding') };

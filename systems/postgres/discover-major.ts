@@ -258,5 +258,9 @@ async function discoverTarget(
     if (await isPatroni(url, tls, secrets)) return discoverPatroni(url, tls, secrets);
   }
   const settings = omit(login, 'manager', 'patroni');
-  return discoverFromSeed(sessions, { address, settings, info: await queryServerInfo(sessions, settings, address) });
+  return discoverFromSeed(sessions, {
+    address,
+    settings,
+    info: await queryServerInfo(sessions, settings, address),
+  });
 }

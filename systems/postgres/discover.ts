@@ -273,7 +273,10 @@ export function queryServerInfo(
     });
 }
 
-export const toDiscoveredNode = (address: string, info: ServerInfo): Omit<DiscoveredNode, 'id' | 'decide'> => ({
+export const toDiscoveredNode = (
+  address: string,
+  info: ServerInfo,
+): Omit<DiscoveredNode, 'id' | 'decide'> => ({
   address,
   version: info.version,
   clients: info.clients,
@@ -310,7 +313,10 @@ async function discoverReplica(
   try {
     const info = await queryServerInfo(sessions, settings, address);
     if (info.inRecovery && info.identity === identity)
-      return { node: { id, decide, ...toDiscoveredNode(address, info) }, upstream: upstreamOf(info, address) };
+      return {
+        node: { id, decide, ...toDiscoveredNode(address, info) },
+        upstream: upstreamOf(info, address),
+      };
     decide.push('the server at this address is not a replica of the primary. Correct the address');
   } catch (error) {
     decide.push(`check the address of this node: ${messageOf(error)}`);

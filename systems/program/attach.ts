@@ -40,7 +40,11 @@ const acceptsWrites = ({ primaries, nodes }: GroupView, id: NodeId): boolean =>
  * for its next start.
  */
 export const createKeepUpstream =
-  (deps: AdapterDependencies, describe: Describe, observe: Observe): NonNullable<DataSystem['keepUpstream']> =>
+  (
+    deps: AdapterDependencies,
+    describe: Describe,
+    observe: Observe,
+  ): NonNullable<DataSystem['keepUpstream']> =>
   async (cluster, node, ctx) => {
     if (!(await describe(cluster, ctx)).verbs.includes('attach')) return;
     const [view] = (await observe(cluster, ctx, nodeSpec(cluster, node).group)).groups;

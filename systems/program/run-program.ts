@@ -91,7 +91,10 @@ export function runProgram(call: ProgramCall, signal: AbortSignal): Promise<Call
       if (bytes <= call.maxOutputBytes) output.push(chunk);
       else kill(`the response exceeded ${call.maxOutputBytes} bytes`);
     });
-    child.stderr.on('data', (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-maxStderrChars)));
+    child.stderr.on(
+      'data',
+      (chunk: Buffer) => (stderr = `${stderr}${chunk.toString()}`.slice(-maxStderrChars)),
+    );
     // Ignore a broken pipe, because the adapter may exit without reading its input.
     child.stdin.on('error', () => undefined);
     child.stdin.end(call.input);

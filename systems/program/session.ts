@@ -12,7 +12,13 @@ import {
 import type { Describe } from './describe.js';
 import { testKeyPrefix } from './groups.js';
 import { sessionVerb } from './protocol.js';
-import { killProcessGroup, maxStderrChars, type ProgramCall, type CallResult, startProgram } from './run-program.js';
+import {
+  killProcessGroup,
+  maxStderrChars,
+  type ProgramCall,
+  type CallResult,
+  startProgram,
+} from './run-program.js';
 
 /*
  * Session mode keeps a custom service's adapter running and exchanges one JSON line per request and response.
@@ -90,7 +96,8 @@ function startSessionProcess(
 ): SessionProcess {
   const child = startProgram(program, args, env);
   let isOpen = true;
-  let pending: { readonly maxOutputBytes: number; readonly respond: (result: CallResult) => void } | undefined;
+  let pending:
+    { readonly maxOutputBytes: number; readonly respond: (result: CallResult) => void } | undefined;
   let [output, stderr] = ['', ''];
   const end = (reason: string): void => {
     // After the child has been reaped, its ID may belong to another process.

@@ -27,7 +27,8 @@ const exporter = createServer((_request, response) =>
 
 beforeAll(async () => {
   const program = join(cacheDirectory(), 'prometheus-2.34.0');
-  if (!existsSync(program)) await installCondaBinary('prometheus=2.34.0', 'prometheus', program, console.error);
+  if (!existsSync(program))
+    await installCondaBinary('prometheus=2.34.0', 'prometheus', program, console.error);
   directory = await mkdtemp(join(tmpdir(), 'rollgate-prometheus-'));
   const [own, scraped] = [await freePort(), await freePort()];
   await once(exporter.listen(scraped, '127.0.0.1'), 'listening');

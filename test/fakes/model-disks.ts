@@ -83,7 +83,7 @@ function refuse(code: ErrorCode, message: string): never {
   throw new RollgateError(code, message, 'Look again.');
 }
 
-export function growthOf(model: Model): GrowthFacet {
+export function modelGrowthFacet(model: Model): GrowthFacet {
   const { disks } = model;
   const primary = (node: string) => model.primaryAround(node) ?? refuse('SYSTEM_UNREACHABLE', 'nobody leads');
   return {
@@ -136,7 +136,7 @@ export function growthOf(model: Model): GrowthFacet {
 const at = (offset: number): Position => ({ offset, text: `entry ${offset}` });
 
 /** Returns a storage facet that rejects steps taken out of order. */
-export function storageOf(model: Model): StorageFacet {
+export function modelStorageFacet(model: Model): StorageFacet {
   const { disks } = model;
   const advance = async (
     what: string,

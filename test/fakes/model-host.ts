@@ -1,7 +1,7 @@
 import { RollgateError, bindHost, type HostLookup } from '../../core/index.js';
 import { isLockConflict } from '../../core/ports/node/lock.js';
 import { canStart } from './model-disks.js';
-import { diesOnItsData } from './model-levels.js';
+import { hasUnsupportedLevel } from './model-levels.js';
 import { refuseIfPreparing, statusOf } from './model-members.js';
 import { forgetPrimary } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
@@ -27,7 +27,7 @@ export function modelHost(model: Model): HostLookup {
           if (model.dyingVersions.has(n.installed) || !canStart(model, n.id)) {
             throw new RollgateError('HOST_START_FAILED', `${node.id} died: no such library`, 'See its log.');
           }
-          if (diesOnItsData(n)) {
+          if (hasUnsupportedLevel(n)) {
             throw new RollgateError(
               'HOST_START_FAILED',
               `${node.id} died: feature level ${n.level ?? ''}`,

@@ -1,6 +1,6 @@
 import { type DataSystem, type GateVerdict, RollgateError, type VersionRules } from '../../core/index.js';
 import { compareVersions } from '../../core/plan/version-path.js';
-import { transferring } from './model-roles.js';
+import { modelTransferFacet } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
 
 /*
@@ -45,7 +45,7 @@ export const seriesOf = (version: string): string => version.split('.').slice(0,
  * Applies the system's automatic transitions. A downgrade ends when all nodes run the older series, the level
  * rises when all nodes run a newer series, and running nodes adopt the active level.
  */
-export function settleLevels(levels: ModelLevels, nodes: readonly ModelNode[]): void {
+export function reconcileLevels(levels: ModelLevels, nodes: readonly ModelNode[]): void {
   const seen = nodes.map((n) => (n.running && !n.silent ? seriesOf(n.version) : undefined));
   const known = seen.filter((s) => s !== undefined).sort(compareVersions);
   const lowest = known.length === nodes.length ? known[0] : undefined;
@@ -59,7 +59,7 @@ export function settleLevels(levels: ModelLevels, nodes: readonly ModelNode[]): 
 }
 
 /** Returns whether the installed version fails to start because it does not support its data's level. */
-export const diesOnItsData = (node: ModelNode): boolean =>
+export const hasUnsupportedLevel = (node: ModelNode): boolean =>
   node.level !== undefined &&
   (node.levelSince === undefined
     ? compareVersions(node.level, seriesOf(node.installed)) > 0
@@ -71,7 +71,7 @@ export function levelFacets(
   levels: ModelLevels,
 ): Required<Pick<DataSystem, 'switchover' | 'versionSwitch' | 'backup'>> {
   return {
-    switchover: transferring(model),
+    switchover: modelTransferFacet(model),
     versionSwitch: {
       kind: 'by-last-node',
       lower: async (_cluster, to) => {

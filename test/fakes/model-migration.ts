@@ -3,7 +3,7 @@ import { RollgateError, type Direction, type ErrorCode, type Obstacle, type Side
 import { ModelCopies } from './model-copies.js';
 import { migrationFacet } from './model-migration-facet.js';
 import { modelSystem } from './model-system.js';
-import { holding, Model, modelDependencies } from './model.js';
+import { pausingRouter, Model, modelDependencies } from './model.js';
 
 const synchronousSetting = 'b1/synchronous';
 
@@ -114,6 +114,6 @@ export function migrationDependencies(model: MigrationModel, side: Side): Activi
   return {
     ...deps,
     system: () => ({ ...modelSystem(cluster), migration }),
-    router: (spec) => ({ ...deps.router(spec), ...(model.clients && holding(model, model.clients)) }),
+    router: (spec) => ({ ...deps.router(spec), ...(model.clients && pausingRouter(model, model.clients)) }),
   };
 }

@@ -44,7 +44,7 @@ function refuse(code: ErrorCode, message: string): never {
  * Returns a switchover facet that transfers leadership in one operation. If the system requires explicit
  * attachment, only the old primary replicates from the new one afterward.
  */
-export const transferring = (model: Model): NonNullable<DataSystem['switchover']> => ({
+export const modelTransferFacet = (model: Model): NonNullable<DataSystem['switchover']> => ({
   kind: 'transfer',
   transfer: async (_cluster, from, { candidates, group, epoch }) => {
     const promotion = (node: string) => ({

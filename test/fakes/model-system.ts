@@ -9,10 +9,10 @@ import {
   RollgateError,
   type VersionRules,
 } from '../../core/index.js';
-import { growthOf, storageOf } from './model-disks.js';
+import { modelGrowthFacet, modelStorageFacet } from './model-disks.js';
 import { byCommand, commandFacet, levelFacets } from './model-levels.js';
 import { memberFacets } from './model-members.js';
-import { isDetached, roleFacets, transferring } from './model-roles.js';
+import { isDetached, roleFacets, modelTransferFacet } from './model-roles.js';
 import type { Model, ModelNode } from './model.js';
 
 const beyond = {
@@ -89,11 +89,11 @@ export function modelSystem(model: Model): DataSystem {
     },
     ...(model.levels
       ? levelFacets(model, model.levels)
-      : { switchover: model.transfers ? transferring(model) : fencing(model) }),
+      : { switchover: model.transfers ? modelTransferFacet(model) : fencing(model) }),
     ...roleFacets(model),
     ...(model.command ? commandFacet(model, model.command) : {}),
     ...(model.copies ? copyFacets(model) : {}),
-    ...(model.disks.areFixed ? {} : { growth: growthOf(model), storage: storageOf(model) }),
+    ...(model.disks.areFixed ? {} : { growth: modelGrowthFacet(model), storage: modelStorageFacet(model) }),
     ...(model.members ? memberFacets(model, model.members) : {}),
     probe: {
       connect: () => {

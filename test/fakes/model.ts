@@ -33,7 +33,7 @@ import {
   levelIn,
   newCommanded,
   newLevels,
-  settleLevels,
+  reconcileLevels,
   understoodBy,
   type CommandedLevel,
   type ModelLevels,
@@ -332,7 +332,7 @@ export class Model {
   }
 
   private settle(): void {
-    if (this.levels) settleLevels(this.levels, this.present);
+    if (this.levels) reconcileLevels(this.levels, this.present);
     if (this.command) followLevel(this.command, this.present);
   }
 
@@ -473,12 +473,12 @@ function modelRouter(model: Model): Router {
       model.effect(`restore ${node.id}`, () => (model.node(node.id).routed = true)),
     state: (_cluster, node) =>
       Promise.resolve(model.unrouted ? 'not-managed' : model.node(node.id).routed ? 'routed' : 'drained'),
-    ...(model.clients && holding(model, model.clients)),
+    ...(model.clients && pausingRouter(model, model.clients)),
   };
 }
 
 /** Returns the router methods that pause and resume clients. */
-export const holding = (
+export const pausingRouter = (
   model: Pick<Model, 'effect'>,
   clients: NonNullable<Model['clients']>,
 ): Pick<Router, 'hold' | 'release'> => ({

@@ -4,7 +4,7 @@ import type { PlannedFault } from '../../lab/faults.js';
 import { onMachine } from '../../lab/machines/machine.js';
 import { packageOf, unit } from '../../lab/machines/postgres-cluster.js';
 import { upgradeActivities } from '../../lab/scenario/crash/postgres.js';
-import { toldOf, upgradePostgres } from './upgrade.js';
+import { runLog, upgradePostgres } from './upgrade.js';
 
 describe('PostgreSQL on installed hosts with injected faults', () => {
   it('R-SAGA-1: completes if the worker is killed once in every mutating activity', async () => {
@@ -14,7 +14,7 @@ describe('PostgreSQL on installed hosts with injected faults', () => {
         : { activity, nth: 1, at: 'after' },
     );
     const { state, fired } = await upgradePostgres({ faults });
-    expect(outcomeOf(state), toldOf(state)).toBe('completed');
+    expect(outcomeOf(state), runLog(state)).toBe('completed');
     expect(fired.map((f) => f.activity).sort()).toEqual([...upgradeActivities].sort());
     expect(state.writes).toMatchObject({ lost: 0 });
   });
@@ -50,7 +50,7 @@ describe('PostgreSQL on installed hosts with injected faults', () => {
         await onMachine(3, `systemctl stop ${unit}; ${fix}`);
       },
     });
-    expect(outcomeOf(state), toldOf(state)).toBe('rolled-back');
-    expect(state.writes, toldOf(state)).toMatchObject({ lost: 0 });
+    expect(outcomeOf(state), runLog(state)).toBe('rolled-back');
+    expect(state.writes, runLog(state)).toMatchObject({ lost: 0 });
   });
 });

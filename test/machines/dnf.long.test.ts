@@ -7,9 +7,9 @@ import type { EffectContext, LaunchSpec, NodeSpec, PackageArtifact } from '../..
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { discoverHost } from '../../hosts/installed/discover.js';
 import { createInstalledHost } from '../../hosts/installed/host.js';
-import { createDesk, type Desk } from '../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../support/machines/desk.js';
 import { installedNode } from '../support/machines/installed-node.js';
-import { createRedHat, remaker, type RedHat } from '../support/machines/red-hat.js';
+import { createRedHat, rpmrebuildStub, type RedHat } from '../support/machines/red-hat.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -24,7 +24,7 @@ const packagesOf = (version: string): PackageArtifact => ({
 });
 const artifacts = { '17.5': packagesOf('17.5'), '17.10': packagesOf('17.10') } as const;
 
-let stubHost: Desk;
+let stubHost: StubHost;
 let redHat: RedHat;
 let node: NodeSpec;
 const host = createInstalledHost();
@@ -36,7 +36,7 @@ const runOnHost = async (...command: string[]): Promise<string> => {
 const stateOf = async (version: keyof typeof artifacts) =>
   (await host(node).software.verify(version, artifacts[version], ctx)).state;
 beforeEach(async () => {
-  stubHost = createDesk();
+  stubHost = createStubHost();
   stubHost.stand('systemctl', 'echo 0');
   const installed = installedNode(stubHost, 'home', 'postgresql-17');
   node = { ...installed, host: { ...installed.host, package: { kind: 'dnf', name: 'postgresql17-server' } } };
@@ -100,7 +100,7 @@ it('R-HOST-3: downgrades with rebuilt packages if no repository has the previous
     kind: 'missing',
     remedy: expect.stringContaining('dnf install epel-release') as unknown,
   });
-  stubHost.stand('rpmrebuild', remaker(redHat.root));
+  stubHost.stand('rpmrebuild', rpmrebuildStub(redHat.root));
   for (const version of ['17.5', '17.10'] as const) {
     expect(await stateOf(version)).toMatchObject({ kind: 'ok', fetch: true });
     await host(node).software.fetch?.(version, artifacts[version], ctx);

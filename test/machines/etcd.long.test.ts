@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../core/index.js';
 import { onMachine } from '../../lab/machines/machine.js';
-import { toldOf, upgradeEtcd } from './upgrade.js';
+import { runLog, upgradeEtcd } from './upgrade.js';
 
 const directories = {
   by: 'directories',
@@ -32,7 +32,7 @@ describe('etcd over SSH under systemd with automatic restarts', () => {
     async ({ look, expected, ...move }) => {
       const result = await upgradeEtcd(move, {
         after: async (_context, { state }) => {
-          expect(outcomeOf(state), toldOf(state)).toBe('completed');
+          expect(outcomeOf(state), runLog(state)).toBe('completed');
           for (const machine of [1, 2, 3]) {
             const seen = await onMachine(
               machine,

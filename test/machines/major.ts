@@ -22,11 +22,11 @@ import {
   type ScenarioSteps,
   type ScenarioSetup,
 } from '../../lab/scenario/run.js';
-import { toldOf } from './upgrade.js';
+import { runLog } from './upgrade.js';
 
 /* Helpers that run and verify major upgrades on the lab hosts. */
 
-export const inputOf = ({ cluster, destination }: MajorPair) => ({
+export const migrationInput = ({ cluster, destination }: MajorPair) => ({
   cluster,
   destination,
   migration: StorageMigrationSpec.parse({
@@ -56,7 +56,7 @@ export function upgradeMajor<S extends MajorPair>(
       make: async (where) => (sample = await make(where)),
       async start(client) {
         await steps.first?.(client, sample);
-        return client.startMigration(inputOf(sample));
+        return client.startMigration(migrationInput(sample));
       },
     },
     steps,
@@ -82,27 +82,27 @@ export async function upgradeUnderPatroni(
 }
 
 /** Waits until the run state satisfies `predicate`. Fails immediately if the run is blocked first. */
-export async function reach(
+export async function waitForState(
   context: ScenarioContext<MajorPair>,
   description: string,
   predicate: (state: RunState) => boolean,
 ): Promise<RunState> {
   const state = await context.until(description, (s) => predicate(s) || s.status.kind === 'blocked');
-  expect(predicate(state), `${description}; ${JSON.stringify(currentFailure(state))}\n${toldOf(state)}`).toBe(
+  expect(predicate(state), `${description}; ${JSON.stringify(currentFailure(state))}\n${runLog(state)}`).toBe(
     true,
   );
   return state;
 }
 
-export const asked = (context: ScenarioContext<MajorPair>, step: string): Promise<RunState> =>
-  reach(context, `it asks for ${step}`, (s) => awaitedApproval(s)?.step === step);
+export const waitForApproval = (context: ScenarioContext<MajorPair>, step: string): Promise<RunState> =>
+  waitForState(context, `it asks for ${step}`, (s) => awaitedApproval(s)?.step === step);
 
 export async function approve(
   context: ScenarioContext<MajorPair>,
   ...steps: readonly string[]
 ): Promise<void> {
   for (const step of steps) {
-    const { plan } = await asked(context, step);
+    const { plan } = await waitForApproval(context, step);
     await context.handle.approve({ by: 'the test', step, planHash: plan?.hash });
   }
 }
@@ -113,8 +113,8 @@ export async function expectAccepted(
   state: RunState,
   leader = 'n5',
 ): Promise<void> {
-  console.log(toldOf(state));
-  expect([outcomeOf(state), migrationIn(state)?.phase], toldOf(state)).toEqual(['completed', 'accepted']);
+  console.log(runLog(state));
+  expect([outcomeOf(state), migrationIn(state)?.phase], runLog(state)).toEqual(['completed', 'accepted']);
   expect(state).toMatchObject({ leftUndone: [], writes: { lost: 0 } });
   const query =
     "SELECT current_setting('server_version'), count(*) FROM pg_stat_replication WHERE state = 'streaming'";

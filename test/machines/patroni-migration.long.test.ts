@@ -11,8 +11,8 @@ import {
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../registry/routers.js';
 import { migrateUnderPatroni, type PairContext } from './patroni-pair.js';
-import { expectUntroubled } from './routers.js';
-import { toldOf } from './upgrade.js';
+import { expectNoClientErrors } from './routers.js';
+import { runLog } from './upgrade.js';
 
 it('R-MIG-1, R-MIG-2, R-ROUTE-2: cuts over, fails back and cuts over again between Patroni clusters without client errors', async () => {
   const { fired } = await migrateUnderPatroni({
@@ -32,14 +32,14 @@ it('R-MIG-1, R-MIG-2, R-ROUTE-2: cuts over, fails back and cuts over again betwe
       await handle.approve(await asksFor('accept'));
     },
     after: async (context, { state }) => {
-      expect(outcomeOf(state), toldOf(state)).toBe('completed');
+      expect(outcomeOf(state), runLog(state)).toBe('completed');
       const moves = migrationIn(state)?.switches.map((s) => s.direction);
       expect(moves).toEqual(['forward', 'back', 'forward']);
       // A worker that froze during the failback would route clients to the source, which no longer appears
       // fenced.
       const { both, release } = routerOf(context);
       await expect(release?.(both, nodeSpec(both, 'n1'), ctx)).rejects.toThrow('still accepts writes');
-      await expectUntroubled(context.clients, toldOf(state));
+      await expectNoClientErrors(context.clients, runLog(state));
     },
   });
   expect(fired).toHaveLength(1);

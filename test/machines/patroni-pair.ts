@@ -8,7 +8,7 @@ import { createPatroniDestination } from '../../lab/patroni/destination.js';
 import { samplePgDump } from '../../lab/postgres/binaries.js';
 import { runOn, type ScenarioContext, type ScenarioResult } from '../../lab/scenario/run.js';
 import type { PlannedFault } from '../../lab/faults.js';
-import { leadStraight, pgbouncer } from './routers.js';
+import { bypassHaproxy, pgbouncer } from './routers.js';
 
 export type PairContext = ScenarioContext<PatroniCluster> & {
   readonly destination: ClusterSpec;
@@ -74,7 +74,7 @@ export async function migrateUnderPatroni({
         workers: 2,
         before: async ({ cluster }) => {
           await callPatroniApi('n1', 'config', { ignore_slots: foreignSlots });
-          await leadStraight();
+          await bypassHaproxy();
           if (pair) pair = { ...pair, clients: await startClients({ ...lightLoad, readers: 0 }) };
           const settings = { ...cluster.settings, database: 'app', pgDump: await samplePgDump() };
           return { ...cluster, settings, routing: pgbouncer };

@@ -8,7 +8,7 @@ import { failOverManually } from '../../lab/patroni/faults.js';
 import { until as waitUntil } from '../../lab/postgres/sample-cluster.js';
 import { runPatroniScenario } from '../../lab/scenario/patroni.js';
 import { discoverCluster } from '../../worker/index.js';
-import { toldOf } from './upgrade.js';
+import { runLog } from './upgrade.js';
 
 describe('PostgreSQL under Patroni', () => {
   it('R-ROLL-1, R-ROLL-8, R-SAGA-1: is upgraded despite a manual failover and a worker crash between fence and promotion', async () => {
@@ -37,7 +37,7 @@ describe('PostgreSQL under Patroni', () => {
         await onMachine(1, `timeout 60 sh -c 'until ip route | grep -q quickack; do sleep 0.2; done'`);
       },
       after: async ({ sample, client }, { state: ended }) => {
-        expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+        expect(outcomeOf(ended), runLog(ended)).toBe('completed');
         await untilCleanedUp(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
         // The worker that overrode the IP routes has died, but they must still be restored.

@@ -16,7 +16,7 @@ import { lightLoad, startClients } from '../../lab/patroni/clients.js';
 import { pausedDatabases, pooler, routerMachine } from '../../lab/patroni/routers.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../registry/routers.js';
-import { behindRouters, expectUntroubled, leadStraight, pgbouncer } from './routers.js';
+import { behindRouters, expectNoClientErrors, bypassHaproxy, pgbouncer } from './routers.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -68,7 +68,7 @@ describe('PgBouncer database entries in an included file', () => {
   };
 
   it('R-ROUTE-2: reports unlisted entries and a read-only file before any change', async () => {
-    await leadStraight();
+    await bypassHaproxy();
     expect(await findBlockers(['app'])).toEqual([]);
     await editEntries(`$ a billing = host=${machineAddress(1)}\\n* = host=${machineAddress(1)} port=5432`);
     await onMachine(routerMachine, 'systemctl reload pgbouncer@1 pgbouncer@2');
@@ -93,10 +93,10 @@ describe('PgBouncer database entries in an included file', () => {
       message: expect.stringContaining(`app has no host= in ${databases}`) as string,
     });
     expect(await pausedDatabases()).toEqual([]);
-    await leadStraight();
+    await bypassHaproxy();
     const before = clients.confirmed();
     while (clients.confirmed() < before + 100) await delay(10);
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
   });
 
   it('R-ROUTE-2: reports a session pool and still pauses the other clients', async () => {
@@ -131,7 +131,7 @@ describe('PgBouncer database entries in an included file', () => {
     await editEntries('s/^postgres = .*/postgres = pool_mode=transaction/');
     await onMachine(routerMachine, reload);
     await editEntries('/^.users./,$ d');
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
   });
 
   it('R-ROUTE-2: keeps the server connections opened after a resume when server TLS is configured', async () => {
@@ -168,17 +168,17 @@ describe('PgBouncer database entries in an included file', () => {
       code: 'ROUTER_REFUSED',
       message: expect.stringContaining(`app has no host= in ${databases}`) as string,
     });
-    await leadStraight('app', 1);
+    await bypassHaproxy('app', 1);
     const before = clients.confirmed();
     while (clients.confirmed() < before + 100) await delay(10);
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
   });
 
   it.each([['app'], ['*']])(
     'R-ROUTE-2: reroutes every client of the fallback entry if writes lists %s',
     async (entry) => {
       const [from, to]: [NodeId, NodeId] = entry === 'app' ? ['n2', 'n3'] : ['n3', 'n3'];
-      await leadStraight('*', machineOf(from));
+      await bypassHaproxy('*', machineOf(from));
       const router = routerOf([entry]);
       const clients = await startClients({ ...lightLoad, readers: 0 });
       const other = new Client({ ...pooler, user: 'postgres', database: 'postgres' });
@@ -203,7 +203,7 @@ describe('PgBouncer database entries in an included file', () => {
       await other.end();
       const before = clients.confirmed();
       while (clients.confirmed() < before + 100) await delay(10);
-      await expectUntroubled(clients);
+      await expectNoClientErrors(clients);
       expect(await pausedDatabases()).toEqual([]);
     },
   );

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { type ClusterSpec, outcomeOf, type RunState } from '../../core/index.js';
 import { onMachine } from '../../lab/machines/machine.js';
 import { machineOf, packageOf, unit } from '../../lab/machines/postgres-cluster.js';
-import { toldOf, upgradePostgres } from './upgrade.js';
+import { runLog, upgradePostgres } from './upgrade.js';
 
 async function expectUpgraded(cluster: ClusterSpec, state: RunState): Promise<void> {
-  expect(outcomeOf(state), toldOf(state)).toBe('completed');
+  expect(outcomeOf(state), runLog(state)).toBe('completed');
   for (const { id } of cluster.nodes) {
     const seen = await onMachine(
       machineOf(id),

@@ -36,7 +36,7 @@ export async function behindRouters(sample: MachineCluster): Promise<ClusterSpec
  * Points PgBouncer directly at the primary.
  * @param entry the database entry, where `*` is the fallback for databases without their own
  */
-export const leadStraight = (entry: 'app' | '*' = 'app', primary = 1): Promise<string> =>
+export const bypassHaproxy = (entry: 'app' | '*' = 'app', primary = 1): Promise<string> =>
   onMachine(
     routerMachine,
     `chown postgres /etc/pgbouncer/databases.ini
@@ -45,7 +45,7 @@ export const leadStraight = (entry: 'app' | '*' = 'app', primary = 1): Promise<s
   );
 
 /** Stops the clients and expects no errors and no lost writes. */
-export const expectUntroubled = async (clients: Clients, message = ''): Promise<void> => {
+export const expectNoClientErrors = async (clients: Clients, message = ''): Promise<void> => {
   // On a fast host, the test may get here before the clients have written enough.
   await until('they have written on', () => Promise.resolve(clients.confirmed() > 100), 60_000);
   const account = await clients.finish();

@@ -18,7 +18,7 @@ import { lightLoad, startClients } from '../../lab/patroni/clients.js';
 import { pausedDatabases, pooler, routerMachine } from '../../lab/patroni/routers.js';
 import { createRouters } from '../../registry/routers.js';
 import { routerContract } from '../support/hosts/router-contract.js';
-import { behindRouters, expectUntroubled, haproxy, leadStraight, pgbouncer } from './routers.js';
+import { behindRouters, expectNoClientErrors, haproxy, bypassHaproxy, pgbouncer } from './routers.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -60,7 +60,7 @@ describe('PgBouncer and HAProxy on a host', () => {
     const findBlockers = (by: ClusterSpec['routing']) =>
       createRouters()({ ...cluster, routing: by }).obstacles?.(cluster, ctx);
     expect(await findBlockers([pgbouncer, haproxy])).toEqual([]);
-    await leadStraight();
+    await bypassHaproxy();
     expect(await findBlockers([pgbouncer, haproxy])).toEqual([]);
     expect(await findBlockers({ ...pgbouncer, admin: 'app' })).toMatchObject([
       { code: 'ROUTER_UNREACHABLE' },
@@ -87,7 +87,7 @@ describe('PgBouncer and HAProxy on a host', () => {
     // The second drain occurs while clients wait for replacements of the connections that the first one
     // closed.
     for (let times = 0; times < 3; times++) await router.drain(cluster, third, ctx);
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
     await loginTakes(0);
     await router.restore(cluster, third, ctx);
     const ages = await onMachine(
@@ -117,7 +117,7 @@ describe('PgBouncer and HAProxy on a host', () => {
     await checks('start');
     const atItsEnd = await restored;
     await router.restore(cluster, first, ctx);
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
     expect(atItsEnd.trim()).toBe('UP');
   });
 
@@ -132,7 +132,7 @@ describe('PgBouncer and HAProxy on a host', () => {
     while (clients.confirmed() < before + 100) await delay(10);
     await long.query('COMMIT');
     await long.end();
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
   });
 
   it('R-ROUTE-2: resumes the clients of the other PgBouncer process if one has died', async () => {
@@ -151,17 +151,17 @@ describe('PgBouncer and HAProxy on a host', () => {
   });
 
   it('R-ROUTE-2: a late worker cannot route clients to a read-only node', async () => {
-    await leadStraight();
+    await bypassHaproxy();
     const [, second] = nodes();
     const clients = await startClients(lightLoad);
     await expect(router.release?.(cluster, second, ctx)).rejects.toThrow();
     const before = clients.confirmed();
     while (clients.confirmed() < before + 100) await delay(10);
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
   });
 
   it('R-SAFE-2: a database owner cannot make the role check run their function as superuser', async () => {
-    await leadStraight();
+    await bypassHaproxy();
     const [first] = nodes();
     const owner = new Client({ host: machineAddress(1), user: 'app', database: 'app' });
     await owner.connect();
@@ -185,7 +185,7 @@ describe('PgBouncer and HAProxy on a host', () => {
     { who: 'the original primary', moves: false },
     { who: 'a newly promoted primary', moves: true },
   ])('R-ROUTE-2: the watchdog resumes abandoned clients on $who', async ({ moves }) => {
-    await leadStraight();
+    await bypassHaproxy();
     const [first] = nodes();
     const clients = await startClients(lightLoad);
     // Simulate a worker that pauses clients and dies. Retry, because an earlier watchdog may still be
@@ -204,7 +204,7 @@ describe('PgBouncer and HAProxy on a host', () => {
     }
     const before = clients.confirmed();
     while (clients.confirmed() < before + 100) await delay(10);
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
   });
 
   it('R-ROUTE-1: sends no more read-only sessions to a promoted node', async () => {
@@ -268,6 +268,6 @@ describe('PgBouncer and HAProxy on a host', () => {
     await expect(late.release?.(cluster, first, ctx)).rejects.toMatchObject({ code: 'ROUTER_REFUSED' });
     const before = clients.confirmed();
     while (clients.confirmed() < before + 100) await delay(10);
-    await expectUntroubled(clients);
+    await expectNoClientErrors(clients);
   });
 });

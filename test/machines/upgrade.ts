@@ -9,7 +9,7 @@ import { runOn, type Sample, type ScenarioResult, type ScenarioSteps } from '../
 /* Helpers that run rolling upgrades on the lab hosts. */
 
 /** Returns the run's failure and timeline as text for assertion messages. */
-export const toldOf = (state: RunState): string =>
+export const runLog = (state: RunState): string =>
   [state.status.failure?.message ?? '', ...state.timeline.map(eventLine)].join('\n').trim();
 
 const common = { name: 'u', soak: '500ms', onFailure: 'rollback' } as const;

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { mortalTemporal, type MortalTemporal } from '../support/mortal-temporal.js';
+import { startDedicatedTemporal, type DedicatedTemporal } from '../support/mortal-temporal.js';
 import {
-  askedInPlaceKinds,
-  askedKinds,
-  askedShapes,
+  selectedInPlaceKinds,
+  selectedKinds,
+  selectedShapes,
   describeRun,
   generate,
   generateShards,
@@ -14,17 +14,17 @@ import { runOnShelf } from './on-shelf.js';
 const first = Number(process.env['ROLLGATE_SEED'] ?? 1);
 const count = Number(process.env['ROLLGATE_SEEDS'] ?? 3);
 
-let temporal: MortalTemporal;
+let temporal: DedicatedTemporal;
 beforeAll(async () => {
-  temporal = await mortalTemporal();
+  temporal = await startDedicatedTemporal();
 });
 afterAll(() => temporal.stop());
 
 const seeds = Array.from({ length: count }, (_, i) => first + i);
 
 it.each(
-  askedShapes.flatMap((shape) =>
-    (shape === 'shards' ? askedInPlaceKinds : askedKinds).flatMap((kind) =>
+  selectedShapes.flatMap((shape) =>
+    (shape === 'shards' ? selectedInPlaceKinds : selectedKinds).flatMap((kind) =>
       seeds.map((seed) => [kind, shape, seed] as const),
     ),
   ),

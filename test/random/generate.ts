@@ -7,7 +7,7 @@ import { random } from '../../lab/random.js';
  */
 
 /** A fault to inject. `node` is a zero-based index, and `ms` is the duration on a model. */
-export type Mishap =
+export type InjectedFault =
   /** The current operation succeeds, but its reply is lost. */
   | { readonly kind: 'lost-reply' }
   /** The worker dies before the current operation. */
@@ -29,13 +29,13 @@ export type Mishap =
   | { readonly kind: 'operator'; readonly asks: 'pause' | 'rollback' | 'abort' };
 
 /** The maximum number of restarts after a termination, while the new plan is refused. */
-export const mostRefusals = 20;
+export const maxRefusals = 20;
 
 const kindsOfRun = ['upgrade', 'growth', 'storage', 'major'] as const;
 export type KindOfRun = (typeof kindsOfRun)[number];
 
 /** The kinds of run that `--kind` selects. */
-export const askedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
+export const selectedKinds = kindsOfRun.filter((kind) => (process.env['ROLLGATE_KIND'] ?? kind) === kind);
 
 /** How the independent client of a run on real servers behaves. */
 export interface ClientProfile {
@@ -75,7 +75,7 @@ export interface RandomRun {
     readonly from: 'rows' | 'standby';
   };
   /** The faults. Each is injected before the cluster operation with the index `before`. */
-  readonly mishaps: readonly (Mishap & { readonly before: number })[];
+  readonly mishaps: readonly (InjectedFault & { readonly before: number })[];
 }
 
 /** Estimates the number of operations in a run, so that faults are spread over the whole run. */
@@ -92,10 +92,10 @@ export function generate(seed: number, kind: KindOfRun = 'upgrade'): RandomRun {
   const upTo = (n: number): number => Math.floor(next() * n);
   const oneOf = <T>(choices: readonly [T, ...T[]]): T => choices[upTo(choices.length)] ?? choices[0];
   const nodes = 2 + upTo(kind === 'major' ? 3 : 4);
-  const randomFault = (): Mishap => {
+  const randomFault = (): InjectedFault => {
     const node = upTo(nodes);
     const ms = 10 + upTo(200);
-    return oneOf<Mishap>([
+    return oneOf<InjectedFault>([
       { kind: 'lost-reply' },
       { kind: 'killed-worker' },
       { kind: 'frozen-worker', ms },
@@ -207,12 +207,12 @@ export function generateShards(seed: number, kind: KindOfRun = 'upgrade', shards
 }
 
 /** The topologies that `--shards` or `--no-shards` selects. */
-export const askedShapes = (['one group', 'shards'] as const).filter(
+export const selectedShapes = (['one group', 'shards'] as const).filter(
   (shape) => (process.env['ROLLGATE_SHAPE'] ?? shape) === shape,
 );
 
 /** Models and the sharded sample service have no major upgrade. */
-export const askedInPlaceKinds = askedKinds.filter((kind) => kind !== 'major');
+export const selectedInPlaceKinds = selectedKinds.filter((kind) => kind !== 'major');
 
 /** Returns whether a wrong cluster file or the leftovers of a terminated run justify a refused plan. */
 export const mayBeRefused = ({ swapped }: RandomRun, terminated: boolean): boolean => swapped || terminated;

@@ -1,5 +1,5 @@
 import { currentFailure, outcomeOf, type RunState } from '../../core/index.js';
-import { mayBeRefused, type Mishap, type RandomRun } from './generate.js';
+import { mayBeRefused, type InjectedFault, type RandomRun } from './generate.js';
 
 /* Checks the result of a random run on real servers against the faults that were injected. */
 
@@ -9,7 +9,7 @@ const minimumWrites = 20;
 /** The test's interventions in a run. */
 export interface Interventions {
   /** The faults that were injected, each with its time in ISO 8601. */
-  readonly injected: readonly (Mishap & { readonly at: string })[];
+  readonly injected: readonly (InjectedFault & { readonly at: string })[];
   /** How often the operator sent `retry`. */
   readonly retries: number;
 }
@@ -31,7 +31,7 @@ export interface Verdict {
 }
 
 /** Checks the invariants that apply to every system. */
-export function judgeEnd(plan: RandomRun, state: RunState, evidence: Evidence): Verdict {
+export function checkRunInvariants(plan: RandomRun, state: RunState, evidence: Evidence): Verdict {
   const { injected, acknowledged, lost, fences } = evidence;
   const { writes, borrowed, leftUndone } = state;
   const outcome = outcomeOf(state);
@@ -71,7 +71,8 @@ export function judgeEnd(plan: RandomRun, state: RunState, evidence: Evidence): 
 function explains(fault: Interventions['injected'][number], state: RunState): boolean {
   if (fault.kind === 'operator')
     return fault.asks !== 'pause' && state.decisions.some((d) => d.action === fault.asks && d.accepted);
-  const failure = state.cause ?? currentFailure(state) ?? state.timeline.findLast((e) => e.kind === 'failure');
+  const failure =
+    state.cause ?? currentFailure(state) ?? state.timeline.findLast((e) => e.kind === 'failure');
   if (!failure || failure.at < fault.at) return false;
   if ('node' in fault || fault.kind === 'terminated') return true;
   // A run survives the loss of a worker or of Temporal, unless that uses up the time limit for blocking writes.
@@ -83,7 +84,8 @@ function explains(fault: Interventions['injected'][number], state: RunState): bo
 
 /** Each fence is an outage, so every fence beyond the planned ones needs an operator's action as its reason. */
 function fenceLimit(state: RunState, { plannedFences, injected, retries }: Evidence): number {
-  const count = (kind: Mishap['kind']): number => injected.filter((fault) => fault.kind === kind).length;
+  const count = (kind: InjectedFault['kind']): number =>
+    injected.filter((fault) => fault.kind === kind).length;
   const requested = injected.filter((fault) => fault.kind === 'operator' && fault.asks === 'rollback').length;
   const rollbacks = Math.max(requested, state.direction === 'back' ? 1 : 0);
   // After a failback, a major upgrade can cut over again.

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createHarness, type Harness } from '../saga/workflows/harness.js';
 import {
-  askedInPlaceKinds,
-  askedShapes,
+  selectedInPlaceKinds,
+  selectedShapes,
   describeRun,
   generate,
   generateShards,
@@ -46,7 +46,7 @@ async function findFailures(
 
 const upgrades = (seeds: readonly number[]): RandomRun[] => seeds.map((seed) => generate(seed));
 
-it.each(askedShapes.flatMap((shape) => askedInPlaceKinds.map((kind) => [kind, shape] as const)))(
+it.each(selectedShapes.flatMap((shape) => selectedInPlaceKinds.map((kind) => [kind, shape] as const)))(
   `R-SAGA-1: random runs keep the invariants on models: %s, %s, seeds from ${first}`,
   async (kind, shape) => {
     const length = Number(process.env['ROLLGATE_SEEDS'] ?? (shape === 'shards' ? 20 : 100));

@@ -22,10 +22,10 @@ import { createPostgresSystem } from '../../systems/postgres/system.js';
 import { createSwitchover } from '../../systems/postgres/upgrade/switchover/switchover.js';
 import { createSecretResolver } from '../../registry/secrets.js';
 import { ifExists } from '../../util/errors.js';
-import type { MortalTemporal } from '../support/mortal-temporal.js';
+import type { DedicatedTemporal } from '../support/mortal-temporal.js';
 import { findLost, type IndependentClient, startClient } from './client.js';
 import type { RandomRun } from './generate.js';
-import { judgeEnd, type Verdict } from './judge.js';
+import { checkRunInvariants, type Verdict } from './judge.js';
 import { type RandomSample, stageOf } from './stage.js';
 import { type Servers, succeeds, World } from './world.js';
 
@@ -35,11 +35,11 @@ const MiB = 1024 ** 2;
 interface Infrastructure {
   readonly links: Map<string, Link>;
   readonly disks: Map<string, SmallDisk>;
-  readonly temporal: MortalTemporal;
+  readonly temporal: DedicatedTemporal;
 }
 
 /** Executes a random run on real PostgreSQL servers and checks its invariants. */
-export async function runOnCluster(plan: RandomRun, temporal: MortalTemporal): Promise<Verdict> {
+export async function runOnCluster(plan: RandomRun, temporal: DedicatedTemporal): Promise<Verdict> {
   const infra: Infrastructure = { links: new Map(), disks: new Map(), temporal };
   for (const fault of plan.mishaps) {
     if (fault.kind !== 'full-disk') continue;
@@ -92,7 +92,7 @@ async function runWithFaults(plan: RandomRun, infra: Infrastructure): Promise<Ve
           }
           const state = await context.handle.result();
           const { violations, lost } = await checkLedger(client, sample, state);
-          const verdict = judgeEnd(plan, state, {
+          const verdict = checkRunInvariants(plan, state, {
             ...world.interventions,
             acknowledged: client.ledger.size,
             lost,

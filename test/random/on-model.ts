@@ -6,7 +6,7 @@ import { forgetPrimary } from '../fakes/model-roles.js';
 import { Model, type ModelNode } from '../fakes/model.js';
 import { loseWorker } from '../fakes/temporal/execution.js';
 import type { Harness, TestRun } from '../saga/workflows/harness.js';
-import { mayBeRefused, type Mishap, mostRefusals, type RandomRun } from './generate.js';
+import { mayBeRefused, type InjectedFault, maxRefusals, type RandomRun } from './generate.js';
 
 /**
  * The longest tolerated write outage while no fault affects a node. Allows for retries and frozen workers.
@@ -163,7 +163,7 @@ async function operate(
     if (outcomeOf(state) !== 'running') {
       // Retry as a CI pipeline would, because most causes of a refusal are transient.
       const isRefused = world.terminated && currentFailure(state)?.code === 'PLAN_REFUSED';
-      if (!isRefused || ++refusals > mostRefusals) return run.result();
+      if (!isRefused || ++refusals > maxRefusals) return run.result();
       await delay(50);
       world.bringUp();
       await world.startAgain();
@@ -315,7 +315,7 @@ class World {
     await Promise.all(this.#pending);
   }
 
-  async #happen(fault: Mishap): Promise<void> {
+  async #happen(fault: InjectedFault): Promise<void> {
     switch (fault.kind) {
       case 'lost-reply':
         this.#loseReply = true;

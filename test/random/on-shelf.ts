@@ -5,14 +5,14 @@ import { until } from '../../lab/postgres/sample-cluster.js';
 import type { ScenarioContext } from '../../lab/scenario/run.js';
 import { runShelfScenario } from '../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../lab/shelf/cluster.js';
-import type { MortalTemporal } from '../support/mortal-temporal.js';
+import type { DedicatedTemporal } from '../support/mortal-temporal.js';
 import type { RandomRun } from './generate.js';
-import { judgeEnd, type Verdict } from './judge.js';
+import { checkRunInvariants, type Verdict } from './judge.js';
 import { type ShelfClient, startShelfClient } from './shelf-client.js';
 import { type Servers, succeeds, World } from './world.js';
 
 /** Executes a random run on shards of the sample service, shelf, and checks its invariants. */
-export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Promise<Verdict> {
+export async function runOnShelf(plan: RandomRun, temporal: DedicatedTemporal): Promise<Verdict> {
   if (plan.kind === 'major') throw new Error('the sample service has no major upgrade');
   const [add = [], rebuild = []] = [plan.add, plan.rebuild].map((some) => some.map((i) => `n${i + 1}`));
   const fields = {
@@ -83,7 +83,7 @@ export async function runOnShelf(plan: RandomRun, temporal: MortalTemporal): Pro
       },
     });
     if (!world) throw new Error('the run did not start');
-    const { summary, violations } = judgeEnd(plan, state, {
+    const { summary, violations } = checkRunInvariants(plan, state, {
       ...world.interventions,
       ...writes,
       fences: state.switchovers.length,

@@ -1,8 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type ControlInput, currentFailure, isOver, type RunState, awaitedApproval } from '../../core/index.js';
+import {
+  type ControlInput,
+  currentFailure,
+  isOver,
+  type RunState,
+  awaitedApproval,
+} from '../../core/index.js';
 import type { Sample, ScenarioContext } from '../../lab/scenario/run.js';
-import type { MortalTemporal } from '../support/mortal-temporal.js';
-import { type Mishap, mostRefusals, type RandomRun } from './generate.js';
+import type { DedicatedTemporal } from '../support/mortal-temporal.js';
+import { type InjectedFault, maxRefusals, type RandomRun } from './generate.js';
 import type { Interventions } from './judge.js';
 
 /** Each status query costs the worker a workflow task, so the status is polled less often than the nodes. */
@@ -22,7 +28,7 @@ export interface Servers {
    * @param later schedules a callback for the end of the fault
    */
   suffer(
-    fault: Extract<Mishap, { node: number }>,
+    fault: Extract<InjectedFault, { node: number }>,
     node: string,
     later: (happens: () => unknown) => void,
   ): Promise<void>;
@@ -52,7 +58,7 @@ export class World {
   constructor(
     private readonly context: ScenarioContext<Sample>,
     plan: RandomRun,
-    private readonly temporal: MortalTemporal,
+    private readonly temporal: DedicatedTemporal,
     private readonly servers: Servers,
   ) {
     this.#left = [...plan.mishaps];
@@ -74,7 +80,7 @@ export class World {
     this.plannedSwitchovers = Math.max(this.plannedSwitchovers, switchovers.length);
     if (!state || !isOver(state)) return false;
     const isRefused = this.terminated && currentFailure(state)?.code === 'PLAN_REFUSED';
-    if (isRefused && ++this.#refusals <= mostRefusals) {
+    if (isRefused && ++this.#refusals <= maxRefusals) {
       await this.servers.bringUp?.();
       await delay(1000);
       await succeeds(() => this.context.startAgain());
@@ -133,7 +139,7 @@ export class World {
     await this.context.handle[what](input).catch(() => undefined);
   }
 
-  async #happen(fault: Mishap): Promise<void> {
+  async #happen(fault: InjectedFault): Promise<void> {
     const { worker, cluster } = this.context;
     const at = new Date().toISOString();
     this.#injected.push({ ...fault, at });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Plan, RollgateError, type RunState } from '../../core/index.js';
 import type { RollgateClient, Train, TrainHandle } from '../../client/index.js';
-import { fakeRun, type Told } from '../support/client/fake-client.js';
+import { fakeRun, type RecordedControl as Told } from '../support/client/fake-client.js';
 import { rollgate } from '../support/client/rollgate.js';
 import { ended, plan, waiting } from '../support/client/run-states.js';
 import { ofRelease, readJson, type Release, releases } from './release.js';

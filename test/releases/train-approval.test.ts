@@ -1,9 +1,16 @@
 import { expect, it } from 'vitest';
 import { sha256 } from '../../activities/plan-facts.js';
 import { planRollingUpgrade } from '../../core/kinds/rolling-upgrade/plan.js';
-import { whyTrainRejects as objectionToTrain, applyTrainControl as takeControl } from '../../core/train/controls.js';
+import {
+  whyTrainRejects as objectionToTrain,
+  applyTrainControl as takeControl,
+} from '../../core/train/controls.js';
 import { decide } from '../../core/train/decide/next.js';
-import { applyDecision as takeDecision, recordOutcome as takeOutcome, type TrainState } from '../../core/train/state.js';
+import {
+  applyDecision as takeDecision,
+  recordOutcome as takeOutcome,
+  type TrainState,
+} from '../../core/train/state.js';
 import { approvalTerms as termsIn } from '../../core/train/upgrade.js';
 import { samplePlanInput } from '../unit/core/sample.js';
 import { ofRelease, readJson } from './release.js';

@@ -14,7 +14,7 @@ import { settings } from '../setup/temporal.js';
  * A Temporal server that one test may kill, unlike the shared one. This process and its children connect to
  * it.
  */
-export interface MortalTemporal {
+export interface DedicatedTemporal {
   /** Kills the server and restarts it on the same database after `ms`. */
   lose(ms: number): Promise<void>;
   /** Terminates the cluster's run, as `temporal workflow terminate` does. */
@@ -22,7 +22,7 @@ export interface MortalTemporal {
   stop(): Promise<void>;
 }
 
-export async function mortalTemporal(): Promise<MortalTemporal> {
+export async function startDedicatedTemporal(): Promise<DedicatedTemporal> {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-temporal-'));
   const options = { port: await freePort(), dbFile: join(directory, 'temporal.db'), settings };
   const start = async () => {

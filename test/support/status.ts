@@ -15,7 +15,7 @@ export const blocked = (failure: RunFailure, work: Work = 'rolling'): RunStatus 
   failure,
 });
 
-export const asking = (approval: AwaitedApproval, work: Work = 'rolling'): RunStatus => ({
+export const awaitingApproval = (approval: AwaitedApproval, work: Work = 'rolling'): RunStatus => ({
   kind: 'waiting-for-approval',
   work,
   pauseRequested: false,
@@ -23,7 +23,7 @@ export const asking = (approval: AwaitedApproval, work: Work = 'rolling'): RunSt
 });
 
 /** Returns a copy of `state` that has ended with `outcome`. */
-export const over = <S extends RunState>(
+export const withOutcome = <S extends RunState>(
   state: S,
   outcome: Ending,
   at = '2026-01-01T00:00:09.000Z',

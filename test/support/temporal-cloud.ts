@@ -18,7 +18,7 @@ const permissionDenied = 7;
  * certificate or API key, namespace requests without the namespace header, and the whole operator service,
  * which lists and adds search attributes.
  */
-export async function cloudBefore(
+export async function startCloudProxy(
   address: string,
   { tls, apiKey }: { readonly tls: Tls; readonly apiKey: string },
 ): Promise<{ readonly address: string; readonly refused: readonly string[]; close(): Promise<void> }> {

@@ -59,7 +59,7 @@ const busyMs = 1000;
  * and replays the whole history if workflows are not cached.
  * @param polls the number of unsuccessful status queries so far
  */
-export async function settled(workflowId: string, polls: number): Promise<void> {
+export async function waitUntilIdle(workflowId: string, polls: number): Promise<void> {
   const deadline = Date.now() + busyMs;
   await delay(Math.min(quietMs * 1.3 ** polls, 250));
   for (let before = -1; Date.now() < deadline;) {

@@ -5,7 +5,7 @@ import { outcomeOf, type RunState } from '../../core/index.js';
 import type { ValkeyCluster } from '../../lab/valkey/cluster.js';
 import { ms } from '../../report/html/markup.js';
 import type { Summary } from '../../report/summary-schema.js';
-import { toldOf } from '../machines/upgrade.js';
+import { runLog } from '../machines/upgrade.js';
 
 /* Assertions on the results and reports of Valkey Cluster upgrades. */
 
@@ -47,7 +47,7 @@ export async function expectRolled(
 ): Promise<void> {
   const { nodes } = sample.cluster;
   const groups = [...new Set(nodes.map((n) => n.group))];
-  expect(outcomeOf(state), toldOf(state)).toBe('completed');
+  expect(outcomeOf(state), runLog(state)).toBe('completed');
   for (const { id } of nodes) expect(await sample.version(id)).toBe(version);
   expect(state.switchovers.map((s) => s.group)).toEqual(groups);
   expect(state.writes).toMatchObject({ lost: 0, resurrected: 0 });

@@ -20,7 +20,14 @@ import { startRollback } from '../engine/record.js';
 import { interruptible, newState, type Procedure, createRun } from '../engine/run.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 import type { FormationRun } from './steps.js';
-import { expandCluster, initSeed, shrinkCluster, serveSeed, transferLeadership, verifyMembers } from './steps.js';
+import {
+  expandCluster,
+  initSeed,
+  shrinkCluster,
+  serveSeed,
+  transferLeadership,
+  verifyMembers,
+} from './steps.js';
 
 /**
  * Converts a standalone node (the seed) into a cluster. The stages convert its data, start it as the only
@@ -30,11 +37,16 @@ import { expandCluster, initSeed, shrinkCluster, serveSeed, transferLeadership, 
  */
 export async function clusterFormation(input: FormationInput): Promise<RunState> {
   const spec = { cluster: input.cluster, formation: input.formation, stages: input.stages };
-  const run = createRun(input.state ?? initialState(spec), formationProcedure, (state) => ({ ...spec, state }));
+  const run = createRun(input.state ?? initialState(spec), formationProcedure, (state) => ({
+    ...spec,
+    state,
+  }));
   installControls(run);
   if (input.rollback === true && run.state.direction === 'forward') rollBack(run);
   const ending =
-    run.state.direction === 'forward' ? await ensurePlan(run, () => planRun(run, input.expectPlan)) : undefined;
+    run.state.direction === 'forward'
+      ? await ensurePlan(run, () => planRun(run, input.expectPlan))
+      : undefined;
   await finish(run, ending ?? (await loop(run, 'forming', iterate)));
   return workflowResult(run.state);
 }

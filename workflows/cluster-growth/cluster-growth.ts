@@ -23,7 +23,13 @@ import {
   testRestarts,
   switchBack,
 } from '../nodes/restarts.js';
-import { whyReconcileFirst, recoverTerminatedRun, reconcileAndObserve, nodesOutOfService, reconcileGroups } from '../nodes/settle.js';
+import {
+  whyReconcileFirst,
+  recoverTerminatedRun,
+  reconcileAndObserve,
+  nodesOutOfService,
+  reconcileGroups,
+} from '../nodes/settle.js';
 import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJoiner } from './join.js';
 
 /**

@@ -253,7 +253,9 @@ function acceptRequest(run: Run, action: ControlAction, input: ControlInput): Co
   if (isRedundant(state, action, input)) return { accepted: true, effect: 'already' };
   const lifted = action === 'resume' ? liftedBy(state, input) : [];
   const note =
-    lifted.length === 0 ? undefined : `lifts the pause requested by ${lifted.map(describePause).join(' and ')}`;
+    lifted.length === 0
+      ? undefined
+      : `lifts the pause requested by ${lifted.map(describePause).join(' and ')}`;
   const effect = apply(run, action, input);
   recordRequest(
     run,

@@ -30,7 +30,8 @@ export const mustPause = (run: Run): boolean => isPausedBy(run.state, undefined)
  */
 export function mustPauseForOwner(run: Run): boolean {
   const { state } = run;
-  const hasOwnerPause = isPauseRequested(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
+  const hasOwnerPause =
+    isPauseRequested(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
   const isHalfDone = state.nodes.some(isOutOfService) || state.switchovers.at(-1)?.result === 'failed';
   return hasOwnerPause && !isHalfDone && !cannotWait(run, undefined);
 }

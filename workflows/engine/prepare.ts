@@ -50,7 +50,11 @@ async function fetchArtifacts(run: Run): Promise<void> {
 export async function createScratch(run: Run): Promise<void> {
   const undo = { kind: 'drop-scratch' } as const;
   const name = 'temporary test tables or keys for canary and probe writes';
-  trackChange(run, { id: 'scratch', kind: 'scratch', name, value: 'present', giveBack: manualUndo(undo) }, undo);
+  trackChange(
+    run,
+    { id: 'scratch', kind: 'scratch', name, value: 'present', giveBack: manualUndo(undo) },
+    undo,
+  );
   await act('createScratch', 'Create temporary tables or keys for test writes', run.target);
 }
 

@@ -124,7 +124,8 @@ export function targetOf(run: Run, node: NodeId | undefined): Target {
 }
 
 /** Returns the cluster that currently accepts writes. */
-export const writableCluster = (run: Run): ClusterSpec => run.procedure.writableCluster?.(run) ?? run.target.cluster;
+export const writableCluster = (run: Run): ClusterSpec =>
+  run.procedure.writableCluster?.(run) ?? run.target.cluster;
 
 export const createRun = <S extends RunState>(
   state: S,

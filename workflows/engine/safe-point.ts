@@ -61,7 +61,8 @@ export async function waitWhilePaused(run: Run, work: Work): Promise<void> {
       await condition(() => !byOperator() || run.interrupt !== undefined);
       continue;
     }
-    if (await waitAndReconcile(run, showPaused, () => isOver() || byOperator(), longWaitMs)) await suspend(run);
+    if (await waitAndReconcile(run, showPaused, () => isOver() || byOperator(), longWaitMs))
+      await suspend(run);
     if (workflowInfo().continueAsNewSuggested) return;
   }
 }

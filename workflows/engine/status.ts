@@ -28,7 +28,8 @@ export const runningStatus = (state: RunState): Extract<RunStatus, { kind: 'runn
 });
 
 /** Marks the run as running the given kind of work. */
-export const setWork = (state: RunState, work: Work): void => changeStatus(state, { ...runningStatus(state), work });
+export const setWork = (state: RunState, work: Work): void =>
+  changeStatus(state, { ...runningStatus(state), work });
 
 /** Marks the run as running and sets its failure. `undefined` clears the failure. */
 export const setFailure = (state: RunState, failure: RunFailure | undefined): void =>

@@ -145,7 +145,8 @@ async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promis
   const title = state.steps.at(-1)?.title ?? state.step ?? '';
   state.proceeding = undefined;
   run.hasWaited = true;
-  const isOver = (): boolean => run.interrupt !== undefined || state.proceeding !== undefined || mustPause(run);
+  const isOver = (): boolean =>
+    run.interrupt !== undefined || state.proceeding !== undefined || mustPause(run);
   let lastText: string | undefined;
   try {
     for (

@@ -21,7 +21,9 @@ function fencedSide(run: MigrationRun): Side | undefined {
   const { state } = migrationParts(run);
   if (run.shielded || run.state.direction === 'back') return undefined;
   if (state.authority === 'source' && isSenderFenced(run, 'forward')) return undefined;
-  const direction = ['dual-writing', 'cutting-over'].includes(state.phase) ? 'forward' : replicationDirection(state);
+  const direction = ['dual-writing', 'cutting-over'].includes(state.phase)
+    ? 'forward'
+    : replicationDirection(state);
   const side = direction && receiverOf(direction);
   return side === state.authority ? undefined : side;
 }

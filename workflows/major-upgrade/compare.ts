@@ -7,7 +7,13 @@ import {
   type TableDifference,
   type Validation,
 } from '../../core/kinds/major-upgrade/migration.js';
-import { groupIntoBatches, estimateBytes, compareSums, splitIntoRanges, estimateWork } from '../../core/kinds/major-upgrade/ranges.js';
+import {
+  groupIntoBatches,
+  estimateBytes,
+  compareSums,
+  splitIntoRanges,
+  estimateWork,
+} from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { sideName } from '../../core/kinds/major-upgrade/words.js';
 import type { TableHash } from '../../core/run/activities.js';
@@ -19,7 +25,14 @@ import { publish } from '../engine/publish.js';
 import { addEvent, recordVerdicts } from '../engine/record.js';
 import { trackChange, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { cutId, cutEntry, processConcurrently, type MigrationRun, migrationParts, listTables } from './migration-run.js';
+import {
+  cutId,
+  cutEntry,
+  processConcurrently,
+  type MigrationRun,
+  migrationParts,
+  listTables,
+} from './migration-run.js';
 
 /*
  * Validates that the source and target clusters of a major upgrade contain the same rows. The comparison uses

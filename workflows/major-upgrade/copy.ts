@@ -1,5 +1,10 @@
 import { exportCut, exportSnapshotName } from '../../core/kinds/major-upgrade/phases.js';
-import { groupIntoBatches, estimateBytes, splitIntoRanges, estimateWork } from '../../core/kinds/major-upgrade/ranges.js';
+import {
+  groupIntoBatches,
+  estimateBytes,
+  splitIntoRanges,
+  estimateWork,
+} from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
 import { counted } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';

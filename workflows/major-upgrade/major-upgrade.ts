@@ -1,4 +1,9 @@
-import { cutoverCut, countCutovers, cutoverValidation, fenceCut } from '../../core/kinds/major-upgrade/phases.js';
+import {
+  cutoverCut,
+  countCutovers,
+  cutoverValidation,
+  fenceCut,
+} from '../../core/kinds/major-upgrade/phases.js';
 import { scheduleCutover } from '../../core/kinds/major-upgrade/undo.js';
 import type { MigrationInput } from '../../core/run/input.js';
 import type { MigrationRunState, RunState } from '../../core/run/state.js';
@@ -25,9 +30,22 @@ import { compareAtNewCut } from './compare.js';
 import { copyInitialData, compareExport, replicateChanges, exportSource } from './copy.js';
 import { lockClusters } from './locks.js';
 import type { MigrationRun } from './migration-run.js';
-import { bookkeepingEntry, createMigrationRun, enterPhase, newMigration, migrationParts, streamId } from './migration-run.js';
+import {
+  bookkeepingEntry,
+  createMigrationRun,
+  enterPhase,
+  newMigration,
+  migrationParts,
+  streamId,
+} from './migration-run.js';
 import { endStream, isSenderFenced, moveWrites, releaseFenceCut, resolveCutover } from './move-writes.js';
-import { finalizeUpgrade, awaitCutoverWindow, validateRollback, compareAtFence, awaitObservationPeriod } from './observe.js';
+import {
+  finalizeUpgrade,
+  awaitCutoverWindow,
+  validateRollback,
+  compareAtFence,
+  awaitObservationPeriod,
+} from './observe.js';
 import { migrationProcedure } from './procedure.js';
 import { type Step, nextStandbyStep } from './standby-start.js';
 import { discard, discardStep } from './undo.js';

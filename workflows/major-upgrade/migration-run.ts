@@ -53,7 +53,9 @@ interface MigrationParts {
 }
 
 /** Returns the parts of the run that most steps need. */
-export function migrationParts({ state: { spec, migration, run, identities } }: MigrationRun): MigrationParts {
+export function migrationParts({
+  state: { spec, migration, run, identities },
+}: MigrationRun): MigrationParts {
   const target = { ...pairTarget(spec, run.id), identities };
   return { spec: spec.migration, state: migration, pair: target.pair, target };
 }

@@ -19,7 +19,14 @@ import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { passGates } from '../engine/gates.js';
 import { addEvent } from '../engine/record.js';
 import { checkInterrupt, shielded } from '../engine/run.js';
-import { trackChange, overrideSettings, restoreSettings, isInLedger, forgetChange, dropUndo } from '../engine/saga.js';
+import {
+  trackChange,
+  overrideSettings,
+  restoreSettings,
+  isInLedger,
+  forgetChange,
+  dropUndo,
+} from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
 import { awaitStream, releaseCut } from './compare.js';
 import {
@@ -191,7 +198,8 @@ async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAf
   } catch (error) {
     // An earlier attempt may have enabled the receiver without reporting it. Repeating `openSide` with the
     // stored fence confirms that.
-    if (toRunFailure(error).code !== 'PRIMARY_MOVED' || state.fence?.side !== senderOf(direction)) throw error;
+    if (toRunFailure(error).code !== 'PRIMARY_MOVED' || state.fence?.side !== senderOf(direction))
+      throw error;
   }
   return state.fence;
 }
@@ -215,7 +223,10 @@ export async function resolveCutover(run: MigrationRun): Promise<'done' | 'undon
     return 'done';
   }
   const summary = `Unfence ${pair.source.name}`;
-  recordClientRouting(run, await actPersistently('unfenceSide', summary, { ...target, direction: 'forward' }));
+  recordClientRouting(
+    run,
+    await actPersistently('unfenceSide', summary, { ...target, direction: 'forward' }),
+  );
   forgetChange(run, fenceId('forward'));
   run.state.leftUndone = run.state.leftUndone.filter((l) => l.what !== fenceId('forward'));
   await endStream(run, 'back');

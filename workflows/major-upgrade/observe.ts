@@ -10,7 +10,14 @@ import { checkInterrupt, interruptible, shielded } from '../engine/run.js';
 import { restoreSettings, forgetChange } from '../engine/saga.js';
 import { unlessFenceBypassed } from './audit-fence.js';
 import { awaitStream, compareAtNewCut, compareCut } from './compare.js';
-import { enterPhase, fenceId, migrationId, type MigrationRun, migrationParts, streamId } from './migration-run.js';
+import {
+  enterPhase,
+  fenceId,
+  migrationId,
+  type MigrationRun,
+  migrationParts,
+  streamId,
+} from './migration-run.js';
 import { releaseFenceCut, requireReplicas } from './move-writes.js';
 import { requireFullyReplicable, withClusterMonitors } from './watch-sides.js';
 
@@ -126,7 +133,8 @@ export async function finalizeUpgrade(run: MigrationRun): Promise<void> {
     await restoreSettings(run);
     await retireSource(run);
   });
-  for (const id of [streamId('back'), streamId('forward'), fenceId('forward'), migrationId]) forgetChange(run, id);
+  for (const id of [streamId('back'), streamId('forward'), fenceId('forward'), migrationId])
+    forgetChange(run, id);
   enterPhase(run, 'accepted');
 }
 

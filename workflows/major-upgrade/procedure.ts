@@ -119,7 +119,9 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
 
   skip: {
     whyRejected(run) {
-      return unreachableSide(migrationParts(run).state) === undefined && !isAwaitingSource(run) && !isRollbackBlocked(run)
+      return unreachableSide(migrationParts(run).state) === undefined &&
+        !isAwaitingSource(run) &&
+        !isRollbackBlocked(run)
         ? 'during a major upgrade, skip is only available when reverse replication cannot catch up, or when a rollback cannot reach one of the clusters'
         : undefined;
     },

@@ -141,7 +141,10 @@ function describeRestart(run: MigrationRun): string {
  */
 async function ensureReplicating(run: MigrationRun): Promise<void> {
   const { node } = standbyOf(run);
-  await actLong('startDestination', `Make sure that ${node} is running`, { ...migrationParts(run).target, node });
+  await actLong('startDestination', `Make sure that ${node} is running`, {
+    ...migrationParts(run).target,
+    node,
+  });
   await startForward(run);
 }
 

@@ -115,11 +115,15 @@ const blockerPollMs = 5 * 60_000;
 function watchBlockers(run: MigrationRun): Promise<void> {
   const { target, spec } = migrationParts(run);
   return pollVerdicts(run, blockerPollMs, ['no-obstacles', 'definitions-equal'], async () => {
-    const blockers = await actReadOnly('findObstacles', 'Check for changes that a rollback would not replicate', {
-      ...target,
-      direction: 'back',
-      migration: spec,
-    });
+    const blockers = await actReadOnly(
+      'findObstacles',
+      'Check for changes that a rollback would not replicate',
+      {
+        ...target,
+        direction: 'back',
+        migration: spec,
+      },
+    );
     return [
       blockerVerdict(blockers),
       await actReadOnly('compareDefinitions', 'Compare the schemas and roles of both clusters', target),

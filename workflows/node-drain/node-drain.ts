@@ -16,7 +16,12 @@ import { progressOf, recordView, startRollback } from '../engine/record.js';
 import { newState, type Procedure, type Run, createRun } from '../engine/run.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import { handOver, reportNodesInMaintenance, rejoinAfterMaintenance } from '../nodes/by-caller.js';
-import { allowedVersions, plannedSpecialReplicas, type NodeStep, takeOutOfService } from '../nodes/replace.js';
+import {
+  allowedVersions,
+  plannedSpecialReplicas,
+  type NodeStep,
+  takeOutOfService,
+} from '../nodes/replace.js';
 import { sameVersionStep } from '../nodes/restarts.js';
 import { recoverTerminatedRun, reconcileGroups } from '../nodes/settle.js';
 import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
@@ -87,7 +92,9 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
 /** Switches over from the node to drain, in the same way as a rolling upgrade. */
 function movePrimary(run: DrainRun, { node, group }: NodeStep, view: ClusterView): Promise<StepResult> {
   const groupView = markSpecialReplicas(view, plannedSpecialReplicas(run)).groups.find((g) => g.id === group);
-  const { version, candidates } = groupView ? drainCandidates(groupView, node) : { version: '', candidates: [] };
+  const { version, candidates } = groupView
+    ? drainCandidates(groupView, node)
+    : { version: '', candidates: [] };
   const step = { kind: 'switchover', group, from: node, candidates } as const;
   const gates = switchoverGates({ ...step, version, versions: allowedVersions(run) }, run.settings);
   return attempt(run, `switchover/${group}`, `Switch over from ${node}`, node, () =>

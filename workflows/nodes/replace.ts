@@ -51,7 +51,8 @@ export async function upgradeNode(run: Run, step: NodeStep, view: ClusterView): 
 }
 
 /** Returns the replicas that the plan excludes from promotion, such as delayed replicas. */
-export const plannedSpecialReplicas = ({ state }: Run): SpecialReplicas => specialReplicasOf(state.plan?.nodes);
+export const plannedSpecialReplicas = ({ state }: Run): SpecialReplicas =>
+  specialReplicasOf(state.plan?.nodes);
 
 /** Returns whether an operator or external tool performs the maintenance on drained nodes. */
 export const isByCaller = (run: Run): boolean => run.procedure.isByCaller?.(run) === true;

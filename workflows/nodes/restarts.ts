@@ -42,21 +42,15 @@ export function testRestarts(run: Run, view: ClusterView): Promise<StepResult> |
     if (replica !== undefined) return restartReplica(run, replica, view);
     const [primary] = remaining;
     if (primary === undefined) continue;
-    return attemptInWindow(
-      run,
-      `restart-primary/${id}`,
-      `Switch over from ${primary}`,
-      primary,
-      async () => {
-        progressOf(run, primary).startedAt ??= now();
-        await preflightRestart(run, primary);
-        await movePrimary(run, primary, view);
-        // A fencing switchover has already restarted the previous primary as a replica.
-        if (run.state.plan?.means?.switchover !== 'fence') return;
-        recordRestart(run, primary);
-        setNodeStatus(run, primary, 'complete');
-      },
-    );
+    return attemptInWindow(run, `restart-primary/${id}`, `Switch over from ${primary}`, primary, async () => {
+      progressOf(run, primary).startedAt ??= now();
+      await preflightRestart(run, primary);
+      await movePrimary(run, primary, view);
+      // A fencing switchover has already restarted the previous primary as a replica.
+      if (run.state.plan?.means?.switchover !== 'fence') return;
+      recordRestart(run, primary);
+      setNodeStatus(run, primary, 'complete');
+    });
   }
   return switchBack(run, view);
 }
@@ -74,7 +68,10 @@ export function testReplicaRestarts(run: Run, view: ClusterView): Promise<StepRe
 }
 
 /** Executes the next step of the restart test after a complete upgrade, if `spec.restart` is set. */
-export function testRestartsIfRequested(run: Run<UpgradeRunState>, view: ClusterView): Promise<StepResult> | undefined {
+export function testRestartsIfRequested(
+  run: Run<UpgradeRunState>,
+  view: ClusterView,
+): Promise<StepResult> | undefined {
   const { spec, direction, skipped } = run.state;
   return spec.upgrade.restart === true && direction === 'forward' && skipped.length === 0
     ? testRestarts(run, view)
@@ -115,7 +112,10 @@ export function switchBack(run: Run, view: ClusterView): Promise<StepResult> | u
 /** Returns the group's primary at the start of the run, if it is still a member and can be promoted. */
 const originalPrimary = (run: Run, group: string, view: ClusterView): NodeId | undefined =>
   nodesOf(view).find(
-    (n) => n.group === group && progressOf(run, n.id).roleBefore === 'primary' && !plannedSpecialReplicas(run)[n.id],
+    (n) =>
+      n.group === group &&
+      progressOf(run, n.id).roleBefore === 'primary' &&
+      !plannedSpecialReplicas(run)[n.id],
   )?.id;
 
 /**

@@ -28,7 +28,8 @@ import { confirmSwitchover, reconcilePrimary } from './switchover.js';
 export async function reconcileGroups(run: Run, leave = nodesOutOfService(run.state)): Promise<void> {
   const { nodes, plan } = run.state;
   for (const group of new Set(nodes.map((n) => n.group))) {
-    if (reconcilesPrimary(plan?.means)) await shielded(run, () => reconcilePrimary(run, group, undefined, leave));
+    if (reconcilesPrimary(plan?.means))
+      await shielded(run, () => reconcilePrimary(run, group, undefined, leave));
     else if (plan?.means?.attaches === true) await attachGroup(run, group);
   }
 }

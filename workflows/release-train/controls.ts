@@ -13,7 +13,12 @@ import {
 import { type ControlReply, statusQuery } from '../../core/run/control.js';
 import { whyAmbiguous } from '../../core/run/unknown-keys.js';
 import type { TrainControl, TrainControlInput } from '../../core/train/controls.js';
-import { whyTrainRejects, recordRequest, applyTrainControl, trainControls } from '../../core/train/controls.js';
+import {
+  whyTrainRejects,
+  recordRequest,
+  applyTrainControl,
+  trainControls,
+} from '../../core/train/controls.js';
 import {
   clustersPerPack,
   type Train,

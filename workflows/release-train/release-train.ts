@@ -96,7 +96,12 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
   if (status === 'completed') return withoutPacks(state);
   // Fail the workflow, so that Temporal's workflow list shows that the train did not complete.
   const message = events.at(-1)?.text ?? `the train ended with status ${status}`;
-  throw ApplicationFailure.create({ type: status, message, nonRetryable: true, details: [withoutPacks(state)] });
+  throw ApplicationFailure.create({
+    type: status,
+    message,
+    nonRetryable: true,
+    details: [withoutPacks(state)],
+  });
 }
 
 /**

@@ -24,10 +24,21 @@ import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import { reportNodesInMaintenance, upgradeExternally } from '../nodes/by-caller.js';
-import { awaitLevel, clearedGroups, recordLevelReached, switchLevel, targetVersions } from '../nodes/levels.js';
+import {
+  awaitLevel,
+  clearedGroups,
+  recordLevelReached,
+  switchLevel,
+  targetVersions,
+} from '../nodes/levels.js';
 import { plannedSpecialReplicas, isByCaller, upgradeNode, targetLevel } from '../nodes/replace.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
-import { whyReconcileFirst, recoverTerminatedRun, reconcileAndObserve, reconcileGroups } from '../nodes/settle.js';
+import {
+  whyReconcileFirst,
+  recoverTerminatedRun,
+  reconcileAndObserve,
+  reconcileGroups,
+} from '../nodes/settle.js';
 import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 

@@ -189,7 +189,10 @@ export const trackSecondCopy = (run: StorageRun, node: NodeId, value: OtherStora
   });
 
 export async function dropStorage(run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> {
-  await actLong('dropStorage', `Remove the ${which} storage on ${node}`, { ...storageInput(run, node), which });
+  await actLong('dropStorage', `Remove the ${which} storage on ${node}`, {
+    ...storageInput(run, node),
+    which,
+  });
   forgetChange(run, `new-storage/${node}`);
   forgetChange(run, `second-storage/${node}`);
   addEvent(run, 'step', `Removed the ${which} storage on ${node}`, node);

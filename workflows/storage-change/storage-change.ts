@@ -6,7 +6,13 @@ import type { RunState, StorageRunState } from '../../core/run/state.js';
 import { type Ending, currentFailure } from '../../core/run/status.js';
 import { type ClusterView, valueOf } from '../../core/view.js';
 import { act, actLong, actToPlan } from '../engine/activities.js';
-import { type StepResult, awaitStepApproval, attempt, attemptApproved, attemptInWindow } from '../engine/attempt.js';
+import {
+  type StepResult,
+  awaitStepApproval,
+  attempt,
+  attemptApproved,
+  attemptInWindow,
+} from '../engine/attempt.js';
 import { installControls } from '../engine/controls.js';
 import { failStep, now } from '../engine/failure.js';
 import { finish, verifyFinalState } from '../engine/finish.js';
@@ -21,8 +27,21 @@ import { setFailure } from '../engine/status.js';
 import { withWriteMonitor } from '../engine/writers.js';
 import { rejoin } from '../nodes/replace.js';
 import { recoverNode, sameVersionStep, movePrimary, testRestarts, switchBack } from '../nodes/restarts.js';
-import { whyReconcileFirst, recoverTerminatedRun, reconcileAndObserve, nodesOutOfService, reconcileGroups } from '../nodes/settle.js';
-import { storageInput, revertNode, changeNode, dropStorage, trackSecondCopy, type StorageRun } from './change-node.js';
+import {
+  whyReconcileFirst,
+  recoverTerminatedRun,
+  reconcileAndObserve,
+  nodesOutOfService,
+  reconcileGroups,
+} from '../nodes/settle.js';
+import {
+  storageInput,
+  revertNode,
+  changeNode,
+  dropStorage,
+  trackSecondCopy,
+  type StorageRun,
+} from './change-node.js';
 
 /**
  * Moves each node to new storage, the primary last after a switchover, and then restarts every node as a

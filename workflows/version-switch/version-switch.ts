@@ -19,7 +19,13 @@ import { newState, type Procedure, createRun } from '../engine/run.js';
 import { compareAtEnd } from '../engine/safeguards.js';
 import type { Stage } from '../engine/stage.js';
 import { setWork } from '../engine/status.js';
-import { switchByCommand, isAtLevel, recordSwitchComplete, type SwitchRun, whyLevelUnexpected } from './command-level.js';
+import {
+  switchByCommand,
+  isAtLevel,
+  recordSwitchComplete,
+  type SwitchRun,
+  whyLevelUnexpected,
+} from './command-level.js';
 
 /**
  * Changes a cluster's feature level (its cluster-wide protocol or data format version) without installing

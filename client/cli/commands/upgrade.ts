@@ -54,7 +54,11 @@ export function upgradeCommand(cli: Cli): Command {
 }
 
 /** Confirms and runs an upgrade or a downgrade. Returns the exit code. */
-export function confirmAndUpgrade(run: Invocation, input: StartInput, options: ConfirmOptions): Promise<number> {
+export function confirmAndUpgrade(
+  run: Invocation,
+  input: StartInput,
+  options: ConfirmOptions,
+): Promise<number> {
   const { cluster, upgrade } = input;
   const question = upgrade.downgrade ? `Downgrade ${cluster.name} to ${upgrade.to}?` : 'Start this upgrade?';
   return confirmAndLaunch(run, input, question, options, (plan) => {

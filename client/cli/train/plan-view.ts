@@ -70,7 +70,11 @@ export function viewOfTrainPlan(
       kind: 'table',
       head: ['wave', 'clusters', 'settings'],
       rows: plan.waves.map((wave) => ({
-        cells: [wave.name, String(clusters.filter((c) => c.wave === wave.name).length), describeWaveSettings(wave)],
+        cells: [
+          wave.name,
+          String(clusters.filter((c) => c.wave === wave.name).length),
+          describeWaveSettings(wave),
+        ],
         tone: 'plain',
       })),
     },

@@ -39,7 +39,9 @@ export function classifyGrowthNodes(
   const belongsToCluster = (id: NodeId): boolean =>
     peerIdentities(id).includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
   const isAdded = (id: NodeId): boolean =>
-    hasData(id) && !isPartiallyJoined(recordOf(id)) && (recordOf(id)?.mode === 'cluster' || belongsToCluster(id));
+    hasData(id) &&
+    !isPartiallyJoined(recordOf(id)) &&
+    (recordOf(id)?.mode === 'cluster' || belongsToCluster(id));
   // An admitted node lacks only its final restart. If the group has no primary, this node may have been the
   // last one, so its data must be kept.
   const isRebuilt = (id: NodeId): boolean =>

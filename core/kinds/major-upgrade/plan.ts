@@ -282,7 +282,11 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
   }));
 }
 
-const clientImpactOf = ({ pair, migration, redirectsClients: takesClients }: MigrationPlanInput): string[] => [
+const clientImpactOf = ({
+  pair,
+  migration,
+  redirectsClients: takesClients,
+}: MigrationPlanInput): string[] => [
   `Writes pause during cutover, and for at most ${duration(migration.cutover.maxWritePause)} at the start of a validation.`,
   takesClients === true
     ? `Clients that use the configured proxies are redirected; others must reconnect to ${pair.destination.name}.`

@@ -16,7 +16,14 @@ import { preconditionRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
 import { withNodes, withRestarts } from '../../plan/restarts.js';
 import { type Draft, routingEffects } from '../../plan/steps.js';
-import { withApprovals, draftFinish, plannedLevels, draftPrepare, switchByLastNode, switchFirst } from '../../plan/steps.js';
+import {
+  withApprovals,
+  draftFinish,
+  plannedLevels,
+  draftPrepare,
+  switchByLastNode,
+  switchFirst,
+} from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/understands.js';
 import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions, series } from '../../plan/version-path.js';
@@ -77,7 +84,9 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
     ...pairRefusals(input, states),
     ...downgradeRefusals(input, group),
     ...targetRefusals(input, states),
-    ...(pending.length === 0 ? [] : preconditionRefusals(input, changes, [...steps, ...everyStep(input, states)])),
+    ...(pending.length === 0
+      ? []
+      : preconditionRefusals(input, changes, [...steps, ...everyStep(input, states)])),
   ];
   const refusals = unsupported.length > 0 ? unsupported : failed;
   const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: pending.length === 0 });

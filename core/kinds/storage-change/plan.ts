@@ -1,12 +1,25 @@
 import { gateNames, storageGates } from '../../gates/of-step.js';
 import { completePlan } from '../../plan/hash.js';
-import { applicableRisks, unknownLabel, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
+import {
+  applicableRisks,
+  unknownLabel,
+  type PlanFacts,
+  type PlanInput,
+  planNodes,
+} from '../../plan/input.js';
 import type { Plan, PlanStep, Refusal } from '../../plan/plan.js';
 import { upToDateRefusals, stateRefusals } from '../../plan/preconditions.js';
 import { obstacleRefusals, unknownNodeRefusals } from '../../plan/refusals.js';
 import { restartSteps } from '../../plan/restarts.js';
 import { clientNotes, verificationRefusals, sameVersionInput } from '../../plan/same-software.js';
-import { withApprovals, type Draft, draftFinish, draftPrepare, draftSwitchover, riskEffects } from '../../plan/steps.js';
+import {
+  withApprovals,
+  type Draft,
+  draftFinish,
+  draftPrepare,
+  draftSwitchover,
+  riskEffects,
+} from '../../plan/steps.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import type { StoragePreflight } from '../../ports/storage.js';
 import type { StorageChangeSpec } from '../../spec.js';
@@ -99,7 +112,11 @@ const unknownRefusals = (storages: StorageViews): Refusal[] =>
         },
   );
 
-function buildSteps(input: PlanInput, observed: StoragePlanInput, pending: readonly PendingNode[]): PlanStep[] {
+function buildSteps(
+  input: PlanInput,
+  observed: StoragePlanInput,
+  pending: readonly PendingNode[],
+): PlanStep[] {
   const { groups } = input.view;
   const needsSwitchover = (group: GroupView, { node, cutsOver }: PendingNode): boolean =>
     cutsOver && group.primaries.includes(node.id);

@@ -4,7 +4,13 @@ import { activeLevel, whyLevelUnsupported } from '../../gates/levels.js';
 import { commandedGates, commandGates, finalComparisonGates, gateNames } from '../../gates/of-step.js';
 import { comparesAtEnd, backupEffects } from '../../plan/capabilities.js';
 import { completePlan } from '../../plan/hash.js';
-import { applicableRisks, unknownLabel, type PlanFacts, type PlanInput, planNodes } from '../../plan/input.js';
+import {
+  applicableRisks,
+  unknownLabel,
+  type PlanFacts,
+  type PlanInput,
+  planNodes,
+} from '../../plan/input.js';
 import type { Plan, Refusal } from '../../plan/plan.js';
 import { preconditionRefusals, upToDateRefusals } from '../../plan/preconditions.js';
 import { withApprovals, cleanupEffects, type Draft, finishStep, draftPrepare } from '../../plan/steps.js';

@@ -13,7 +13,8 @@ export function trimFailures(draft: IndexedDraft): void {
     const { status, why } = progressOf(draft, name);
     return (status === 'failed' || status === 'refused') && why !== undefined;
   });
-  const skippedRank = ({ name }: { name: string }): number => Number(currentStatus(draft, name) === 'skipped');
+  const skippedRank = ({ name }: { name: string }): number =>
+    Number(currentStatus(draft, name) === 'skipped');
   for (const { name } of detailed
     .sort((a, b) => skippedRank(a) - skippedRank(b))
     .slice(maxDetailedFailures)) {

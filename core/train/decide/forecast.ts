@@ -73,7 +73,10 @@ export function forecast(
 }
 
 /** Returns the cluster's `label=value` pairs for the given anti-affinity labels. */
-export const antiAffinityKeys = ({ apart = [] }: TrainCluster, labels: readonly string[]): readonly string[] =>
+export const antiAffinityKeys = (
+  { apart = [] }: TrainCluster,
+  labels: readonly string[],
+): readonly string[] =>
   labels.length === 0 ? [] : apart.filter((key) => labels.some((label) => key.startsWith(`${label}=`)));
 
 export const deadlineOf = (train: Pick<Train, 'spec' | 'fleet'>): number =>
@@ -93,7 +96,8 @@ export function updateForecast(draft: Draft): void {
   const { runs, endsAt } = forecast(
     train,
     now,
-    (c) => (isFinished(currentStatus(draft, c.name)) ? undefined : (medianMs ?? estimateRunMs(train.spec, c))),
+    (c) =>
+      isFinished(currentStatus(draft, c.name)) ? undefined : (medianMs ?? estimateRunMs(train.spec, c)),
     (wave) => {
       const { doneAt, soakedAt } = getOwn(progress.waves, wave) ?? {};
       return soakedAt === undefined ? (doneAt === undefined ? undefined : Date.parse(doneAt)) : 'soaked';

@@ -4,7 +4,16 @@ import { isHalted, getOwn, attentionReason } from '../state.js';
 import { clipText } from '../words.js';
 import { queueNotification } from './messages.js';
 import type { IndexedDraft } from './roll-call.js';
-import { addAction, calendarsDigest, calendarsOf, updateCluster, logEvent, progressOf, currentStatus, type Draft } from './turn.js';
+import {
+  addAction,
+  calendarsDigest,
+  calendarsOf,
+  updateCluster,
+  logEvent,
+  progressOf,
+  currentStatus,
+  type Draft,
+} from './turn.js';
 
 /*
  * Halts a release train when writes are lost or when failures, write gaps or metrics exceed their limits. A

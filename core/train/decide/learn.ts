@@ -1,5 +1,12 @@
 import { duration } from '../../format.js';
-import type { ActionOutcome, RunObservation, ApprovalTerms, Train, TrainAction, TrainCluster } from '../state.js';
+import type {
+  ActionOutcome,
+  RunObservation,
+  ApprovalTerms,
+  Train,
+  TrainAction,
+  TrainCluster,
+} from '../state.js';
 import { isInProgress, getOwn, storedProgress } from '../state.js';
 import { clipText } from '../words.js';
 import { updateCluster, planInputDigester, logEvent, progressOf, type Draft } from './turn.js';
@@ -58,7 +65,11 @@ export function runQueries(train: Train): RunQuery[] {
 }
 
 /** Applies action outcomes, observed runs and operator retries to the draft. */
-export function updateProgress(draft: Draft, runs: Readonly<Record<string, RunObservation>>, observedAt: number): void {
+export function updateProgress(
+  draft: Draft,
+  runs: Readonly<Record<string, RunObservation>>,
+  observedAt: number,
+): void {
   const { outcomes, wanted } = draft.train;
   for (const { action, outcome } of outcomes)
     if (action.kind !== 'notify') applyOutcome(draft, action, outcome);
@@ -110,7 +121,10 @@ function applyOutcome(
   } else if (action.kind === 'release') {
     // Clear the stale `paused` phase, which would otherwise be mistaken for an operator's pause.
     const { waits } = progressOf(draft, cluster);
-    updateCluster(draft, cluster, { heldFor: undefined, waits: waits?.phase === 'paused' ? undefined : waits });
+    updateCluster(draft, cluster, {
+      heldFor: undefined,
+      waits: waits?.phase === 'paused' ? undefined : waits,
+    });
   } else if (action.kind === 'reschedule') updateCluster(draft, cluster, { calendars: action.calendars });
 }
 
@@ -159,7 +173,8 @@ function discardStalePlans(draft: Draft, { name: cluster, wave }: TrainCluster):
   }
 }
 
-export const isFresh = ({ now }: Draft, { at }: ApprovalTerms): boolean => now - Date.parse(at) <= maxPlanAgeMs;
+export const isFresh = ({ now }: Draft, { at }: ApprovalTerms): boolean =>
+  now - Date.parse(at) <= maxPlanAgeMs;
 
 function markRefused(draft: Draft, cluster: string, reason: string): void {
   const { attempt } = progressOf(draft, cluster);
@@ -218,7 +233,8 @@ function applyRun(draft: Draft, cluster: string, run: RunObservation, observedAt
     });
   } else if (previous.status === 'pending') {
     // The unrelated run may have changed the cluster, so discard its plan.
-    if (previous.busySince !== undefined && run.kind === 'none') updateCluster(draft, cluster, { terms: undefined });
+    if (previous.busySince !== undefined && run.kind === 'none')
+      updateCluster(draft, cluster, { terms: undefined });
     requeue(draft, cluster, run.kind === 'busy');
   } else if (observedAt > Date.parse(previous.startedAt ?? '') + startWithinMs + skewMs) {
     const misses = (previous.misses ?? 0) + 1;

@@ -4,12 +4,28 @@ import { counted, plural } from '../../format.js';
 import { shortList } from '../words.js';
 import { trimFailures } from './abridge.js';
 import { updateForecast } from './forecast.js';
-import { haltIfNeeded, haltCommands, recoveryCommands, isFailedOrBlocked, type MetricVerdict, syncRuns } from './halt.js';
+import {
+  haltIfNeeded,
+  haltCommands,
+  recoveryCommands,
+  isFailedOrBlocked,
+  type MetricVerdict,
+  syncRuns,
+} from './halt.js';
 import { updateProgress } from './learn.js';
 import { deliverNotifications, queueNotification } from './messages.js';
 import { type IndexedDraft, indexClusters, emptyWave } from './roll-call.js';
 import { recordSpans } from './spans.js';
-import { createDraft, updateCluster, iso, logEvent, progressOf, currentStatus, formatTrainTime, type Draft } from './turn.js';
+import {
+  createDraft,
+  updateCluster,
+  iso,
+  logEvent,
+  progressOf,
+  currentStatus,
+  formatTrainTime,
+  type Draft,
+} from './turn.js';
 import { advanceWave } from './wave.js';
 
 /*
@@ -102,7 +118,9 @@ function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation):
   if (isComplete) {
     finishTrain(
       draft,
-      train.fleet.clusters.some((c) => currentStatus(draft, c.name) === 'skipped') ? 'incomplete' : 'completed',
+      train.fleet.clusters.some((c) => currentStatus(draft, c.name) === 'skipped')
+        ? 'incomplete'
+        : 'completed',
     );
     return;
   }

@@ -105,7 +105,11 @@ async function inspect(
       'Add a repository that provides these packages to the host, or correct the package versions in spec.artifacts',
     );
   }
-  const output = requireSuccess(host, `check the availability of ${wanted.join(' ')}`, result).stdout.toString();
+  const output = requireSuccess(
+    host,
+    `check the availability of ${wanted.join(' ')}`,
+    result,
+  ).stdout.toString();
   const lines = outputLines(output);
   const kilobytes = (key: string): number[] => taggedValues(output, key).map(Number);
   const needed = kilobytes('size').reduce((sum, size) => sum + size, 0);

@@ -83,8 +83,10 @@ export async function digestOnHost(host: InstalledNode, path: string): Promise<s
  * Lists a directory on the host for its digest, or returns undefined if it does not exist.
  * @throws HOST_UNKNOWN
  */
-export const listOnHost = (host: InstalledNode, path: string): Promise<readonly DigestedEntry[] | undefined> =>
-  runListing(host, path, listScript, [path]);
+export const listOnHost = (
+  host: InstalledNode,
+  path: string,
+): Promise<readonly DigestedEntry[] | undefined> => runListing(host, path, listScript, [path]);
 
 /** Runs a script that has the output format and exit codes of `list.sh`, and parses the result. */
 export async function runListing(

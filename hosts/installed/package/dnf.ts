@@ -75,7 +75,12 @@ export const dnf = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
   },
 });
 
-async function fetch(host: InstalledNode, name: string, version: string, artifact: ArtifactSpec): Promise<void> {
+async function fetch(
+  host: InstalledNode,
+  name: string,
+  version: string,
+  artifact: ArtifactSpec,
+): Promise<void> {
   if (artifact.packages === undefined) return;
   const inspection = await inspect(host, name, version, artifact);
   if (inspection.kind === 'ok') return;
@@ -129,7 +134,9 @@ async function planStaging(
   // dnf downloads an installed package only for a reinstallation.
   const subcommand = (await isInstalled(host, artifact)) ? 'reinstall' : 'install';
   const cached = await isCached(host, artifact);
-  const [test = []] = await choosePermitted(host, [cached ? installCachedRpms(artifact, '--test') : tryRpms(artifact)]);
+  const [test = []] = await choosePermitted(host, [
+    cached ? installCachedRpms(artifact, '--test') : tryRpms(artifact),
+  ]);
   const result = await host.asLogin('as_root "$@"', test, dnfTimeoutMs);
   if (result.code === 0 && cached) return ok;
   const output = `${result.stdout.toString('utf8')}${result.stderr}`.trim().slice(-1000);

@@ -10,7 +10,11 @@ import { asPattern, nameMatches, type RootCommand, withLegacy } from '../root-co
 const letters = '(a|b|c|d|e|f|g|h|i|j|k|l|m|n|o|p|q|r|s|t|u|v|w|x|y|z){0,}';
 
 /** Finds the binaries of a release by their common prefix, such as `etcd`, `etcdctl` and `etcdutl`. */
-export function findBinaries(directory: string, binary: string, actions: readonly string[] = []): RootCommand {
+export function findBinaries(
+  directory: string,
+  binary: string,
+  actions: readonly string[] = [],
+): RootCommand {
   const find = ['find', '-L', directory, '-maxdepth', '1', '-type', 'f'];
   const name = basename(binary);
   return withLegacy(
@@ -47,7 +51,11 @@ export function saveBinaries(binary: string, release: string): readonly RootComm
 }
 
 /** Downloads an upstream archive and unpacks it as the directory `release`. */
-export function downloadRelease(urlTemplate: string, version: string, release: string): readonly RootCommand[] {
+export function downloadRelease(
+  urlTemplate: string,
+  version: string,
+  release: string,
+): readonly RootCommand[] {
   const temporary = `${release}.rollgate-new`;
   const archive = `${temporary}.tar.gz`;
   return [

@@ -13,7 +13,14 @@ import { checkPermissions } from '../rights.js';
 import type { RootCommand } from '../root-command.js';
 import type { PackageSettings } from '../settings.js';
 import { runListing, listOnHost } from './directory.js';
-import { releaseUrl, downloadRelease, saveBinaries, findBinaries, replaceBinaries, defaultReleaseDir } from './file-commands.js';
+import {
+  releaseUrl,
+  downloadRelease,
+  saveBinaries,
+  findBinaries,
+  replaceBinaries,
+  defaultReleaseDir,
+} from './file-commands.js';
 import { installAsRoot, installFailed, type Installer, stagingFailed, extractVersion } from './package.js';
 
 const listScript = loadScript(import.meta.url, './list-programs.sh');

@@ -46,7 +46,11 @@ async function locate(host: InstalledNode, launch: LaunchSpec): Promise<ProcessI
     await requireIdle(host, launch);
     return undefined;
   }
-  return parseProcess(host, launch, requireSuccess(host, 'look up the server process', result).stdout.toString());
+  return parseProcess(
+    host,
+    launch,
+    requireSuccess(host, 'look up the server process', result).stdout.toString(),
+  );
 }
 
 /** Returns the ID of the service's main process, or 0 if it has none. */
@@ -204,7 +208,11 @@ async function stopCrashLoop(
  * Runs a script as the SSH user after checking the fencing token.
  * @throws EFFECT_OVERTAKEN
  */
-export async function runGuarded(host: InstalledNode, { text, args }: Script, timeoutMs: number): Promise<ScriptResult> {
+export async function runGuarded(
+  host: InstalledNode,
+  { text, args }: Script,
+  timeoutMs: number,
+): Promise<ScriptResult> {
   const allArgs = [...loginClaimArgs(host), ...args];
   return requireLatest(host, await host.asLogin(`${loginClaimPrelude}\n${text}`, allArgs, timeoutMs));
 }

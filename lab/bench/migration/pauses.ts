@@ -188,7 +188,8 @@ export async function startRun(
       await handle.rollback({ by });
       await until(
         'the source accepts writes',
-        (s) => migrationIn(s)?.authority === 'source' && awaitedApproval(s)?.step.startsWith('cutover') === true,
+        (s) =>
+          migrationIn(s)?.authority === 'source' && awaitedApproval(s)?.step.startsWith('cutover') === true,
       );
     },
     async discard() {

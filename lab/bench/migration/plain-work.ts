@@ -41,7 +41,11 @@ async function splitTables(config: ClientConfig, count: number, signal: AbortSig
  * Hashes every row of both clusters as a validation does, and returns the elapsed milliseconds.
  * @param sessions the number of sessions per cluster
  */
-export async function plainHash(sides: PairConnections, sessions: number, signal: AbortSignal): Promise<number> {
+export async function plainHash(
+  sides: PairConnections,
+  sessions: number,
+  signal: AbortSignal,
+): Promise<number> {
   const work = await Promise.all(
     [sides.source, sides.destination].map(async (config) => ({
       config,
@@ -71,7 +75,11 @@ export async function plainHash(sides: PairConnections, sessions: number, signal
  * Pipes `COPY TO` into `COPY FROM` on tables without keys, and returns the elapsed milliseconds.
  * @param streams the number of concurrent streams
  */
-export async function plainCopy(sides: PairConnections, streams: number, signal: AbortSignal): Promise<number> {
+export async function plainCopy(
+  sides: PairConnections,
+  streams: number,
+  signal: AbortSignal,
+): Promise<number> {
   const into = 'plain';
   await session(sides.destination, signal, (client) => client.query(createTables(into)));
   try {

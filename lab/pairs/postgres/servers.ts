@@ -212,8 +212,8 @@ async function apply(
     const hba = await readFile(servers.data(id, 'pg_hba.conf'), 'utf8');
     await writeFile(servers.data(id, 'pg_hba.conf'), hba.replaceAll('127.0.0.1/32', '127.0.0.0/8'));
     if (id === first) continue;
-    const pairs = Object.entries(mergeRecords([{ application_name: id }, conninfo])).flatMap(([key, value]) =>
-      value === undefined ? [] : `${key}='${value.replaceAll(/['\\]/g, '\\$&')}'`,
+    const pairs = Object.entries(mergeRecords([{ application_name: id }, conninfo])).flatMap(
+      ([key, value]) => (value === undefined ? [] : `${key}='${value.replaceAll(/['\\]/g, '\\$&')}'`),
     );
     await writeFile(servers.data(id, 'postgresql.auto.conf'), '');
     const upstream = {

@@ -52,7 +52,10 @@ function scenario(end: CrashExpectation, nodes: readonly string[] | undefined): 
           // down.
           for (let count = 1; count <= (nodes?.length ?? 3); count++)
             await until(`${count} have changed`, (s) => 'changed' in s && s.changed.length >= count);
-          const { plan } = await until('the change waits to be accepted', (s) => awaitedApproval(s) !== undefined);
+          const { plan } = await until(
+            'the change waits to be accepted',
+            (s) => awaitedApproval(s) !== undefined,
+          );
           if (completes) {
             await context.handle.approve({ by: 'the test', planHash: plan?.hash });
             return;

@@ -1,5 +1,10 @@
 import { Client } from 'pg';
-import { awaitedApproval, currentFailure, type ChangingActivities, type NodeId } from '../../../core/index.js';
+import {
+  awaitedApproval,
+  currentFailure,
+  type ChangingActivities,
+  type NodeId,
+} from '../../../core/index.js';
 import type { SampleCluster } from '../../postgres/sample-cluster.js';
 import { inspectNodes } from '../leftovers.js';
 import { runScenario, type Scenario, type ScenarioContext, type ScenarioResult } from '../run.js';

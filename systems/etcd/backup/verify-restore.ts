@@ -5,7 +5,12 @@ import type { EtcdOperation } from '../context.js';
 import { EtcdError, grpcCode } from '../refusal.js';
 import { compactCopy, countKeys, readHashAt, formatHash, readHash, sameHash } from './kv-hash.js';
 import type { PrivateMember } from './private-member.js';
-import { copyIntoDirectory, ensureScratchDirectory, stopPrivateMember, withPrivateMember } from './private-member.js';
+import {
+  copyIntoDirectory,
+  ensureScratchDirectory,
+  stopPrivateMember,
+  withPrivateMember,
+} from './private-member.js';
 import type { Etcdutl, SnapshotFile } from './snapshot-file.js';
 import { checkDatabase, restoreSnapshot, toolTimeoutMs } from './snapshot-file.js';
 
@@ -77,7 +82,11 @@ export async function verifyRestore(
   }
 }
 
-async function compare(source: SnapshotSource, copy: PrivateMember, lastRevision: number): Promise<RestoreResult> {
+async function compare(
+  source: SnapshotSource,
+  copy: PrivateMember,
+  lastRevision: number,
+): Promise<RestoreResult> {
   try {
     const first = await readHash(copy, copy.node, 0);
     // Use the file's revision, because expiring leases can advance the running copy. The file reports the

@@ -147,7 +147,9 @@ async function checkTlsFiles(
   if (problems.length > 0) return problems;
   // Read only the certificate. The file may also contain the private key, which must not leave the host.
   const certOnly = '/BEGIN CERTIFICATE/,/END CERTIFICATE/p';
-  const x509 = new X509Certificate(await runOnHost(host, ['sed', '-n', certOnly, settingOf(unit, cert)], ctx));
+  const x509 = new X509Certificate(
+    await runOnHost(host, ['sed', '-n', certOnly, settingOf(unit, cert)], ctx),
+  );
   if (Date.parse(x509.validTo) < Date.now())
     return [[cert, `a valid certificate (this one expired on ${x509.validTo})`]];
   if (url === undefined) return [];

@@ -1,6 +1,12 @@
 import type { EffectContext, NodeHost } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
-import { type EtcdConfig, isEtcd, etcdVariables, envVariableName, withConfigFile } from '../next-version/given.js';
+import {
+  type EtcdConfig,
+  isEtcd,
+  etcdVariables,
+  envVariableName,
+  withConfigFile,
+} from '../next-version/given.js';
 import { runOnHost } from '../process.js';
 
 /*

@@ -35,7 +35,11 @@ export interface StartupConfigs {
  * from the running process and the service definition.
  * @throws Error if the configuration cannot be determined.
  */
-export async function readStartupConfigs(host: NodeHost, cluster: ClusterSpec, ctx: EffectContext): Promise<StartupConfigs> {
+export async function readStartupConfigs(
+  host: NodeHost,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): Promise<StartupConfigs> {
   if (host.lifecycle.usesServiceConfig === undefined) {
     const config = await withConfigFile(host, launch(cluster, host.node.id), ctx);
     return { next: config, current: config };
@@ -48,13 +52,18 @@ export async function readStartupConfigs(host: NodeHost, cluster: ClusterSpec, c
     file === undefined ? 0 : Number(await runOnHost(host, ['stat', '-Lc', '%Y', file], ctx));
   return {
     next: await withConfigFile(host, next, ctx),
-    current: modifiedSeconds * 1000 > Date.parse(startedAt) ? undefined : await withConfigFile(host, running, ctx),
+    current:
+      modifiedSeconds * 1000 > Date.parse(startedAt) ? undefined : await withConfigFile(host, running, ctx),
     ...(caveat !== undefined && { caveat }),
   };
 }
 
 /** Adds the current contents of the configuration file, which etcd reads on every start. */
-export async function withConfigFile(host: NodeHost, config: EtcdConfig, ctx: EffectContext): Promise<EtcdConfig> {
+export async function withConfigFile(
+  host: NodeHost,
+  config: EtcdConfig,
+  ctx: EffectContext,
+): Promise<EtcdConfig> {
   const file = configFilePath(config);
   if (file === undefined) return config;
   const text = await runOnHost(host, ['cat', file], ctx);

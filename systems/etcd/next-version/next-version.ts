@@ -10,7 +10,13 @@ import { messageOf } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
 import type { EtcdOperation } from '../context.js';
 import { readStatuses, compareSeries, seriesOf } from '../status.js';
-import { type EtcdConfig, isEnabled, readStartupConfigs, type StartupConfigs, envVariableName } from './given.js';
+import {
+  type EtcdConfig,
+  isEnabled,
+  readStartupConfigs,
+  type StartupConfigs,
+  envVariableName,
+} from './given.js';
 import { type EtcdCommand, whyConfigRejected } from './settings-refused.js';
 import { v2DataObstacles } from './v2-left-over.js';
 

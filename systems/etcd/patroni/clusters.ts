@@ -59,7 +59,8 @@ export async function readPatroniClusters(
   });
   const members = await mapInBatches(keys.flat(), async (key) => {
     const path = /^(\/.+)\/members\/[^/]+$/.exec(key)?.[1];
-    const parsed = path === undefined ? undefined : Member.safeParse(tryParseJson((await readKey(key)) ?? ''));
+    const parsed =
+      path === undefined ? undefined : Member.safeParse(tryParseJson((await readKey(key)) ?? ''));
     return path !== undefined && parsed?.success === true ? [{ path, version: parsed.data.version }] : [];
   });
   const versionsByPath = new Map<string, Set<string>>();

@@ -41,7 +41,11 @@ export const summarizeStderr = (stderr: string): string =>
  * Runs a script and returns its standard output.
  * @throws SYSTEM_REFUSED if the exit code is not zero.
  */
-export async function runChecked(hostCtx: HostContext, purpose: string, script: ShortScript): Promise<string> {
+export async function runChecked(
+  hostCtx: HostContext,
+  purpose: string,
+  script: ShortScript,
+): Promise<string> {
   const result = await runUnchecked(hostCtx, script);
   if (result.code === 0) return result.stdout;
   throw hostScriptError(hostCtx.id, purpose, result);
@@ -50,7 +54,11 @@ export async function runChecked(hostCtx: HostContext, purpose: string, script: 
 /**
  * Like {@link runChecked}, but first checks the fencing token, so that a superseded attempt changes nothing.
  */
-export async function changeHost(hostCtx: HostContext, purpose: string, script: ShortScript): Promise<string> {
+export async function changeHost(
+  hostCtx: HostContext,
+  purpose: string,
+  script: ShortScript,
+): Promise<string> {
   await hostCtx.host.lock.claim(hostCtx.ctx);
   return runChecked(hostCtx, purpose, script);
 }
@@ -78,7 +86,11 @@ export const hostScriptError = (id: string, purpose: string, { code, stderr }: T
 export const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
 
 /** Returns the items for which the shell command `test` fails. The command receives each item in `$item`. */
-export const filterFailing = async (hostCtx: HostContext, test: string, items: readonly string[]): Promise<string[]> =>
+export const filterFailing = async (
+  hostCtx: HostContext,
+  test: string,
+  items: readonly string[],
+): Promise<string[]> =>
   items.length === 0
     ? []
     : linesOf(

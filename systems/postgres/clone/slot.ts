@@ -49,7 +49,9 @@ export async function dropSlot(
         [name, node, backupName],
       );
       if (
-        await yieldsRows(client, `SELECT pg_drop_replication_slot(slot_name) FROM ${slot} AND NOT active`, [name])
+        await yieldsRows(client, `SELECT pg_drop_replication_slot(slot_name) FROM ${slot} AND NOT active`, [
+          name,
+        ])
       )
         return true;
       return !(await yieldsRows(client, `SELECT FROM ${slot}`, [name]));

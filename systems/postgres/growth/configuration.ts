@@ -1,7 +1,15 @@
 import { relative, resolve } from 'node:path';
 import { type ClusterSpec, listed, type NextStart, type Obstacle } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
-import { filterFailing, isBelow, linesOf, type HostContext, runChecked, realPath, readHostText } from '../clone/machine.js';
+import {
+  filterFailing,
+  isBelow,
+  linesOf,
+  type HostContext,
+  runChecked,
+  realPath,
+  readHostText,
+} from '../clone/machine.js';
 import { parseListSetting, type Member } from '../clone/members.js';
 import { hotStandbyLimits, type Settings, settingsText, waitsForStandbys } from '../clone/settings.js';
 import { endpointOf } from '../server/conninfo.js';
@@ -83,7 +91,10 @@ function serviceConfigFile(next: NextStart | undefined): string | undefined {
 }
 
 /** Returns the service's postgresql.conf if it is outside the data directory, where a base backup does not replace it. */
-export function externalConfigFile({ dataDir }: HostContext, next: NextStart | undefined): string | undefined {
+export function externalConfigFile(
+  { dataDir }: HostContext,
+  next: NextStart | undefined,
+): string | undefined {
   const file = serviceConfigFile(next);
   return file === undefined || isBelow(dataDir, file) ? undefined : file;
 }
@@ -177,7 +188,10 @@ export async function readOfflineSettings(
 const isWildcard = (address: string): boolean => ['*', '0.0.0.0', '::'].includes(address);
 
 /** Returns the node's replacements for the settings that are specific to the primary. */
-export function nodeSpecificSettings({ id, spec }: HostContext, { node, spec: primarySpec, settings }: Member): Settings {
+export function nodeSpecificSettings(
+  { id, spec }: HostContext,
+  { node, spec: primarySpec, settings }: Member,
+): Settings {
   const [endpoint, upstream] = [endpointOf(spec), endpointOf(primarySpec)];
   const addresses = parseListSetting(settings['listen_addresses']);
   const loopbacks = isLoopback(endpoint.host) ? [] : addresses.filter(isLoopback);

@@ -35,21 +35,26 @@ export interface DiskLayout {
   readonly directories: readonly CloneDirectory[];
 }
 
-export async function inspectDiskLayout(hostCtx: HostContext, tablespaces: readonly Tablespace[]): Promise<DiskLayout> {
+export async function inspectDiskLayout(
+  hostCtx: HostContext,
+  tablespaces: readonly Tablespace[],
+): Promise<DiskLayout> {
   const args = [hostCtx.dataDir, ...tablespaces.flatMap((t) => [t.link, t.location])];
   const output = await runChecked(hostCtx, 'inspect the disks', { script: inspectScript, args });
   const [[, configDir = ''] = [], ...directories] = linesOf(output).map((line) => line.split('\t'));
   return {
     configDir,
-    directories: directories.map(([, link = '', path = '', origin, status = '', entries, device = '', free]) => ({
-      link,
-      path,
-      status,
-      device,
-      wasInUse: origin === 'own',
-      entries: Number(entries),
-      freeBytes: Number(free),
-    })),
+    directories: directories.map(
+      ([, link = '', path = '', origin, status = '', entries, device = '', free]) => ({
+        link,
+        path,
+        status,
+        device,
+        wasInUse: origin === 'own',
+        entries: Number(entries),
+        freeBytes: Number(free),
+      }),
+    ),
   };
 }
 

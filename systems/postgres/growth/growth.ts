@@ -12,7 +12,14 @@ import { slotOf } from '../upgrade/carry-slots.js';
 import { repoint, standbySignal } from '../upgrade/replica.js';
 import { respondsAs } from '../upgrade/switchover/resume.js';
 import { decodeBaseline } from './before.js';
-import { discardCopy, removeWorkDir, saveConfigFiles, stageBaseBackup, installBaseBackup, moveDirectoriesAside } from './directory.js';
+import {
+  discardCopy,
+  removeWorkDir,
+  saveConfigFiles,
+  stageBaseBackup,
+  installBaseBackup,
+  moveDirectoriesAside,
+} from './directory.js';
 import { inspect, failedInspection } from './inspect.js';
 import { type GrowthDependencies, inspectJoiner } from './joiner.js';
 import { admitToRule, isRuleSatisfied, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
@@ -35,7 +42,8 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
       const streaming = streamingFrom(primary);
       const remaining = streaming.filter((name) => name !== node.toLowerCase());
       const rule = forGood ? ruleWithout(primary, node, baseline) : ruleOf(primary);
-      if (remaining.length < streaming.length && !isRuleSatisfied(rule, remaining)) throw standbyRequiredError(node, primary);
+      if (remaining.length < streaming.length && !isRuleSatisfied(rule, remaining))
+        throw standbyRequiredError(node, primary);
       if (forGood) await withdrawFromRule(primary, node, baseline, ctx);
 
       const hostCtx = hostContextFor(deps, cluster, node, ctx);
@@ -126,7 +134,8 @@ export const standbyRequiredError = (node: string, primary: Member): RollgateErr
     'Nothing was changed. Restore replication on the other replicas, then retry.',
   );
 
-const slotFor = (joining: Joining): string => decodeBaseline(joining).slots[joining.node] ?? slotOf(joining.node);
+const slotFor = (joining: Joining): string =>
+  decodeBaseline(joining).slots[joining.node] ?? slotOf(joining.node);
 
 /** @throws SYSTEM_REFUSED if the data directory contains data that would start as a primary. */
 async function hasStandbyData(hostCtx: HostContext): Promise<boolean> {

@@ -120,7 +120,11 @@ export interface HostRules {
 const resolveNode = (node: NodeSpec): Promise<string> => resolveHostName(endpointOf(node).host);
 
 /** Predicts how the worker's connection will appear to a new node. */
-export async function workerConnectionTo(cluster: ClusterSpec, primary: Member, spec: NodeSpec): Promise<HbaConnection> {
+export async function workerConnectionTo(
+  cluster: ClusterSpec,
+  primary: Member,
+  spec: NodeSpec,
+): Promise<HbaConnection> {
   const { user, database, password, tls } = settingsOf(cluster);
   const isOnPrimaryHost = isLoopback(primary.worker) && !isLoopback(await resolveNode(spec));
   const from = isOnPrimaryHost ? await resolveNode(primary.spec) : primary.worker;

@@ -38,7 +38,10 @@ export async function inspect(
   const members = await queryMembers(deps.sessions, omitNodes(cluster, ...joining));
   const { primary, replicas } = members;
   const source = createHostContext(deps.host(primary.spec), ctx);
-  const [sizes, primaryDisks] = await Promise.all([queryDirectorySizes(primary), inspectDiskLayout(source, [])]);
+  const [sizes, primaryDisks] = await Promise.all([
+    queryDirectorySizes(primary),
+    inspectDiskLayout(source, []),
+  ]);
   const hasSeparateWal = ({ directories }: Pick<Joiner, 'directories'>): boolean =>
     directories.some((p) => p.link === 'pg_wal');
   const obstacles = rebuildObstacles(cluster, members, wanted);
@@ -55,7 +58,11 @@ export async function inspect(
         continue;
       }
       obstacles.push(
-        ...cloneDirectoryObstacles(hostCtx, joiner.directories, wanted.begun.includes(id) ? undefined : sizes),
+        ...cloneDirectoryObstacles(
+          hostCtx,
+          joiner.directories,
+          wanted.begun.includes(id) ? undefined : sizes,
+        ),
         ...(await joinerObstacles(deps, cluster, { hostCtx, source }, joiner, members)),
       );
       // A rebuilt node keeps its slot name, because settings such as `synchronized_standby_slots` may refer
@@ -79,7 +86,8 @@ export async function inspect(
 
   const rule = ruleOf(primary);
   const eligibleCount =
-    eligibleStandbys(members).length + joining.filter((id) => nodeSpec(cluster, id).promote !== 'never').length;
+    eligibleStandbys(members).length +
+    joining.filter((id) => nodeSpec(cluster, id).promote !== 'never').length;
   const wantsSynchronous =
     !rule && (wanted.synchronous ?? wanted.members.length + wanted.rebuild.length === 1);
   const becomesSynchronous = wantsSynchronous && eligibleCount >= 2;
@@ -108,7 +116,12 @@ export async function inspect(
           : []),
       ],
     },
-    before: encodeBaseline({ added: [...wanted.add], becomesSynchronous, rules: await readStandbyRules(members), slots }),
+    before: encodeBaseline({
+      added: [...wanted.add],
+      becomesSynchronous,
+      rules: await readStandbyRules(members),
+      slots,
+    }),
   };
 }
 
@@ -137,7 +150,9 @@ async function joinerObstacles(
   await requireBackgroundJobs(hostCtx);
   const replicator =
     conninfo.get('user') ??
-    (await runChecked(hostCtx, 'determine the PostgreSQL system user', { script: 'id -un', args: [] })).trim();
+    (
+      await runChecked(hostCtx, 'determine the PostgreSQL system user', { script: 'id -un', args: [] })
+    ).trim();
   const rules = { ...(await readJoinerHba(hostCtx, primary, configuration, configDir)), replicator };
   return [
     ...(await softwareObstacles(hostCtx, source, primary, { bin, settings: configuration.settings })),

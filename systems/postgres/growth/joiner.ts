@@ -58,7 +58,11 @@ export async function inspectJoiner(
   ]);
   if (typeof bin !== 'string') return bin;
   const disks = await inspectDiskLayout(hostCtx, primary.tablespaces);
-  const configuration = await predictConfiguration(hostCtx, primary, { bin, next, configDir: disks.configDir });
+  const configuration = await predictConfiguration(hostCtx, primary, {
+    bin,
+    next,
+    configDir: disks.configDir,
+  });
   const { loginNote, options } = await chooseLogin(secrets, cluster, hostCtx, configuration, members);
   const conninfo = redirect(options, spec, primary.spec);
   const stagingOptions = [...conninfo].map(([key, value]): [string, string] => {

@@ -2,8 +2,20 @@ import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, MigrationFacet } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { terminateBackends } from '../server/end-sessions.js';
-import { bookkeeping, fenceSchema, rollgatePublications, rollgateSlots, streamName } from '../server/objects.js';
-import { findRespondingNodes, onPrimary, primaryOrError, locatePrimary, type Server } from '../server/primary.js';
+import {
+  bookkeeping,
+  fenceSchema,
+  rollgatePublications,
+  rollgateSlots,
+  streamName,
+} from '../server/objects.js';
+import {
+  findRespondingNodes,
+  onPrimary,
+  primaryOrError,
+  locatePrimary,
+  type Server,
+} from '../server/primary.js';
 import { queryValues, currentDatabaseOid, yieldsRows, transaction } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropBookkeeping, hasBookkeeping, holdPrefix } from './bookkeeping.js';
@@ -83,7 +95,11 @@ async function releaseAllHeld({ on }: Server): Promise<void> {
  * Restores forced row security, then removes the inactive fence triggers, the DDL guard, the held snapshots
  * and finally the bookkeeping schema from a cluster. Replication must already be stopped. Idempotent.
  */
-export async function removeUpgradeObjects(sessions: Sessions, server: Server, ctx: EffectContext): Promise<void> {
+export async function removeUpgradeObjects(
+  sessions: Sessions,
+  server: Server,
+  ctx: EffectContext,
+): Promise<void> {
   await server.on((client) => transaction(client, () => restoreForcedRls(client)));
   // A retired source keeps its fence.
   if (!(await server.on((client) => yieldsRows(client, `SELECT WHERE ${isFenced}`))))

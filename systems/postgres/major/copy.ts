@@ -196,7 +196,9 @@ async function findCopiedRange(destination: ClientBase, range: TableRange): Prom
 }
 
 const wasCopiedWhole = (destination: ClientBase, table: string): Promise<boolean> =>
-  yieldsRows(destination, `SELECT FROM ${copiedTable} WHERE "table" = $1 AND from_page = ${wholeTable}`, [table]);
+  yieldsRows(destination, `SELECT FROM ${copiedTable} WHERE "table" = $1 AND from_page = ${wholeTable}`, [
+    table,
+  ]);
 
 interface CopiedTable {
   /** The qualified name, always quoted. */

@@ -142,9 +142,11 @@ async function dropObjects(client: ClientBase): Promise<void> {
  * the bootstrap superuser (OID 10). https://www.postgresql.org/docs/18/role-removal.html
  */
 async function dropRoles(client: ClientBase, roles: readonly string[]): Promise<void> {
-  const existing = await queryValues<string>(client, 'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)', [
-    roles,
-  ]);
+  const existing = await queryValues<string>(
+    client,
+    'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)',
+    [roles],
+  );
   if (existing.length === 0) return;
   const list = existing.map((name) => escapeIdentifier(name)).join(', ');
   const { rows: owned } = await client.query<{ database: string; first: string }>(

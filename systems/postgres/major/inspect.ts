@@ -19,7 +19,13 @@ import { configurationChecks, otherSettingObstacles } from './obstacles/configur
 import { localeChecks, missingDatabase, otherDatabasesCheck } from './obstacles/databases.js';
 import { destinationChecks } from './obstacles/destination.js';
 import { archiveObstacles, receiverNotes, synchronousNotes } from './obstacles/durability.js';
-import { runChecks, type Inspected, serverLabel, type UpgradeCheck, inspectPrimaries } from './obstacles/look.js';
+import {
+  runChecks,
+  type Inspected,
+  serverLabel,
+  type UpgradeCheck,
+  inspectPrimaries,
+} from './obstacles/look.js';
 import { objectChecks } from './obstacles/objects.js';
 import { fixedInVersions, oldSourceChecks } from './obstacles/old-source.js';
 import { probeLoginCheck } from './obstacles/probe.js';
@@ -49,7 +55,11 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
     ctx.heartbeat();
     if (missing.length > 0) return blockedView(missing);
     return inspectPrimaries(sessions, pair, async (source, destination) => {
-      const fatal = [...checkSuperuser(source), ...checkSuperuser(destination), ...checkVersions(source, destination)];
+      const fatal = [
+        ...checkSuperuser(source),
+        ...checkSuperuser(destination),
+        ...checkVersions(source, destination),
+      ];
       const view = {
         versions: { source: source.version, destination: destination.version },
         residue: {
@@ -136,7 +146,11 @@ export async function databaseObstacle(
 }
 
 /** Returns the source checks that apply to every copy method. They use only the version of `destination`. */
-export const sourceChecks = (sessions: Sessions, source: Inspected, destination: Inspected): UpgradeCheck[] => [
+export const sourceChecks = (
+  sessions: Sessions,
+  source: Inspected,
+  destination: Inspected,
+): UpgradeCheck[] => [
   ...serverChecks(source),
   lockTableCheck(source, source),
   streamSettingsCheck(source, source),
@@ -150,11 +164,12 @@ export const sourceChecks = (sessions: Sessions, source: Inspected, destination:
   probeLoginCheck(sessions, source.cluster, source),
 ];
 
-async function findObstacles(sessions: Sessions, source: Inspected, destination: Inspected): Promise<Obstacle[]> {
-  const onSource = [
-    ...sourceChecks(sessions, source, destination),
-    ...localeChecks(source, destination),
-  ];
+async function findObstacles(
+  sessions: Sessions,
+  source: Inspected,
+  destination: Inspected,
+): Promise<Obstacle[]> {
+  const onSource = [...sourceChecks(sessions, source, destination), ...localeChecks(source, destination)];
   const onTarget: UpgradeCheck[] = [
     identityCheck(source, destination),
     ...serverChecks(destination),

@@ -91,7 +91,10 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     await writeFact(client, rolesFact, [...new Set([...recorded, ...namesOf(created)])]);
     await writeFact(client, loginsFact, [...namesOf(fenced.filter((role) => role.login))]);
   };
-  await on((client) => exclusiveTransaction(client, copy(client)), { statementTimeoutMs: 60_000, fresh: true });
+  await on((client) => exclusiveTransaction(client, copy(client)), {
+    statementTimeoutMs: 60_000,
+    fresh: true,
+  });
   await on((client) => endDatabaseClients(client, node, ctx));
 }
 

@@ -74,7 +74,9 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     const endpoint = `${address}${change ? '/cluster' : path}`;
     const usualMs = derivedTimeout(endpoint, Math.max(minTimeoutMs, responseTimeout));
     // A read continues after its timeout, so that a late response is measured. A change is aborted.
-    const timeout = Math.ceil(change ? (change.timeoutMs ?? usualMs) : Math.max(usualMs, maxResponseTimeoutMs));
+    const timeout = Math.ceil(
+      change ? (change.timeoutMs ?? usualMs) : Math.max(usualMs, maxResponseTimeoutMs),
+    );
     const credentials =
       login && change ? `${login.user}:${await secrets.resolve(login.password)}` : undefined;
     const exchange = async (): Promise<{ readonly status: number; readonly text: string }> => {

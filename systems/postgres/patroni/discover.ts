@@ -24,7 +24,11 @@ export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<
  * `postgres`) with `PGPASSWORD`. A node's `decide` lists what the operator must complete manually.
  * @throws `SYSTEM_UNREACHABLE`, or `SYSTEM_REFUSED` if authentication fails.
  */
-export async function discoverPatroni(url: URL, tls: Tls, secrets: SecretResolver): Promise<DiscoveredCluster> {
+export async function discoverPatroni(
+  url: URL,
+  tls: Tls,
+  secrets: SecretResolver,
+): Promise<DiscoveredCluster> {
   const client = createPatroniClient(secrets);
   const cluster = stubCluster(url, tls);
   const [{ patroni }, { members }] = await Promise.all([

@@ -3,7 +3,12 @@ import type { GrowthFacet, GrowthPreflight, GrowthRequest } from '../../../core/
 import { sleep, waitUntil } from '../../../util/poll.js';
 import type { HostContext } from '../clone/machine.js';
 import { queryMembers, queryPrimary, type Member, streamingFrom, omitNodes } from '../clone/members.js';
-import { errorToObstacle, cloneDirectoryObstacles, queryDirectorySizes, sourceObstacles } from '../clone/prerequisites.js';
+import {
+  errorToObstacle,
+  cloneDirectoryObstacles,
+  queryDirectorySizes,
+  sourceObstacles,
+} from '../clone/prerequisites.js';
 import { dropSlot } from '../clone/slot.js';
 import { decodeBaseline, encodeBaseline } from '../growth/before.js';
 import { killBaseBackups, inspectDiskLayout, moveDirectoriesAside } from '../growth/directory.js';
@@ -185,7 +190,12 @@ async function inspect(
   const existing = await inspectCluster(deps, omitNodes(cluster, ...joining));
   const { primary, shared } = existing;
   const slots = Object.fromEntries(joining.map((id) => [id, slotOf(id)]));
-  const obstacles = await sourceObstacles(primary, hostContextFor(deps, cluster, primary.node, ctx), wanted, slots);
+  const obstacles = await sourceObstacles(
+    primary,
+    hostContextFor(deps, cluster, primary.node, ctx),
+    wanted,
+    slots,
+  );
   const sizes = await queryDirectorySizes(primary);
   for (const id of joining) {
     const joiner = hostContextFor(deps, cluster, id, ctx);

@@ -77,7 +77,10 @@ export function binDirectories(config: PatroniConfig): string[] {
  * Reads the configuration from a service's start command. Returns `undefined` if the command does not run
  * Patroni.
  */
-export async function readPatroniConfig(node: HostContext, { command, env }: NextStart): Promise<PatroniConfig | undefined> {
+export async function readPatroniConfig(
+  node: HostContext,
+  { command, env }: NextStart,
+): Promise<PatroniConfig | undefined> {
   const index = command.findIndex((arg) => /(^|\/)patroni$/.test(arg));
   const [executable, file] = index < 0 ? [] : command.slice(index);
   if (executable === undefined) return undefined;

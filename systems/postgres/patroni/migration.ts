@@ -64,7 +64,10 @@ export function migrationUnderPatroni(
       const view = await base.inspect(pair, ctx);
       const residue: Record<Side, readonly string[]> = { ...view.residue };
       for (const [side, cluster] of managed(pair)) {
-        const ignored = ignoredSlotNames(slots, await readDynamicConfig(client, cluster).catch(() => undefined));
+        const ignored = ignoredSlotNames(
+          slots,
+          await readDynamicConfig(client, cluster).catch(() => undefined),
+        );
         residue[side] = [...residue[side], ...ignored.map((name) => `${name} in Patroni's ignore_slots`)];
       }
       return { ...view, residue, obstacles: await addPatroniObstacles(pair, view.obstacles) };
@@ -80,7 +83,9 @@ export function migrationUnderPatroni(
     },
     async synchronousRequest(pair, direction, ctx) {
       const cluster = pair[senderOf(direction)];
-      const [blocker] = isManaged(cluster) ? synchronousModeObstacles(cluster, await readDynamicConfig(client, cluster)) : [];
+      const [blocker] = isManaged(cluster)
+        ? synchronousModeObstacles(cluster, await readDynamicConfig(client, cluster))
+        : [];
       if (blocker) throw new RollgateError('SYSTEM_REFUSED', blocker.message, blocker.remedy);
       return base.synchronousRequest(pair, direction, ctx);
     },
@@ -103,7 +108,9 @@ export async function sideObstacles(
       (o) => !rollingUpgradeCodes.includes(o.code) && (o.code !== 'PATRONI_CASCADE' || side === 'source'),
     ),
     ...(await lockoutObstacles(sessions, cluster)),
-    ...(side === 'destination' && typeof shared !== 'string' ? synchronousModeObstacles(cluster, shared.settings) : []),
+    ...(side === 'destination' && typeof shared !== 'string'
+      ? synchronousModeObstacles(cluster, shared.settings)
+      : []),
   ];
 }
 

@@ -39,7 +39,10 @@ export async function checkPatroniSwitchover(
   const following = nodes.filter((n) => !staying.includes(n.id));
   const eligible = candidates.filter((id) => !barred.includes(id));
 
-  const connect = async (follower: PreflightNode, candidate: PreflightNode): Promise<LoginTest['connection']> => {
+  const connect = async (
+    follower: PreflightNode,
+    candidate: PreflightNode,
+  ): Promise<LoginTest['connection']> => {
     // The leader has no `primary_conninfo`, so use another member's as a template.
     const template = [follower, candidate, ...nodes].find((n) => n.conninfo !== '') ?? follower;
     const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, template.conninfo));

@@ -132,7 +132,9 @@ async function nodeObstacles(
   const [superuser = 'postgres', rewind] = ['superuser', 'rewind'].map((role) =>
     config.setting(`postgresql.authentication.${role}.username`),
   );
-  const roles = await primary.on((client) => queryValues<string>(client, 'SELECT rolname::text FROM pg_roles'));
+  const roles = await primary.on((client) =>
+    queryValues<string>(client, 'SELECT rolname::text FROM pg_roles'),
+  );
   const problems = [
     ...(await configMismatches(destination, node, config, scope)),
     ...(superuser === user

@@ -204,7 +204,8 @@ async function awaitSynchronous(
 ): Promise<void> {
   if (!isSynchronous(await client.get(cluster, primary, '/config', DynamicConfig))) return;
   const hasSyncStandby = async (): Promise<boolean> => {
-    if ((await client.get(cluster, primary, '/cluster', ClusterStatus)).members.some(isSyncStandby)) return true;
+    if ((await client.get(cluster, primary, '/cluster', ClusterStatus)).members.some(isSyncStandby))
+      return true;
     await maintenance.wake(cluster, primary);
     return false;
   };

@@ -30,7 +30,10 @@ export const publicationsOf = (direction: Direction): string[] => [
 ];
 
 /** All publications and slots that a major upgrade may create on a cluster. */
-export const rollgatePublications: readonly string[] = [...publicationsOf('forward'), ...publicationsOf('back')];
+export const rollgatePublications: readonly string[] = [
+  ...publicationsOf('forward'),
+  ...publicationsOf('back'),
+];
 export const rollgateSlots: readonly string[] = [streamName('forward'), streamName('back'), auditSlot];
 
 /**

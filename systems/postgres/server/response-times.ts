@@ -57,7 +57,10 @@ export function queryInTime<T extends object>(
 /** Derives a timeout in milliseconds from the recent response times of `address`. */
 export function derivedTimeout(address: string, shortestMs: number): number {
   const { current, previous } = slowestOf(address);
-  return Math.max(shortestMs, Math.min(maxResponseTimeoutMs, Math.ceil(margin * Math.max(current, previous))));
+  return Math.max(
+    shortestMs,
+    Math.min(maxResponseTimeoutMs, Math.ceil(margin * Math.max(current, previous))),
+  );
 }
 
 /** Records the response time of `query`. Returns its result, or a message if it fails or times out. */

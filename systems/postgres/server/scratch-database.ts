@@ -23,7 +23,9 @@ const invalidAuthorization = '28';
  * to -2 if `DROP DATABASE` is interrupted.
  */
 export const hasScratchDatabase = (client: ClientBase): Promise<boolean> =>
-  yieldsRows(client, 'SELECT FROM pg_database WHERE datname = $1 AND datconnlimit IN (0, -2)', [scratchDatabase]);
+  yieldsRows(client, 'SELECT FROM pg_database WHERE datname = $1 AND datconnlimit IN (0, -2)', [
+    scratchDatabase,
+  ]);
 
 /** The user's publications that would include the scratch tables. */
 export const publicationsOfAllTables = (client: ClientBase): Promise<string[]> =>

@@ -12,7 +12,14 @@ import {
 import { waitUntil } from '../../../util/poll.js';
 import { bypassDdlGuard, probeRole } from './objects.js';
 import { filterNodes, onPrimary, primaryOrError, locatePrimary, serverOf } from './primary.js';
-import { yieldsRows, hasSqlState, hasRollgateSchema, nullableLiteral, pollUntilEmpty, relationExists } from './query.js';
+import {
+  yieldsRows,
+  hasSqlState,
+  hasRollgateSchema,
+  nullableLiteral,
+  pollUntilEmpty,
+  relationExists,
+} from './query.js';
 import {
   createScratchDatabase,
   dropScratchDatabase,

@@ -63,7 +63,11 @@ export interface Sessions {
    * Opens a dedicated session for long-running work, or for work that spans several calls.
    * @throws SYSTEM_UNREACHABLE
    */
-  open(cluster: ClusterSpec, node: string, options?: OpenOptions): Promise<DedicatedSession & { pid: number }>;
+  open(
+    cluster: ClusterSpec,
+    node: string,
+    options?: OpenOptions,
+  ): Promise<DedicatedSession & { pid: number }>;
   config(cluster: ClusterSpec, node: NodeSpec, name: string): Promise<ClientConfig>;
 }
 

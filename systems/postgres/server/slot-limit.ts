@@ -35,7 +35,8 @@ export async function limitSlots(
 ): Promise<void> {
   const spec = nodeSpec(cluster, node);
   await on(async (client) => {
-    if (!(await yieldsRows(client, isUnlimited)) || (await queryAutoSetting(client, setting)) !== undefined) return;
+    if (!(await yieldsRows(client, isUnlimited)) || (await queryAutoSetting(client, setting)) !== undefined)
+      return;
     const disk = await host(spec).data.inspect(ctx, 'pg_wal');
     if (!disk) return;
     // The setting applies to every slot, so a slot that already lags gets the same headroom.

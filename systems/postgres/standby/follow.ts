@@ -37,7 +37,9 @@ export const createFollow =
     const { source, destination } = pair;
     const primary = await queryPrimary(deps.sessions, source);
     const targets = await Promise.all(
-      hostContextsFor(deps, destination, ctx).map((hostCtx) => requireTargetNode(deps, pair, primary, hostCtx)),
+      hostContextsFor(deps, destination, ctx).map((hostCtx) =>
+        requireTargetNode(deps, pair, primary, hostCtx),
+      ),
     );
     const claim = {
       user: settingsOf(destination).user,

@@ -1,6 +1,12 @@
 import { type ClusterSpec, listed, type NodeSpec, type Obstacle } from '../../../core/index.js';
 import { readOfflineSettings } from '../growth/configuration.js';
-import { type HostRules, hbaAllows, formatHbaRules, parseHbaRules, workerConnectionTo } from '../growth/host-rules.js';
+import {
+  type HostRules,
+  hbaAllows,
+  formatHbaRules,
+  parseHbaRules,
+  workerConnectionTo,
+} from '../growth/host-rules.js';
 import type { Member } from '../clone/members.js';
 import { differingRules, differingSettings, readClientSettings } from '../major/obstacles/configuration.js';
 import { probeLoginObstacle } from '../major/obstacles/probe.js';

@@ -1,6 +1,14 @@
 import { listed, type Obstacle, type Pair } from '../../../core/index.js';
 import { loginObstacles } from '../clone/login.js';
-import { filterFailing, isBelow, linesOf, createHostContext, runChecked, runUnchecked, summarizeStderr } from '../clone/machine.js';
+import {
+  filterFailing,
+  isBelow,
+  linesOf,
+  createHostContext,
+  runChecked,
+  runUnchecked,
+  summarizeStderr,
+} from '../clone/machine.js';
 import type { Member } from '../clone/members.js';
 import {
   errorToObstacle,
@@ -104,11 +112,15 @@ async function extensionObstacles(
  * fails on that option after the promotion. Searching the binary for the name shows whether a release
  * supports it.
  */
-async function releaseObstacles(primary: Member, { hostCtx, newBin, version }: TargetNode): Promise<Obstacle[]> {
+async function releaseObstacles(
+  primary: Member,
+  { hostCtx, newBin, version }: TargetNode,
+): Promise<Obstacle[]> {
   const usesOption =
     "SELECT FROM pg_attribute, unnest(attoptions) o WHERE starts_with(o, 'pg_attver=') LIMIT 1";
   if (!(await primary.on((client) => yieldsRows(client, usesOption)))) return [];
-  if ((await filterFailing(hostCtx, 'grep -q pg_attver "$item"', [`${newBin}/postgres`])).length === 0) return [];
+  if ((await filterFailing(hostCtx, 'grep -q pg_attver "$item"', [`${newBin}/postgres`])).length === 0)
+    return [];
   return [
     {
       code: 'PG_DESTINATION_OLDER',
@@ -194,7 +206,9 @@ async function settingObstacles(
   const configuration = await predictConfiguration(hostCtx, primary, installation);
   const rules = await readJoinerHba(hostCtx, primary, configuration, dataDir);
   const settings =
-    configFile === undefined ? {} : await readOfflineSettings(hostCtx, newBin, configFile, '', checkedSettings);
+    configFile === undefined
+      ? {}
+      : await readOfflineSettings(hostCtx, newBin, configFile, '', checkedSettings);
   return [
     ...(await configurationObstacles(destination, hostCtx, primary, configuration, installation)),
     ...(await checkHba(rules)),

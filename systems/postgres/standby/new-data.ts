@@ -59,7 +59,10 @@ export const readSourceHba = (primary: Member): Promise<string> =>
   readServerFile(primary, primary.settings['hba_file'] ?? '');
 
 /** Returns the arguments and environment that new.sh documents. */
-export async function newClusterInput(primary: Member, { hostCtx, version, configFile, managed }: TargetNode) {
+export async function newClusterInput(
+  primary: Member,
+  { hostCtx, version, configFile, managed }: TargetNode,
+) {
   const { owner, encoding, collate, ctype } = await queryInitdbParameters(primary);
   const { settings } = primary;
   const withoutChecksums = parseInt(version, 10) >= 18 ? ['--no-data-checksums'] : [];
@@ -85,7 +88,10 @@ export async function newClusterInput(primary: Member, { hostCtx, version, confi
       FILES: inheritsConfig ? 'carried' : managed?.hasFilesElsewhere === false ? 'base' : 'elsewhere',
       LEFT_OUT: [...sourceOnlySettings, ...(inheritsConfig ? [] : addressSettings)].join('|'),
       ADDED: inheritsConfig
-        ? settingsText({ ...nodeSpecificSettings(hostCtx, primary), port: String(endpointOf(hostCtx.spec).port) })
+        ? settingsText({
+            ...nodeSpecificSettings(hostCtx, primary),
+            port: String(endpointOf(hostCtx.spec).port),
+          })
         : '',
       HOST_RULES: await readSourceHba(primary),
     },

@@ -71,8 +71,11 @@ export interface StandbyDependencies extends GrowthDependencies {
   readonly manager: Manager;
 }
 
-export const hostContextsFor = (deps: StandbyDependencies, cluster: ClusterSpec, ctx: EffectContext): HostContext[] =>
-  cluster.nodes.map(({ id }) => hostContextFor(deps, cluster, id, ctx));
+export const hostContextsFor = (
+  deps: StandbyDependencies,
+  cluster: ClusterSpec,
+  ctx: EffectContext,
+): HostContext[] => cluster.nodes.map(({ id }) => hostContextFor(deps, cluster, id, ctx));
 
 /**
  * A node of the target cluster. Preflight checks and activities share this description, so the plan tests
@@ -96,7 +99,10 @@ export interface TargetNode {
  * Returns the installed version, or `undefined` if there is none. A local host defaults to its newest
  * declared artifact.
  */
-export async function findTargetVersion(cluster: ClusterSpec, { host, ctx }: HostContext): Promise<string | undefined> {
+export async function findTargetVersion(
+  cluster: ClusterSpec,
+  { host, ctx }: HostContext,
+): Promise<string | undefined> {
   const declared = host.lifecycle.usesServiceConfig
     ? []
     : Object.keys(cluster.artifacts).sort(compareVersions);

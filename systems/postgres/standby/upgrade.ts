@@ -22,7 +22,13 @@ import { suspendForcedRls } from '../major/row-security.js';
 import { limitRetainedWal } from '../major/stream/kept-wal.js';
 import { dropSlot, ensurePublications, readSlot } from '../major/stream/publication.js';
 import { recordSuperusers } from '../major/superusers.js';
-import { bookkeeping, guardBypassSetting, rollgatePublications, rollgateSlots, streamName } from '../server/objects.js';
+import {
+  bookkeeping,
+  guardBypassSetting,
+  rollgatePublications,
+  rollgateSlots,
+  streamName,
+} from '../server/objects.js';
 import { isUnreachable, primaryOrError, locatePrimary } from '../server/primary.js';
 import { transaction } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
@@ -134,7 +140,12 @@ export const createUpgrade =
   (deps: StandbyDependencies): StandbyStart['upgrade'] =>
   async (pair, node, { jobs }, ctx) => {
     const primary = await queryPrimary(deps.sessions, pair.source);
-    const target = await requireTargetNode(deps, pair, primary, hostContextFor(deps, pair.destination, node, ctx));
+    const target = await requireTargetNode(
+      deps,
+      pair,
+      primary,
+      hostContextFor(deps, pair.destination, node, ctx),
+    );
     const { args, env } = await newClusterInput(primary, target);
     const exempt = await exemptRoles(primary, pair, target.login.conninfo.get('user'));
     const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;

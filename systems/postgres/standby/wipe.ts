@@ -27,7 +27,11 @@ const stopTimeoutMs = 120_000;
  * Stops the nodes and removes their clones and data. The hosts stay reserved. This is idempotent.
  * @throws SYSTEM_REFUSED before anything is stopped, if a host has data that this upgrade did not create.
  */
-export async function wipe(deps: StandbyDependencies, pair: Pair, hosts: readonly HostContext[]): Promise<void> {
+export async function wipe(
+  deps: StandbyDependencies,
+  pair: Pair,
+  hosts: readonly HostContext[],
+): Promise<void> {
   const { destination } = pair;
   const states = await readHostStates(hosts);
   for (const { hostCtx, data, mark } of states) {
@@ -49,7 +53,9 @@ export async function wipe(deps: StandbyDependencies, pair: Pair, hosts: readonl
       { timeoutMs: stopTimeoutMs, pollMs: 100, wholly: true },
       ctx,
     );
-    await (isManaged(destination) ? killBaseBackups(hostCtx) : discardCopy(hostCtx).then(() => removeWorkDir(hostCtx)));
+    await (isManaged(destination)
+      ? killBaseBackups(hostCtx)
+      : discardCopy(hostCtx).then(() => removeWorkDir(hostCtx)));
   }
   const last = withData.at(-1);
   if (last?.identity !== undefined && isManaged(destination))

@@ -47,7 +47,12 @@ type ScriptOptions = Omit<ShortScript, 'script' | 'args'>;
  */
 export type StorageServer = ReturnType<typeof storageServerFor>;
 
-export function storageServerFor(deps: StorageDependencies, cluster: ClusterSpec, node: string, ctx: EffectContext) {
+export function storageServerFor(
+  deps: StorageDependencies,
+  cluster: ClusterSpec,
+  node: string,
+  ctx: EffectContext,
+) {
   const spec = nodeSpec(cluster, node);
   const host = deps.host(spec);
   const hostCtx = createHostContext(host, ctx);

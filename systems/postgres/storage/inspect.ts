@@ -9,7 +9,14 @@ import { shadowName } from '../server/objects.js';
 import { invalidAuthorization, scalar, sqlState } from '../server/query.js';
 import { causeMessageOf, isManaged } from '../server/sessions.js';
 import { slotLimitNote } from '../server/slot-limit.js';
-import { requestedDirectory, readDisks, type StorageServer, storageServerFor, type StorageDependencies, storageChangeId } from './disks.js';
+import {
+  requestedDirectory,
+  readDisks,
+  type StorageServer,
+  storageServerFor,
+  type StorageDependencies,
+  storageChangeId,
+} from './disks.js';
 import { listDatabaseBatches, withReaders } from './read-node.js';
 import { queryServerFacts, findLocalConnection, type ServerFacts } from './shadow.js';
 
@@ -48,7 +55,12 @@ export async function inspect(
     if (invalid) return [{ code: 'PG_STORAGE_WANTED', ...invalid }];
     const { view, isCutOver, wanted } = await readDisks(server, to);
     if (view.hasOther && !isCutOver) cures.add('PG_REPLAY_PAUSED').add('PG_BACKUP_IN_PROGRESS');
-    if (view.hasOther && wanted !== '' && wanted !== storageChangeId(to) && (isCutOver || view.serves === 'new'))
+    if (
+      view.hasOther &&
+      wanted !== '' &&
+      wanted !== storageChangeId(to) &&
+      (isCutOver || view.serves === 'new')
+    )
       return [unfinished(node, wanted)];
     if (view.serves === 'new') return [];
     const facts = await queryServerFacts(server);
@@ -183,7 +195,11 @@ async function checkDatabases(server: StorageServer): Promise<Obstacle[]> {
   }
 }
 
-async function checkDisks(server: StorageServer, to: WantedStorage, { settings }: ServerFacts): Promise<Obstacle[]> {
+async function checkDisks(
+  server: StorageServer,
+  to: WantedStorage,
+  { settings }: ServerFacts,
+): Promise<Obstacle[]> {
   const lines = await server.read('inspect', [requestedDirectory(to)], { timeoutMs: 600_000 });
   return [...new Set(lines)].flatMap((line) => {
     const [, keyword = '', detail = ''] = /^(\w+) (.*)$/.exec(line) ?? [];

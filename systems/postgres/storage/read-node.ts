@@ -3,7 +3,13 @@ import type { Position } from '../../../core/index.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import { parseLsn } from '../server/primary.js';
 import { queryValues, yieldsRows, majorVersion, scalar, sqlState } from '../server/query.js';
-import { applicationName, isManaged, keepalives, nameWithToken, type DedicatedSession } from '../server/sessions.js';
+import {
+  applicationName,
+  isManaged,
+  keepalives,
+  nameWithToken,
+  type DedicatedSession,
+} from '../server/sessions.js';
 import { writeSettings, queryAutoSetting } from '../server/system-setting.js';
 import type { StorageServer } from './disks.js';
 import { isChecksummed, fromDatabases, readerSettings, sumStatements } from './sums.js';
@@ -87,7 +93,11 @@ export async function withReaders<T>(
 const queryReplayLsn = async (client: ClientBase): Promise<Position> =>
   parseLsn((await scalar<string>(client, 'SELECT pg_last_wal_replay_lsn()::text')) ?? '');
 
-async function readWithRetries(server: StorageServer, control: ClientBase, minLsn: Position): Promise<Reading> {
+async function readWithRetries(
+  server: StorageServer,
+  control: ClientBase,
+  minLsn: Position,
+): Promise<Reading> {
   const { ctx } = server;
   const staysPaused = await canStayPaused(server, control);
   if (!staysPaused) await enableFeedback(server, control);

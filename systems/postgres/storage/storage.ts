@@ -66,8 +66,10 @@ export function createStorage(
   return {
     inspect: async (cluster, nodes, ctx) =>
       inspect(deps, cluster, { nodes, isStrict: await isStrict(cluster) }, ctx),
-    look: async (cluster, { node, to }, ctx) => (await readDisks(storageServerFor(deps, cluster, node, ctx), to)).view,
-    wire: async (cluster, node, ctx) => readWireFingerprint(await whenReady(storageServerFor(deps, cluster, node, ctx))),
+    look: async (cluster, { node, to }, ctx) =>
+      (await readDisks(storageServerFor(deps, cluster, node, ctx), to)).view,
+    wire: async (cluster, node, ctx) =>
+      readWireFingerprint(await whenReady(storageServerFor(deps, cluster, node, ctx))),
     export: (cluster, { node, to }, ctx) => exportNode(deps, storageServerFor(deps, cluster, node, ctx), to),
     async make(cluster, { node, to }, lsn, ctx) {
       const server = storageServerFor(deps, cluster, node, ctx);
@@ -101,7 +103,8 @@ export function createStorage(
       await feed(server);
       // After the coming switchovers, a pinned shadow would reconnect endlessly at the end of its timeline.
       // Stop it, and let the slot retain its WAL.
-      if ((await mayBeSynchronous(server, await queryServerFacts(server))) && isCutOver) await server.job('rest', []);
+      if ((await mayBeSynchronous(server, await queryServerFacts(server))) && isCutOver)
+        await server.job('rest', []);
     },
     async cutOver(cluster, { node, to }, use, ctx) {
       const server = storageServerFor(deps, cluster, node, ctx);
@@ -173,7 +176,11 @@ async function retainWal({ host }: StorageDependencies, server: StorageServer): 
  * Takes the base backup, retains the subsequent WAL in a slot, and records the table checksums. Returns their
  * LSN.
  */
-async function exportNode(deps: StorageDependencies, server: StorageServer, to: WantedStorage): Promise<Position> {
+async function exportNode(
+  deps: StorageDependencies,
+  server: StorageServer,
+  to: WantedStorage,
+): Promise<Position> {
   const { view, run, wanted, position } = await readDisks(server, to);
   if (view.serves === 'new') throw inUseError(server.node, 'new');
   const isResumed = run === server.ctx.runId && wanted === storageChangeId(to);

@@ -54,7 +54,11 @@ const batchSize = 200;
 /**
  * Saves the checksums on the node's host, so that no snapshot or worker state is needed until the comparison.
  */
-export async function saveChecksums(server: StorageServer, position: Position, sums: readonly string[]): Promise<void> {
+export async function saveChecksums(
+  server: StorageServer,
+  position: Position,
+  sums: readonly string[],
+): Promise<void> {
   for (let from = 0; from < sums.length; from += batchSize) {
     const input = `${sums.slice(from, from + batchSize).join('\n')}\n`;
     const isLast = from + batchSize >= sums.length;

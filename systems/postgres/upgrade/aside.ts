@@ -1,4 +1,9 @@
-import { type SpecialReplica, type ClusterSpec, declaredSpecialReplicas, valueOf } from '../../../core/index.js';
+import {
+  type SpecialReplica,
+  type ClusterSpec,
+  declaredSpecialReplicas,
+  valueOf,
+} from '../../../core/index.js';
 import { duration } from '../../../core/format.js';
 import type { NodeReport } from './facts.js';
 import { firstUpstream, upstreamOf } from './upstream.js';

@@ -21,7 +21,10 @@ export async function canCommit(client: ClientBase): Promise<boolean> {
 }
 
 const streamingStandbys = async (client: ClientBase, rule: StandbyRule): Promise<string[]> =>
-  matchingStandbys(rule, await queryValues(client, `SELECT application_name FROM ${senders} WHERE state = 'streaming'`));
+  matchingStandbys(
+    rule,
+    await queryValues(client, `SELECT application_name FROM ${senders} WHERE state = 'streaming'`),
+  );
 
 /**
  * Verifies that a new `synchronous_standby_names` would not block every commit.
@@ -35,7 +38,9 @@ export async function requireSyncStandbys(
   ctx: EffectContext,
 ): Promise<void> {
   if (!(await isPrimaryServer(client))) return;
-  const rule = parseStandbyNames(value ?? (await queryBaseSetting(client, 'synchronous_standby_names')) ?? '');
+  const rule = parseStandbyNames(
+    value ?? (await queryBaseSetting(client, 'synchronous_standby_names')) ?? '',
+  );
   // A major upgrade monitors its reverse replication stream itself.
   if (!rule || rule.names.includes(streamName('back'))) return;
   const isEnough = (standbys: string[]): boolean => standbys.length >= rule.count;

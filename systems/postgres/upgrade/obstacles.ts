@@ -41,7 +41,11 @@ function severalGroups(reports: readonly NodeReport[]): Obstacle[] {
 }
 
 /** Reports replicas that are missing from the cluster file, which a switchover would not reconfigure. */
-function unlistedReplicas(node: string, { replication }: NodeFacts, reports: readonly NodeReport[]): Obstacle[] {
+function unlistedReplicas(
+  node: string,
+  { replication }: NodeFacts,
+  reports: readonly NodeReport[],
+): Obstacle[] {
   const isNode = (name: string): boolean =>
     reports.some(({ spec }) => spec.id.toLowerCase() === name.toLowerCase());
   return replication

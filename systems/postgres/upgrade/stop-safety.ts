@@ -94,7 +94,9 @@ function checkPrimaryStop(
   // If the candidate fails, the old primary resumes and may then lack synchronous standbys too.
   const primaryRule = primary.facts && valueOf(standbyRuleOf(primary.facts));
   const atRisk =
-    primaryRule && matchingStandbys(primaryRule, streaming).length <= primaryRule.count ? [primary.spec.id] : [];
+    primaryRule && matchingStandbys(primaryRule, streaming).length <= primaryRule.count
+      ? [primary.spec.id]
+      : [];
   return {
     verdict: 'hold',
     evidence: `with ${first.node} as primary, ${first.evidence}`,

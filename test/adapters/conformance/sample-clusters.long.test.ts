@@ -16,7 +16,8 @@ async function runChecks(
 ): Promise<{ kinds: Record<string, string>; told: string }> {
   const sample = await make();
   const told: string[] = [];
-  const onTried = ({ name, ...found }: CheckResult): void => void told.push(`${name}: ${JSON.stringify(found)}`);
+  const onTried = ({ name, ...found }: CheckResult): void =>
+    void told.push(`${name}: ${JSON.stringify(found)}`);
   const announce = (line: string): void => void told.push(line);
   const { signal } = new AbortController();
   try {

@@ -1,8 +1,8 @@
 import { test } from 'vitest';
-import { tryTemplate } from '../../support/adapter-template.js';
+import { verifyTemplate } from '../../support/adapter-template.js';
 
 // test/full covers the Python template, because Python is not installed on every host.
 test.each(['bash', 'typescript', 'go'])(
   'R-OWN-1: the unmodified %s adapter template responds for a simulated service',
-  tryTemplate,
+  verifyTemplate,
 );

@@ -7,7 +7,7 @@ import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import { createHistoryChecker } from '../../../probe/history-checker.js';
 import type { History, HistoryChecker, Operation } from '../../../probe/history.js';
 import { createFakeStore, type FakeStoreOptions, type Fault } from '../../support/probe/fake-store.js';
-import { cluster, converse, ledgerOf, runId, seeded } from '../../support/probe/simulated-probe.js';
+import { cluster, simulateClients, ledgerOf, runId, seeded } from '../../support/probe/simulated-probe.js';
 
 const registers = 3;
 const ctx: EffectContext = { runId, signal: new AbortController().signal, heartbeat: () => undefined };
@@ -31,7 +31,7 @@ async function run(
   options: FakeStoreOptions = {},
 ): Promise<WriteLedger> {
   const store = createFakeStore(fault, { registers, ...options });
-  const { journals, reading } = await converse(store.facet, conversation);
+  const { journals, reading } = await simulateClients(store.facet, conversation);
   return ledgerOf(journals, {
     reading,
     readBack: () => store.facet.readBack(cluster, runId),
@@ -94,7 +94,7 @@ describe('R-PROOF-2: linearizability check of all writes and reads', () => {
 
   test('a system without registers has no verdict', async () => {
     const store = createFakeStore(() => 'none');
-    const { journals } = await converse(store.facet, { seed: 1, ...slow });
+    const { journals } = await simulateClients(store.facet, { seed: 1, ...slow });
     const ledger = await ledgerOf(journals, { readBack: () => store.facet.readBack(cluster, runId) });
     expect(ledger.linearizability).toBeUndefined();
   });

@@ -1,7 +1,7 @@
 import { WorkflowExecutionAlreadyStartedError, WorkflowUpdateFailedError } from '@temporalio/client';
 import * as workflows from '../../../workflows/index.js';
-import { type Activity, copied, Execution } from './execution.js';
-import { CancellationScope, ContinueAsNew, inside } from './workflow.js';
+import { type Activity, copyPayload, Execution } from './execution.js';
+import { CancellationScope, ContinueAsNew, runInExecution } from './workflow.js';
 
 /* A fake Temporal client that runs workflows in the test process. */
 
@@ -37,13 +37,13 @@ export function createClient(activities: Readonly<Record<string, Activity>>, max
     let executions = 1;
     let scope: CancellationScope;
     const runNow = (given: unknown): Promise<unknown> =>
-      inside(execution, () => {
+      runInExecution(execution, () => {
         scope = new CancellationScope();
-        return scope.run(() => workflow(copied(given)));
+        return scope.run(() => workflow(copyPayload(given)));
       });
     const runToEnd = async (given: unknown): Promise<unknown> => {
       try {
-        return copied(await runNow(given));
+        return copyPayload(await runNow(given));
       } catch (error) {
         if (!(error instanceof ContinueAsNew)) throw error;
         execution.end();
@@ -66,17 +66,17 @@ export function createClient(activities: Readonly<Record<string, Activity>>, max
     };
     return Promise.resolve({
       workflowId,
-      query: async <T>(name: string) => copied((await handlerOf('query', name).handler()) as T),
+      query: async <T>(name: string) => copyPayload((await handlerOf('query', name).handler()) as T),
       async signal(name, given) {
         const { handler } = handlerOf('signal', name);
-        await inside(execution, () => handler(copied(given)));
+        await runInExecution(execution, () => handler(copyPayload(given)));
         execution.wake();
       },
       async executeUpdate(name, { args: [given] }) {
         const { handler, validator } = handlerOf('update', name);
         try {
-          inside(execution, () => validator?.(copied(given)));
-          return copied(await inside(execution, () => handler(copied(given))));
+          runInExecution(execution, () => validator?.(copyPayload(given)));
+          return copyPayload(await runInExecution(execution, () => handler(copyPayload(given))));
         } catch (error) {
           throw new WorkflowUpdateFailedError('Workflow Update failed', error as Error);
         } finally {

@@ -33,7 +33,7 @@ interface Wait {
 }
 
 /** Copies a value through JSON, as Temporal does with payloads. This drops `undefined` properties. */
-export const copied = <T>(value: T): T =>
+export const copyPayload = <T>(value: T): T =>
   value === undefined ? value : (JSON.parse(JSON.stringify(value)) as T);
 
 /** The maximum delay that a Node.js timer supports. */
@@ -167,7 +167,7 @@ export class Execution {
         startToCloseTimeoutMs: msOptionalToNumber(startToCloseTimeout) ?? longestMs,
       };
       const heartbeat = (details: unknown): void => {
-        heartbeatDetails = copied(details);
+        heartbeatDetails = copyPayload(details);
       };
       const context = new Context(
         info as unknown as Info,
@@ -185,9 +185,9 @@ export class Execution {
           lose = () => reject(new Error('activity Heartbeat timeout'));
         });
         const running = workers.run({ lose }, () =>
-          asyncLocalStorage.run(context, () => activity(copied(args[0]))),
+          asyncLocalStorage.run(context, () => activity(copyPayload(args[0]))),
         );
-        return copied(await Promise.race([running, lost]));
+        return copyPayload(await Promise.race([running, lost]));
       } catch (error) {
         if (signal.aborted && error instanceof CancelledFailure) throw error;
         const failure = ensureApplicationFailure(error);

@@ -26,7 +26,7 @@ function currentContext(): WorkflowContext {
 }
 
 /** Runs `body` in the context of a workflow execution. */
-export const inside = <T>(execution: Execution, body: () => T): T =>
+export const runInExecution = <T>(execution: Execution, body: () => T): T =>
   storage.run({ execution, scope: undefined }, body);
 
 export class CancellationScope {

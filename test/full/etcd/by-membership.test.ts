@@ -4,8 +4,8 @@ import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { inspectMembers } from '../../../lab/etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
-import { expectBefore, only, withData } from '../../support/etcd/data.js';
-import { expectMembers, expectProof, starts } from '../../support/etcd/proof.js';
+import { expectInitialData, only, withData } from '../../support/etcd/data.js';
+import { expectMembers, expectProof, startCounts } from '../../support/etcd/proof.js';
 
 const old: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
 const fresh: readonly NodeId[] = ['etcd-4', 'etcd-5', 'etcd-6'];
@@ -65,7 +65,7 @@ describe.concurrent('R-ROLL-11: upgrade by adding new members and removing old o
       },
       after: async ({ sample, client, cluster }) => {
         await expectMembers(only(sample, fresh), '3.6.16', '3.6');
-        await expectBefore(sample, fresh);
+        await expectInitialData(sample, fresh);
         expect(await reachableNodes(sample)).toEqual(fresh);
         const upgrade = (to: string, exchanged: Readonly<Record<NodeId, NodeId>>) =>
           RollingUpgradeSpec.parse({
@@ -90,7 +90,7 @@ describe.concurrent('R-ROLL-11: upgrade by adding new members and removing old o
     expect(removed.at(-1)).toBe(`remove/${leader}`);
     expect(stepIds(state).indexOf('switch/default')).toBe(stepIds(state).indexOf(`remove/${leader}`) - 1);
     expect(state.switchovers).toMatchObject([{ from: leader, result: 'done' }]);
-    expect(starts(result)).toEqual({ ...none, ...all });
+    expect(startCounts(result)).toEqual({ ...none, ...all });
   });
 
   it('R-SAGA-5: adds the old members again on a rollback before the version switch', async () => {
@@ -104,14 +104,14 @@ describe.concurrent('R-ROLL-11: upgrade by adding new members and removing old o
       },
       after: async ({ sample }) => {
         await expectMembers(only(sample, old), '3.5.35', '3.5');
-        await expectBefore(sample, old);
+        await expectInitialData(sample, old);
         expect(await reachableNodes(sample)).toEqual(old);
       },
     });
     const { state } = result;
     expectProof(state, 'rolled-back');
     // Two old members were removed and started again. The leader only transferred its leadership.
-    expect(Object.values(starts(result)).sort()).toEqual([0, 1, 1, 1, 1, 1]);
+    expect(Object.values(startCounts(result)).sort()).toEqual([0, 1, 1, 1, 1, 1]);
     expect(state.switches.every((s) => s.at === undefined)).toBe(true);
   });
 });

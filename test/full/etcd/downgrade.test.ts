@@ -10,7 +10,7 @@ import {
   expectMembers,
   expectProof,
   nodeOf,
-  starts,
+  startCounts,
 } from '../../support/etcd/proof.js';
 
 const three = ['etcd-1', 'etcd-2', 'etcd-3'];
@@ -44,7 +44,7 @@ describe('R-SWITCH-3: rollback by downgrade', () => {
       { how: 'by-last-node', to: '3.6', on: three },
       { how: 'lower', to: '3.5', on: three },
     ]);
-    expect(starts(result)).toEqual({ 'etcd-1': 2, 'etcd-2': 2, 'etcd-3': 2 });
+    expect(startCounts(result)).toEqual({ 'etcd-1': 2, 'etcd-2': 2, 'etcd-3': 2 });
     expect(state.backups.map((b) => b.name)).toEqual([
       'before-start',
       'before-level-3.6',
@@ -97,7 +97,7 @@ describe('R-SWITCH-3: rollback by downgrade', () => {
         await expectMembers(sample, '3.6.16', '3.6');
       },
     });
-    expect(starts(result)).toEqual(Object.fromEntries(three.map((id) => [id, id === changed ? 1 : 0])));
+    expect(startCounts(result)).toEqual(Object.fromEntries(three.map((id) => [id, id === changed ? 1 : 0])));
     expect(result.state.switchovers).toEqual([]);
   });
 
@@ -126,7 +126,7 @@ describe('R-SWITCH-3: rollback by downgrade', () => {
     });
     const { state } = result;
     expectProof(state, 'rolled-back');
-    expect(starts(result)).toEqual(Object.fromEntries(three.map((id) => [id, id === last ? 0 : 2])));
+    expect(startCounts(result)).toEqual(Object.fromEntries(three.map((id) => [id, id === last ? 0 : 2])));
     // The feature level never rose, so the rollback did not have to lower it.
     expect(switches(state)).toEqual([{ how: 'by-last-node', to: '3.6', on: undefined }]);
     expect(state.decisions.map((d) => d.action)).toEqual(['approval-expired', 'retry', 'reject', 'rollback']);

@@ -20,8 +20,8 @@ import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { connectTemporal } from '../../../temporal/connection.js';
-import { expectBefore, hashAt, only, withData } from '../../support/etcd/data.js';
-import { ended, formationOf, patiently, startFormation } from '../../support/etcd/other-run.js';
+import { expectInitialData, hashAt, only, withData } from '../../support/etcd/data.js';
+import { ended, formationOf, retryTransient, startFormation } from '../../support/etcd/other-run.js';
 import { expectMembers, expectProof } from '../../support/etcd/proof.js';
 
 type Context = ScenarioContext<EtcdSampleCluster>;
@@ -75,7 +75,9 @@ async function interruptInit(context: Context): Promise<void> {
  * it.
  */
 async function modeOf({ client, cluster }: Context) {
-  const { mode } = await patiently(() => client.inspectFormation(cluster, formationOf(cluster, handover)));
+  const { mode } = await retryTransient(() =>
+    client.inspectFormation(cluster, formationOf(cluster, handover)),
+  );
   return valueOf(mode);
 }
 
@@ -140,7 +142,7 @@ it('R-FORM-3: preserves the data through a kill at every checkpoint, a rollback 
       const back = await startFormation(client, cluster, handover, { rollback: true });
       expect(outcomeOf(await ended(back))).toBe('rolled-back');
       expect(await modeOf(context)).toBeUndefined();
-      await expectBefore(sample, ['etcd-1']);
+      await expectInitialData(sample, ['etcd-1']);
       // The standalone accepts writes again, and those must survive the next attempt too.
       const revision = await sample.put('etcd-1', 'between', 'two attempts');
       const original = await hashAt(sample, 'etcd-1', revision);
@@ -168,7 +170,7 @@ it('R-FORM-3: preserves the data through a kill at every checkpoint, a rollback 
       const members = ['etcd-2', 'etcd-3'];
       await expectMembers(only(sample, members), '3.6.16', '3.6');
       expect(await sample.leader()).toBe('etcd-2');
-      await expectBefore(sample, members);
+      await expectInitialData(sample, members);
       for (const node of members) {
         expect(await sample.get(node, 'between', { local: true })).toBe('two attempts');
         expect(await hashAt(sample, node, revision)).toEqual(original);

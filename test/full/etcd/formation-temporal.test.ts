@@ -7,8 +7,8 @@ import { freePort } from '../../../lab/free-port.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import { startTemporal, type TemporalServer } from '../../../lab/temporal.js';
 import { connectTemporal, registerSearchAttributes } from '../../../temporal/connection.js';
-import { expectBefore, withData } from '../../support/etcd/data.js';
-import { expectMembers, expectProof, starts } from '../../support/etcd/proof.js';
+import { expectInitialData, withData } from '../../support/etcd/data.js';
+import { expectMembers, expectProof, startCounts } from '../../support/etcd/proof.js';
 import { formationIn } from '../../../core/index.js';
 
 const three = ['etcd-1', 'etcd-2', 'etcd-3'];
@@ -42,11 +42,11 @@ it('R-SAGA-1: resumes after Temporal is down for 20 s once the seed is serving',
       },
       after: async ({ sample }) => {
         await expectMembers(sample, '3.6.16', '3.6');
-        await expectBefore(sample, three);
+        await expectInitialData(sample, three);
       },
     });
     expectProof(result.state, 'completed');
-    expect(starts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
+    expect(startCounts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
     // Both members joined after the outage, which proves that it interrupted the run.
     const ends = result.state.nodes.filter((n) => n.id !== 'etcd-1').map((n) => Date.parse(n.endedAt ?? ''));
     expect(Math.min(...ends)).toBeGreaterThan(killedAt + downtimeMs);

@@ -6,10 +6,10 @@ import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { until as eventually } from '../../../lab/postgres/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import { EtcdSettings } from '../../../systems/etcd/settings.js';
-import { logOf } from '../../support/etcd/by-hand.js';
-import { expectBefore, withData } from '../../support/etcd/data.js';
+import { readServerLog } from '../../support/etcd/by-hand.js';
+import { expectInitialData, withData } from '../../support/etcd/data.js';
 import { ended, startFormation, until } from '../../support/etcd/other-run.js';
-import { expectMembers, expectProof, starts, touches } from '../../support/etcd/proof.js';
+import { expectMembers, expectProof, startCounts, readHostActions } from '../../support/etcd/proof.js';
 import { createProxy, flap, type Proxy } from '../../support/etcd/proxy.js';
 
 const three: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
@@ -82,11 +82,11 @@ describe.concurrent('R-FORM-4: membership changes under load and faults', () => 
         after: async ({ sample }) => {
           await expectMembers(sample, '3.6.16', '3.6');
           expect(await namesAt(sample, 'etcd-3')).toEqual(three);
-          await expectBefore(sample, three);
+          await expectInitialData(sample, three);
         },
       });
       expectProof(result.state, 'completed');
-      expect(starts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
+      expect(startCounts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
       // Verify that the worker used the proxies and lost connections.
       expect(cuts).toBeGreaterThan(5);
     } finally {
@@ -136,23 +136,23 @@ describe.concurrent('R-FORM-4: membership changes under load and faults', () => 
         const remaining = ['etcd-2', 'etcd-3'];
         for (const node of remaining) expect(await namesAt(sample, node)).toEqual(remaining);
 
-        const logOffset = (await logOf(sample, 'etcd-1')).length;
+        const logOffset = (await readServerLog(sample, 'etcd-1')).length;
         // Whether the start is reported as failed depends on how soon etcd exits.
         await Promise.allSettled([sample.start('etcd-1')]);
         await eventually('etcd-1 has ended by itself', async () =>
           (await sample.pid('etcd-1').catch(messageOf)).toString().includes('does not run'),
         );
-        expect((await logOf(sample, 'etcd-1')).slice(logOffset)).toMatch(/removed/);
+        expect((await readServerLog(sample, 'etcd-1')).slice(logOffset)).toMatch(/removed/);
         for (const node of remaining) expect(await namesAt(sample, node)).toEqual(remaining);
-        await expectBefore(sample, remaining);
+        await expectInitialData(sample, remaining);
 
-        const touched = await touches(context);
+        const touched = await readHostActions(context);
         const again = await startFormation(client, cluster, { leader: 'etcd-2', remove: ['etcd-1'] });
         const done = await ended(again);
         expect(done.plan?.kind).toBe('done');
         expect(outcomeOf(done)).toBe('completed');
-        expect(await touches({ ...context, handle: again })).toEqual([]);
-        expect(await touches(context)).toEqual(touched);
+        expect(await readHostActions({ ...context, handle: again })).toEqual([]);
+        expect(await readHostActions(context)).toEqual(touched);
       },
     });
     expect(outcomeOf(result.state)).toBe('aborted');

@@ -4,7 +4,14 @@ import { inspectMembers } from '../../../lab/etcd/inspect.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
-import { addMember, install, join, logOf, promote, replicates } from '../../support/etcd/by-hand.js';
+import {
+  addMember,
+  install,
+  join,
+  readServerLog,
+  promote,
+  expectReplication,
+} from '../../support/etcd/by-hand.js';
 
 const nodes: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
 
@@ -17,7 +24,7 @@ async function growByLearners(sample: EtcdSampleCluster): Promise<ClusterSpec> {
     await join(sample, node, nodes.slice(0, i + 1));
     await promote(sample, 'etcd-1', node);
   }
-  await replicates(sample, 'etcd-1', nodes);
+  await expectReplication(sample, 'etcd-1', nodes);
   return sample.cluster;
 }
 
@@ -29,7 +36,7 @@ async function expectCrashOnStart(sample: EtcdSampleCluster, node: NodeId): Prom
   // Whether the start is reported as failed depends on how soon etcd exits.
   await Promise.allSettled([sample.start(node)]);
   const fatal = /"level":"fatal".*"error":"membership: too many learner members in cluster"/;
-  await expect.poll(() => logOf(sample, node), { timeout: 20_000 }).toMatch(fatal);
+  await expect.poll(() => readServerLog(sample, node), { timeout: 20_000 }).toMatch(fatal);
   await expect.poll(() => sample.pid(node).catch(messageOf)).toBe(`${node} does not run: it is stopped`);
 }
 
@@ -58,7 +65,7 @@ it('R-PLAN-2: rejects the upgrade path 3.5.19 → 3.6.16, which would crash ever
           expect(await versions(sample)).toEqual(nodes.map(() => version));
           return (await sample.get('etcd-3', 'before')) === 'the upgrade';
         });
-        await replicates(sample, await sample.leader(), nodes);
+        await expectReplication(sample, await sample.leader(), nodes);
         if (version !== '3.6.16') await sample.stop();
       }
     },

@@ -7,10 +7,10 @@ import {
   addMember,
   emptyData,
   join,
-  logOf,
+  readServerLog,
   promote,
   removeMember,
-  replicates,
+  expectReplication,
   transferLeadership,
 } from '../../support/etcd/by-hand.js';
 import {
@@ -19,7 +19,7 @@ import {
   expectMembers,
   expectProof,
   nodeOf,
-  starts,
+  startCounts,
 } from '../../support/etcd/proof.js';
 
 const three: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
@@ -32,16 +32,16 @@ async function killLeader(sample: EtcdSampleCluster, leader: NodeId): Promise<No
   await sample.kill(leader);
   const elected = await sample.leader();
   expect((await sample.status(elected)).term).toBeGreaterThan(term);
-  await replicates(sample, elected, allExcept(leader));
+  await expectReplication(sample, elected, allExcept(leader));
   await sample.start(leader);
-  await replicates(sample, elected, three);
+  await expectReplication(sample, elected, three);
   return elected;
 }
 
 /** Transfers leadership to `to` and verifies that its writes reach every member. */
 async function makeLeader(sample: EtcdSampleCluster, to: NodeId): Promise<void> {
   await transferLeadership(sample, to);
-  await replicates(sample, to, three);
+  await expectReplication(sample, to, three);
 }
 
 /**
@@ -53,7 +53,7 @@ async function rebuildMember(
   node: NodeId,
   { leader, learner }: { leader: NodeId; learner: boolean },
 ): Promise<void> {
-  const logOffset = (await logOf(sample, node)).length;
+  const logOffset = (await readServerLog(sample, node)).length;
   await sample.stop([node]);
   await removeMember(sample, leader, node);
   expect(await sample.members(leader)).toHaveLength(2);
@@ -62,13 +62,13 @@ async function rebuildMember(
   await join(sample, node, three);
   const sender = BigInt((await sample.status(leader)).memberId).toString(16);
   await until(`${node} has a snapshot from ${leader}`, async () =>
-    (await logOf(sample, node))
+    (await readServerLog(sample, node))
       .slice(logOffset)
       .split('\n')
       .some((l) => l.includes('received and saved database snapshot') && l.includes(`"${sender}"`)),
   );
   if (learner) await promote(sample, leader, node);
-  await replicates(sample, leader, three);
+  await expectReplication(sample, leader, three);
   expect(await sample.get(node, 'before', { local: true })).toBe('the run');
   expect((await sample.status(leader)).isLeader).toBe(true);
 }
@@ -118,5 +118,5 @@ it('R-ROLL-10: elections, snapshots and membership changes work in both directio
   });
   expect(seen).toEqual(['snapshot 3.6 → 3.5', '3.5 elected', '3.6 elected', 'snapshot 3.5 → 3.6']);
   expectProof(result.state, 'completed');
-  expect(starts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
+  expect(startCounts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
 });

@@ -13,8 +13,8 @@ import {
   expectMembers,
   expectProof,
   nodeOf,
-  starts,
-  touches,
+  startCounts,
+  readHostActions,
 } from '../../support/etcd/proof.js';
 
 type Context = ScenarioContext<EtcdSampleCluster>;
@@ -39,9 +39,9 @@ async function expectGatesBlock(
       s.gates.some((g) => g.name === name && g.verdict !== 'pass' && g.observed.includes(node)),
     );
   await context.until(`${gates.join(', ')} are held by ${node}`, held);
-  const before = await touches(context);
+  const before = await readHostActions(context);
   await delay(ms);
-  expect(await touches(context)).toEqual(before);
+  expect(await readHostActions(context)).toEqual(before);
   const state = await context.handle.status();
   expect([phaseOf(state), state.direction]).toEqual(['rolling', 'forward']);
   expect(held(state)).toBe(true);
@@ -66,7 +66,7 @@ describe('R-ROLL-3, R-ROLL-8: member failures during a run', () => {
       after: ({ sample }) => expectMembers(sample, '3.6.16', '3.6'),
     });
     expectProof(result.state, 'completed');
-    expect(starts(result)).toEqual(once);
+    expect(startCounts(result)).toEqual(once);
     // After the election, leadership is transferred only if the member that is upgraded last has won it.
     const { switchovers, steps } = result.state;
     const last = nodeOf(steps.findLast((s) => s.id.startsWith('replace/'))?.id);
@@ -87,7 +87,7 @@ describe('R-ROLL-3, R-ROLL-8: member failures during a run', () => {
         await sample.pause(behind);
         const approved = approveUntil(context, (step) => waits(step) && step !== first);
         await expectGatesBlock(context, ['cluster-healthy', 'quorum-without-node', 'others-in-sync'], behind);
-        expect((await touches(context)).filter((t) => t.endsWith('stop'))).toEqual([]);
+        expect((await readHostActions(context)).filter((t) => t.endsWith('stop'))).toEqual([]);
         await sample.resume(behind);
 
         const second = await approved;
@@ -101,7 +101,7 @@ describe('R-ROLL-3, R-ROLL-8: member failures during a run', () => {
       after: ({ sample }) => expectMembers(sample, '3.6.16', '3.6'),
     });
     expectProof(result.state, 'completed');
-    expect(starts(result)).toEqual(once);
+    expect(startCounts(result)).toEqual(once);
   });
 });
 

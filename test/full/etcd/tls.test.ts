@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
-import { expectProof, starts } from '../../support/etcd/proof.js';
+import { expectProof, startCounts } from '../../support/etcd/proof.js';
 import { type Tls, withClientTls } from '../../support/etcd/tls.js';
 
 it('R-PLAN-2, R-ROLL-5: upgrades over mutual TLS, and rejects a plan without a client certificate', async () => {
@@ -21,6 +21,6 @@ it('R-PLAN-2, R-ROLL-5: upgrades over mutual TLS, and rejects a plan without a c
     },
   });
   expectProof(result.state, 'completed');
-  expect(starts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
+  expect(startCounts(result)).toEqual({ 'etcd-1': 1, 'etcd-2': 1, 'etcd-3': 1 });
   expect(result.state.switches).toMatchObject([{ how: 'by-last-node', to: '3.6' }]);
 });

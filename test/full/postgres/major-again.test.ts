@@ -79,10 +79,9 @@ describe('R-MIG-8: a failed major upgrade attempt', () => {
       after: async ({ sample: { pair, destination } }) => {
         for (const node of destination.nodes) {
           const { dataDir } = layoutOf(nodeSpec(destination, node.id));
-          expect([existsSync(upgradeWorkDir(node)), existsSync(dataDir) ? readdirSync(dataDir) : []]).toEqual([
-            false,
-            [],
-          ]);
+          expect([existsSync(upgradeWorkDir(node)), existsSync(dataDir) ? readdirSync(dataDir) : []]).toEqual(
+            [false, []],
+          );
         }
         const left = 'SELECT FROM pg_replication_slots UNION ALL SELECT FROM pg_stat_replication';
         await until(

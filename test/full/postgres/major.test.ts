@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { currentFailure, migrationIn, outcomeOf, type RunState, awaitedApproval } from '../../../core/index.js';
+import {
+  currentFailure,
+  migrationIn,
+  outcomeOf,
+  type RunState,
+  awaitedApproval,
+} from '../../../core/index.js';
 import { startShoppers, type Shoppers } from '../../../lab/postgres/shoppers.js';
 import { runMigrationScenario } from '../../../lab/scenario/migration.js';
 
@@ -26,7 +32,10 @@ describe.each(['rows', 'standby'] as const)('R-MIG-1, R-PROOF-1: upgrade to 18, 
         },
         during: async ({ until, handle }) => {
           const waits = async (step: string): Promise<RunState> => {
-            const now = await until(`${step} waits`, (s) => awaitedApproval(s)?.step === step || !!currentFailure(s));
+            const now = await until(
+              `${step} waits`,
+              (s) => awaitedApproval(s)?.step === step || !!currentFailure(s),
+            );
             expect(currentFailure(now)).toBeUndefined();
             return now;
           };

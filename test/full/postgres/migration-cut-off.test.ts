@@ -9,11 +9,15 @@ import type { MigrationSample, MigrationScenario } from '../../../lab/scenario/m
 import type { ScenarioContext, ScenarioResult } from '../../../lab/scenario/run.js';
 import { fence, type FenceOptions, type FenceStep } from '../../../systems/postgres/major/cutover/fence.js';
 import { createCut } from '../../../systems/postgres/major/validation/cut.js';
-import { logIns, twoSides, type TwoSides } from '../../adapters/systems/postgres/major/cutover/two-sides.js';
+import {
+  readLogins,
+  createCutoverPair,
+  type CutoverPair,
+} from '../../adapters/systems/postgres/major/cutover/two-sides.js';
 import {
   behindLink,
-  cutOff,
-  cutOffAt,
+  partition,
+  partitionAfter,
   type DirectWriter,
   writeDirectly,
 } from '../../support/postgres/cut-off.js';
@@ -23,12 +27,12 @@ describe.concurrent('R-SAGA-1: a migration survives 30 s network partitions', ()
     const { state } = await runBehindLinks({
       during: async ({ until }, { source, destination }) => {
         // The slot is created, but the response does not arrive.
-        await cutOffAt({ through: source, texts: ['CREATE_REPLICATION_SLOT'] }, { links: [source] });
-        await cutOffAt(
+        await partitionAfter({ through: source, texts: ['CREATE_REPLICATION_SLOT'] }, { links: [source] });
+        await partitionAfter(
           { through: destination, texts: ['FROM STDIN'] },
           { links: [destination], forgotten: true },
         );
-        await cutOffAt(
+        await partitionAfter(
           { through: destination, texts: ['record_send'] },
           { links: [source, destination], kind: 'reset' },
         );
@@ -45,15 +49,15 @@ describe.concurrent('R-SAGA-1: a migration survives 30 s network partitions', ()
     const { state } = await runBehindLinks({
       migration: { cutover: { approval: true, maxWritePause: '15s' } },
       during: async ({ until, handle }, { source, destination }, writer) => {
-        await cutOffAt(
+        await partitionAfter(
           { through: destination, texts: ['CREATE SUBSCRIPTION'] },
           { links: [source], forgotten: true },
         );
-        await cutOffAt({ through: source, texts: ['IN SHARE MODE'] }, { links: [destination] }, () =>
+        await partitionAfter({ through: source, texts: ['IN SHARE MODE'] }, { links: [destination] }, () =>
           writer.writesOn('A takes writes while B is away and a cut is being made'),
         );
         const { plan } = await until('the cutover waits', (s) => awaitedApproval(s)?.step === 'cutover');
-        await cutOff({ links: [source, destination] });
+        await partition({ links: [source, destination] });
         await handle.approve({ by: 'the test', planHash: plan?.hash });
       },
     });
@@ -68,21 +72,24 @@ describe.concurrent('R-SAGA-1: a migration survives 30 s network partitions', ()
           await until('the fence is reverted', (s) => s.status.kind === 'blocked');
           await handle.retry({ by: 'the test' });
         };
-        await cutOffAt({ through: source, texts: ['NOLOGIN'] }, { links: [destination] }, () =>
+        await partitionAfter({ through: source, texts: ['NOLOGIN'] }, { links: [destination] }, () =>
           writer.writesOn('A takes writes again while B is away and the fence was being made'),
         );
         // The target starts accepting writes, but the response is lost.
         await Promise.all([
-          cutOffAt(
+          partitionAfter(
             { through: destination, texts: ['opened/destination', 'COMMIT'] },
             { links: [destination], forgotten: true },
           ),
           retryRevertedFence(),
         ]);
         await until('B is observed', (s) => migrationIn(s)?.validations.at(-1)?.cut === 'cutover-1');
-        await cutOff({ links: [source], forgotten: true });
+        await partition({ links: [source], forgotten: true });
         await handle.rollback({ by: 'the test' });
-        await cutOffAt({ through: destination, texts: ['NOLOGIN'] }, { links: [source], forgotten: true });
+        await partitionAfter(
+          { through: destination, texts: ['NOLOGIN'] },
+          { links: [source], forgotten: true },
+        );
         await retryRevertedFence();
         await until('the writes are back', (s) => awaitedApproval(s)?.step === 'cutover/2');
         await writer.writesOn('A takes writes');
@@ -210,11 +217,11 @@ async function findLostWrites(sample: SampleCluster, acknowledged: readonly numb
 }
 
 describe.concurrent('R-MIG-1: a network partition does not keep writers on the source blocked', () => {
-  let two: TwoSides;
+  let two: CutoverPair;
   let links: Links;
   let pair: Pair;
   beforeAll(async () => {
-    two = await twoSides();
+    two = await createCutoverPair();
     await two.exported();
     const [source, destination] = [await behindLink(two.pair.source), await behindLink(two.pair.destination)];
     links = { source: source.link, destination: destination.link };
@@ -247,7 +254,7 @@ describe.concurrent('R-MIG-1: a network partition does not keep writers on the s
     'reverts a fence if the %s becomes unreachable after "%s"',
     { concurrent: false },
     async ([side, at]) => {
-      const before = await logIns(two, 'source');
+      const before = await readLogins(two, 'source');
       const writer = writing();
       await writer.writesOn('it writes before');
       let isCut = false;
@@ -271,7 +278,7 @@ describe.concurrent('R-MIG-1: a network partition does not keep writers on the s
       await two.change.unfence(pair, 'forward', two.ctx);
       await writer.writesOn('it writes afterwards');
       await writer.stop();
-      expect(await logIns(two, 'source')).toEqual(before);
+      expect(await readLogins(two, 'source')).toEqual(before);
       // The failed attempt must not prevent a new fence.
       const proof = await close({ maxWritePauseMs: 30_000 });
       expect(proof.applied).toBe(true);

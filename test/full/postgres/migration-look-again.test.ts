@@ -27,7 +27,10 @@ describe.concurrent('R-MIG-4: blockers are checked again during a migration', ()
       during: async ({ until, handle, sample }) => {
         const { source, destination } = sample.pair;
         const by = { by: 'the test' };
-        const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
+        const { plan } = await until(
+          'the comparison waits',
+          (s) => awaitedApproval(s)?.step === 'validate/cutover',
+        );
         await execute(source, 'SELECT lo_create(4711)');
         await handle.approve({ ...by, planHash: plan?.hash });
         const first = await until('it is blocked', (s) => s.status.kind === 'blocked');
@@ -57,7 +60,9 @@ describe.concurrent('R-MIG-4: blockers are checked again during a migration', ()
         await handle.rollback(by);
         const back = await until('A takes the writes', (s) => s.status.kind === 'blocked');
         expect(currentFailure(back)).toMatchObject({ code: 'GATE_HELD', step: 'validate/cut-back' });
-        expect(currentFailure(back)?.message).toMatch(/: PG_LARGE_OBJECTS: the target \(new-1\) has 1 [^;]*$/);
+        expect(currentFailure(back)?.message).toMatch(
+          /: PG_LARGE_OBJECTS: the target \(new-1\) has 1 [^;]*$/,
+        );
         expect(migrationIn(back)).toMatchObject({ phase: 'cut-back', authority: 'source' });
         await execute(destination, 'SELECT lo_unlink(815)');
         await handle.retry(by);

@@ -16,21 +16,21 @@ import {
   subscriptionConninfo,
 } from '../../../systems/postgres/major/stream/subscription.js';
 import { locatePrimary } from '../../../systems/postgres/server/primary.js';
-import { brokenOff } from '../../adapters/systems/postgres/major/cutover/broken-off.js';
+import { crashAtStep } from '../../adapters/systems/postgres/major/cutover/broken-off.js';
 import {
-  logIns,
-  twoSides,
-  type TwoSides,
+  readLogins,
+  createCutoverPair,
+  type CutoverPair,
   validated,
 } from '../../adapters/systems/postgres/major/cutover/two-sides.js';
-import { drained, switchUnderLoad } from '../../adapters/systems/postgres/major/cutover/under-load.js';
+import { waitForDrain, switchUnderLoad } from '../../adapters/systems/postgres/major/cutover/under-load.js';
 import { makeCertificates } from '../../support/etcd/tls.js';
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
 const asynchronous = { synchronous: false };
 
-async function withStream(version: SourceVersion, body: (two: TwoSides) => Promise<void>): Promise<void> {
-  const two = await twoSides({ version });
+async function withStream(version: SourceVersion, body: (two: CutoverPair) => Promise<void>): Promise<void> {
+  const two = await createCutoverPair({ version });
   try {
     await two.exported();
     await two.stream.startStream(two.pair, 'forward', asynchronous, two.ctx);
@@ -42,7 +42,7 @@ async function withStream(version: SourceVersion, body: (two: TwoSides) => Promi
   }
 }
 
-async function expectEqualAtCut({ sessions, pair, ctx }: TwoSides, direction: Direction): Promise<void> {
+async function expectEqualAtCut({ sessions, pair, ctx }: CutoverPair, direction: Direction): Promise<void> {
   const facet = createMigration(sessions);
   const cut = await facet.cut(pair, { name: direction, direction, ...limits }, ctx);
   for (const { table } of await facet.tables(pair, 'source', direction, ctx)) {
@@ -56,7 +56,7 @@ async function expectEqualAtCut({ sessions, pair, ctx }: TwoSides, direction: Di
 /**
  * Writes more than `logical_decoding_work_mem`, so that versions that support it stream before the commit.
  */
-async function writeLargeTransaction(two: TwoSides, direction: Direction): Promise<void> {
+async function writeLargeTransaction(two: CutoverPair, direction: Direction): Promise<void> {
   const side = direction === 'forward' ? 'source' : 'destination';
   await two.sql(side, "INSERT INTO events SELECT repeat('x', 100) FROM generate_series(1, 5000)");
 }
@@ -96,7 +96,7 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
         'source',
         "UPDATE rollgate_migration.fact SET value = to_jsonb(pg_current_wal_insert_lsn()) WHERE name = 'fenced-writes-resolved'",
       );
-      await drained(two, 'back');
+      await waitForDrain(two, 'back');
       await expectEqualAtCut(two, 'back');
       await accept(pair, { compared: true }, ctx);
     }));
@@ -139,7 +139,7 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
   it('R-MIG-5: blocks DDL, detects a write while the publication is muted, and discards the migration', () =>
     withStream(version, async (two) => {
       const { pair, ctx } = two;
-      const before = await logIns(two, 'source');
+      const before = await readLogins(two, 'source');
       const owner = await two.login('source', 'owner');
       await expect(owner.query('ALTER TABLE notes ADD more int')).rejects.toMatchObject({ code: '55000' });
       await owner.query(
@@ -153,15 +153,15 @@ describe.each(['13.23', '14.23', '15.18', '16.14'] as const)('from %s to 18', (v
       const proof = await two.change.fence(pair, 'forward', limits, ctx);
       const open = (options = {}) =>
         cutOver(two.sessions, pair, 'forward', proof, validated('forward'), ctx, options);
-      await brokenOff(two, 'verified', (onStep) => open({ onStep }));
+      await crashAtStep(two, 'verified', (onStep) => open({ onStep }));
       await two.sql('source', "INSERT INTO events VALUES ('hidden')");
-      await drained(two, 'forward');
+      await waitForDrain(two, 'forward');
       await expect(open()).rejects.toMatchObject({
         code: 'FENCE_VOID',
         message: expect.stringContaining('1 change bypassed') as string,
       });
       await createMigration(two.sessions).discard(pair, ctx);
-      expect(await logIns(two, 'source')).toEqual(before);
+      expect(await readLogins(two, 'source')).toEqual(before);
     }));
 
   it('R-MIG-5: drops both source slots automatically at the WAL limit, even an active one', () =>

@@ -14,7 +14,10 @@ it('R-MIG-3: blocks writes on the target only for a bounded time if the source c
   const { state } = await runMigrationScenario({
     migration: { observe: { for: '1s', acceptance: true, maxCommitWait: '3s' } },
     during: async ({ sample, handle, until }) => {
-      const { plan } = await until('the acceptance is asked for', (s) => awaitedApproval(s)?.step === 'accept');
+      const { plan } = await until(
+        'the acceptance is asked for',
+        (s) => awaitedApproval(s)?.step === 'accept',
+      );
       const [a, b] = await Promise.all([connect(sample.pair.source), connect(sample.pair.destination)]);
       await a.query('BEGIN; LOCK TABLE shop.customer IN ACCESS EXCLUSIVE MODE');
       const write = b.query("INSERT INTO shop.customer (name) VALUES ('while A cannot take it')");

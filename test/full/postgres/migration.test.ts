@@ -109,7 +109,10 @@ describe.concurrent('R-MIG-3: data validation', () => {
     const result = await runMigrationScenario({
       migration: { approvals: { before: ['validate/cutover'] } },
       during: async ({ until, handle, sample }) => {
-        const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
+        const { plan } = await until(
+          'the comparison waits',
+          (s) => awaitedApproval(s)?.step === 'validate/cutover',
+        );
         const { destination } = sample.pair;
         await withClient(destination, (b) =>
           b.query(`${hiddenFromAudit} UPDATE shop.customer SET name = 'another' WHERE id = 1`),

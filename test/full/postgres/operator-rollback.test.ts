@@ -4,14 +4,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RunState } from '../../../core/index.js';
 import { type SampleCluster, until } from '../../../lab/postgres/sample-cluster.js';
 import { inspectNodes, type NodeFacts } from '../../../lab/scenario/leftovers.js';
-import { type Bench, createBench, type Going } from '../../support/postgres/bench.js';
+import { type Bench, createBench, type ActiveRun } from '../../support/postgres/bench.js';
 import { sql } from '../../support/postgres/lag.js';
 
 /** A point in a run at which the operator requests a rollback, and the expected result. */
 interface Stage {
   readonly when: string;
   /** Advances the run to this point. May return assertions to run after it has ended. */
-  readonly reach: (run: Going) => Promise<(() => Promise<void>) | undefined>;
+  readonly reach: (run: ActiveRun) => Promise<(() => Promise<void>) | undefined>;
   readonly approvals?: readonly string[];
   /** The node versions at this point: pg-1 first, then the replicas in any order. */
   readonly versions: readonly [string, ...string[]];
@@ -24,7 +24,7 @@ interface Stage {
   readonly load: boolean;
 }
 
-const untilApproval = (step: string) => async (run: Going) => {
+const untilApproval = (step: string) => async (run: ActiveRun) => {
   await run.until(`it waits before ${step}`, (s) => awaitedApproval(s)?.step === step);
   return undefined;
 };
@@ -107,7 +107,7 @@ beforeAll(async () => {
 afterAll(() => bench.close());
 
 /** Opens a transaction on each replica, so that the first drain has to wait. */
-async function blockDrain(run: Going): Promise<() => Promise<void>> {
+async function blockDrain(run: ActiveRun): Promise<() => Promise<void>> {
   const sessions = ['pg-2', 'pg-3'].map((id) => new Client(bench.sample.connection(id)));
   for (const session of sessions) {
     // If the server ends the session, the client emits this event and also rejects the next query.

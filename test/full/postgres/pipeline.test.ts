@@ -67,7 +67,10 @@ describe.concurrent('R-MIG-7: PostgreSQL 17.5 → 17.10 → 18.4 as one run', ()
       pipeline: { onFailure: 'rollback' },
       migration: { approvals: { before: ['validate/cutover'] } },
       during: async ({ until, handle, sample }) => {
-        const { plan } = await until('the comparison waits', (s) => awaitedApproval(s)?.step === 'validate/cutover');
+        const { plan } = await until(
+          'the comparison waits',
+          (s) => awaitedApproval(s)?.step === 'validate/cutover',
+        );
         expect(await versionsOf(sample.pair.source)).toEqual(['17.10', '17.10', '17.10']);
         const b = new Client(sample.pair.destination.connection('new-1'));
         await b.connect();

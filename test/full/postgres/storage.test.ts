@@ -4,10 +4,10 @@ import { Client } from 'pg';
 import { expect, test } from 'vitest';
 import { findStorageLeftovers } from '../../../lab/postgres/storage.js';
 import { until } from '../../adapters/systems/postgres/fixture.js';
-import { changing, node, pair } from '../../adapters/systems/postgres/storage/changing.js';
+import { storageSteps, node, startTwoNodes } from '../../adapters/systems/postgres/storage/changing.js';
 
 test('R-MIG-6: moves the data to a disk, enables checksums, moves it to another disk and back', async () => {
-  const { real, order, disk, data } = await pair({ version: '18.4', checksums: true });
+  const { real, order, disk, data } = await startTwoNodes({ version: '18.4', checksums: true });
   await real.sql('pg-1', `CREATE DATABASE "host=a b/ü'"`);
   const [a, b] = [join(disk, 'a disk'), join(disk, 'b')];
   for (const [to, name] of [
@@ -16,10 +16,12 @@ test('R-MIG-6: moves the data to a disk, enables checksums, moves it to another 
     [{ directory: b }, `${b}, with checksums`],
     [{ directory: data }, `${data}, with checksums`],
   ] as const) {
-    const change = changing(real, to);
+    const change = storageSteps(real, to);
     await change.forward();
     await order(1);
-    expect((await changing(real, { checksums: false }).obstacles()).join()).toMatch(/^PG_STORAGE_UNFINISHED/);
+    expect((await storageSteps(real, { checksums: false }).obstacles()).join()).toMatch(
+      /^PG_STORAGE_UNFINISHED/,
+    );
     await change.drop('old');
     expect(await change.look()).toEqual({ serves: 'new', name, hasOther: false });
   }
@@ -28,8 +30,8 @@ test('R-MIG-6: moves the data to a disk, enables checksums, moves it to another 
 });
 
 test('R-MIG-6: the secondary storage never acts as a synchronous standby, even if any replica qualifies', async () => {
-  const { real, ask, data } = await pair({ synchronous: '*' });
-  const change = changing(real, { checksums: true });
+  const { real, ask, data } = await startTwoNodes({ synchronous: '*' });
+  const change = storageSteps(real, { checksums: true });
   await change.make();
   await change.restartOn('new');
   await change.feed();
@@ -55,10 +57,10 @@ test('R-MIG-6: the secondary storage never acts as a synchronous standby, even i
 });
 
 test('R-MIG-6: compares at one LSN under updates and vacuums if replay cannot be paused', async () => {
-  const { real, ask, set, order, data } = await pair();
+  const { real, ask, set, order, data } = await startTwoNodes();
   await set('synchronous_commit', 'remote_apply');
   await order(2000);
-  const change = changing(real, { checksums: true });
+  const change = storageSteps(real, { checksums: true });
   const stop = new AbortController();
   const load = (async () => {
     while (!stop.signal.aborted) {
@@ -80,9 +82,9 @@ test('R-MIG-6: compares at one LSN under updates and vacuums if replay cannot be
 });
 
 test('R-MIG-6: reports a locked table as unknown and a corrupt page as a difference', async () => {
-  const { real, ask, order, data } = await pair();
+  const { real, ask, order, data } = await startTwoNodes();
   await real.sql('pg-1', 'CHECKPOINT');
-  const change = changing(real, { checksums: true });
+  const change = storageSteps(real, { checksums: true });
   await change.make();
   const locker = new Client(real.sample.connection('pg-1'));
   await locker.connect();

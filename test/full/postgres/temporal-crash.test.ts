@@ -2,12 +2,12 @@ import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
 import { runScenario } from '../../../lab/scenario/run.js';
-import { mortalTemporal } from '../../support/mortal-temporal.js';
+import { startDedicatedTemporal } from '../../support/mortal-temporal.js';
 
 const downtimeMs = 3000;
 
 it('R-SAGA-1: completes if Temporal crashes and restarts while the primary is being fenced', async () => {
-  const temporal = await mortalTemporal();
+  const temporal = await startDedicatedTemporal();
   let killedAt: number | undefined;
   try {
     const { state, journals } = await runScenario({

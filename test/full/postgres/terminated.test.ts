@@ -3,10 +3,10 @@ import { currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario } from '../../../lab/scenario/run.js';
-import { mortalTemporal } from '../../support/mortal-temporal.js';
+import { startDedicatedTemporal } from '../../support/mortal-temporal.js';
 
 it('R-SAGA-1: a new run recovers from a run that was terminated between fence and promotion', async () => {
-  const temporal = await mortalTemporal();
+  const temporal = await startDedicatedTemporal();
   try {
     const { state } = await runScenario({
       // The worker dies after the fence. Temporal would retry the activity on another worker 1.5 s later.

@@ -4,7 +4,7 @@ import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { createNatsCluster, type NatsCluster } from '../../../lab/nats/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { testAdapter } from '../../../conformance/index.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 
 /** Creates six streams with one consumer each, which adds twelve Raft groups to the three nodes. */
 async function withStreams(sample: NatsCluster): Promise<NatsCluster> {
@@ -36,7 +36,7 @@ describe('NATS JetStream, through the adapter of docs/examples/nats (needs Pytho
       },
       {
         after: async ({ sample, cluster }, { state: ended }) => {
-          expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+          expect(outcomeOf(ended), runLog(ended)).toBe('completed');
           for (const { id } of cluster.nodes) expect(await sample.version(id)).toBe('2.12.15');
         },
       },

@@ -1,4 +1,4 @@
 import { test } from 'vitest';
-import { tryTemplate } from '../../support/adapter-template.js';
+import { verifyTemplate } from '../../support/adapter-template.js';
 
-test('R-OWN-1: the Python adapter template works unmodified', () => tryTemplate('python'));
+test('R-OWN-1: the Python adapter template works unmodified', () => verifyTemplate('python'));

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 
 it('R-FORM-5: an adapter on the hosts rebuilds a node with a corrupt Raft log from a snapshot', async () => {
   await runShelfScenario({
@@ -20,7 +20,7 @@ it('R-FORM-5: an adapter on the hosts rebuilds a node with a corrupt Raft log fr
     },
     after: async ({ sample }, { state }) => {
       expect(state.plan?.refusals).toEqual([]);
-      expect(outcomeOf(state), toldOf(state)).toBe('completed');
+      expect(outcomeOf(state), runLog(state)).toBe('completed');
       expect(state.writes).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
       expect(await sample.admin('n1', 'get', '--stale', 'color')).toBe('green\n');
       const kept = state.nodes.find((n) => n.id === 'n1')?.kept ?? '';

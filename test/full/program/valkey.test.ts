@@ -6,7 +6,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runOn, type ScenarioContext, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { createValkeyCluster, type ValkeyCluster } from '../../../lab/valkey/cluster.js';
 import { killsAroundSwitchovers, valkeyDowngrade, valkeyUpgrade } from '../../../lab/valkey/upgrade.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 import { expectRolled, shardsReported } from '../../support/valkey.js';
 
 /** Defines a run that starts its probe and then waits for approval before upgrading a node. */
@@ -90,7 +90,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
       },
       async after({ artifacts }, { state }) {
         expect(lost).toBeGreaterThan(20);
-        expect(outcomeOf(state), toldOf(state)).toBe('failed');
+        expect(outcomeOf(state), runLog(state)).toBe('failed');
         expect(currentFailure(state)).toMatchObject({
           code: 'WRITES_LOST',
           message: expect.stringMatching(
@@ -117,7 +117,7 @@ describe('Valkey Cluster, three shards of three nodes, through the adapter of do
         await context.handle.rollback({ by: 'the test' });
       },
       async after({ artifacts }, { state }) {
-        expect(state.writes, toldOf(state)).toMatchObject({ lost: 0 });
+        expect(state.writes, runLog(state)).toMatchObject({ lost: 0 });
         const shards = await shardsReported(artifacts, state);
         expect(shards.filter((s) => s.gapMs >= 5000).map((s) => s.id)).toEqual(['b']);
         expect(shards).toHaveLength(3);

@@ -2,9 +2,9 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Train, TrainDecision } from '../../../core/train/state.js';
-import { mortalTemporal } from '../../support/mortal-temporal.js';
+import { startDedicatedTemporal } from '../../support/mortal-temporal.js';
 import { endedRuns, type History, payloadsIn, statusesOf } from '../../support/train/trains.js';
-import { createYard } from '../../support/train/workers.js';
+import { createFleetLab } from '../../support/train/workers.js';
 
 /**
  * The decision module of the later build. It starts the clusters of a wave in reverse order, and counts its
@@ -35,8 +35,8 @@ function decisionsIn(histories: readonly History[]) {
 
 it('R-TRAIN-1: failure 13: a train survives a worker upgrade that changes its decision logic', async () => {
   // The shared Temporal server dispatches each activity eagerly to the worker that runs its workflow.
-  const temporal = await mortalTemporal();
-  const fleetLab = await createYard();
+  const temporal = await startDedicatedTemporal();
+  const fleetLab = await createFleetLab();
   onTestFinished(async () => {
     await fleetLab.close();
     await temporal.stop();

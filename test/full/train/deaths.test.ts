@@ -2,12 +2,12 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { faultFiles, firedFaults, type PlannedFault } from '../../../lab/faults.js';
-import { mortalTemporal } from '../../support/mortal-temporal.js';
+import { startDedicatedTemporal } from '../../support/mortal-temporal.js';
 import { actionsIn, endedRuns, statusesOf } from '../../support/train/trains.js';
-import { createYard } from '../../support/train/workers.js';
+import { createFleetLab } from '../../support/train/workers.js';
 
 it('R-TRAIN-1: failure 1: does not start a run twice if the worker dies before reporting the start', async () => {
-  const fleetLab = await createYard();
+  const fleetLab = await createFleetLab();
   onTestFinished(() => fleetLab.close());
   const fault: PlannedFault = { activity: 'actForTrain', at: 'after', nth: 1 };
   await writeFile(join(fleetLab.directory, faultFiles.planFile), JSON.stringify([fault]));
@@ -20,8 +20,8 @@ it('R-TRAIN-1: failure 1: does not start a run twice if the worker dies before r
 });
 
 it('R-TRAIN-1, R-TRAIN-2: failure 10: waits for the next maintenance window if an outage outlasts the soak and the window', async () => {
-  const temporal = await mortalTemporal();
-  const fleetLab = await createYard();
+  const temporal = await startDedicatedTemporal();
+  const fleetLab = await createFleetLab();
   onTestFinished(async () => {
     await fleetLab.close();
     await temporal.stop();

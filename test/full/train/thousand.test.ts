@@ -4,7 +4,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { storedProgress } from '../../../core/train/state.js';
 import { packTrain } from '../../../temporal/train-payload.js';
 import { payloadsIn, statusesOf } from '../../support/train/trains.js';
-import { createYard } from '../../support/train/workers.js';
+import { createFleetLab } from '../../support/train/workers.js';
 
 /*
  * Run with `--silent=false` to see the measurements. `ROLLGATE_UPGRADES=1000` upgrades every cluster. By
@@ -19,7 +19,7 @@ it(
   'R-TRAIN-1: one worker handles 1,000 clusters within 1 GiB of memory and 512 KiB of state, and starts no wave early',
   { timeout: 4 * hours },
   async () => {
-    const fleetLab = await createYard();
+    const fleetLab = await createFleetLab();
     onTestFinished(() => fleetLab.close());
     const worker = await fleetLab.worker(await fleetLab.build());
     const isOld = (i: number): boolean => i < upgrades / 2 || i >= size - upgrades / 2;

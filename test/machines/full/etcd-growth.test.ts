@@ -9,7 +9,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import type { RollgateClient } from '../../../client/index.js';
 import { discoverCluster } from '../../../worker/index.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 const clientOf = (machine: number): string => `${machineAddress(machine)}:2379`;
 /** With this drop-in, systemd keeps trying to start the incomplete member. */
@@ -18,7 +18,7 @@ const enableRestarts = `printf '[Service]\\nRestart=always\\nRestartSec=3s\\n' |
 const peerUrl = `http://${machineAddress(1)}:2380`;
 
 function expectProven(state: RunState): void {
-  expect(outcomeOf(state), toldOf(state)).toBe('completed');
+  expect(outcomeOf(state), runLog(state)).toBe('completed');
   expect(state.writes).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
   expect(state.writes?.acknowledged).toBeGreaterThan(0);
 }

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { outcomeOf, type RunState } from '../../../core/index.js';
 import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { unit } from '../../../lab/machines/postgres-cluster.js';
-import { toldOf, upgradePostgres } from '../upgrade.js';
+import { runLog, upgradePostgres } from '../upgrade.js';
 
 const replaces = (node: string) => (s: RunState) => s.step === `replace/${node}`;
 
@@ -39,7 +39,7 @@ describe('PostgreSQL on hosts that lose connections or power, or are restarted',
       },
     });
     expect(cuts).toBeGreaterThan(2);
-    expect(outcomeOf(state), toldOf(state)).toBe('completed');
+    expect(outcomeOf(state), runLog(state)).toBe('completed');
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
@@ -57,7 +57,7 @@ describe('PostgreSQL on hosts that lose connections or power, or are restarted',
       },
     });
     // If the host is down for longer than the switchover timeout, the run rolls back.
-    expect(['completed', 'rolled-back'], toldOf(state)).toContain(outcomeOf(state));
+    expect(['completed', 'rolled-back'], runLog(state)).toContain(outcomeOf(state));
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
@@ -73,7 +73,7 @@ describe('PostgreSQL on hosts that lose connections or power, or are restarted',
         if (seen.status.kind === 'blocked') await handle.retry({ by: 'the test' });
       },
     });
-    expect(outcomeOf(state), toldOf(state)).toBe('completed');
+    expect(outcomeOf(state), runLog(state)).toBe('completed');
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 
@@ -87,7 +87,7 @@ describe('PostgreSQL on hosts that lose connections or power, or are restarted',
         await onMachine(1, `systemctl restart ${unit}`);
       },
     });
-    expect(outcomeOf(state), toldOf(state)).toBe('completed');
+    expect(outcomeOf(state), runLog(state)).toBe('completed');
     expect(state.writes).toMatchObject({ lost: 0 });
   });
 });

@@ -5,8 +5,8 @@ import { createDebianPair, tablespace } from '../../../lab/machines/major-pair.j
 import { runSql } from '../../../lab/machines/majors.js';
 import { shop } from '../../../lab/postgres/shop.js';
 import { startShoppers } from '../../../lab/postgres/shoppers.js';
-import { approve, asked, expectAccepted, inputOf, upgradeMajor } from '../major.js';
-import { toldOf } from '../upgrade.js';
+import { approve, waitForApproval, expectAccepted, migrationInput, upgradeMajor } from '../major.js';
+import { runLog } from '../upgrade.js';
 
 const content = `${shop(1000)} ALTER TABLE shop.orders SET TABLESPACE archive;`;
 const etc = (major: number): string => `/etc/postgresql/${major}/main`;
@@ -26,7 +26,7 @@ it("R-MIG-1, R-MIG-2: upgrades 14 to 18 with Debian's layout and a tablespace, i
           `echo "statement_timeout = 90s" >${ownFile(14)}; systemctl reload postgresql@14-main`,
         );
         await onMachine(6, `echo 'host app shop all trust' >>${etc(18)}/pg_hba.conf`);
-        const { refusals } = await retryUntilWorkerReady(() => client.planMigration(inputOf(sample)));
+        const { refusals } = await retryUntilWorkerReady(() => client.planMigration(migrationInput(sample)));
         expect(refusals.map(({ code, message }) => `${code} ${message}`)).toEqual([
           expect.stringMatching(/^PG_SETTINGS_DIFFER .* n5 .*n1: statement_timeout '0' instead of '90s'$/),
           expect.stringMatching(/^PG_HOST_RULES .* n6 .* only the target has "host app shop all trust"$/),
@@ -39,13 +39,13 @@ it("R-MIG-1, R-MIG-2: upgrades 14 to 18 with Debian's layout and a tablespace, i
       during: async (context) => {
         customers = startShoppers(nodes, { count: 4, pauseMs: 100 });
         await approve(context, 'cutover');
-        await asked(context, 'accept');
+        await waitForApproval(context, 'accept');
         await context.handle.rollback({ by: 'the test', reason: 'to go back once' });
         await approve(context, 'cutover/2', 'accept');
       },
       after: async ({ sample }, { state }) => {
         await expectAccepted(sample.destination, state);
-        expect(toldOf(state)).toMatch(/settings on n5 .*: vacuum_defer_cleanup_age/);
+        expect(runLog(state)).toMatch(/settings on n5 .*: vacuum_defer_cleanup_age/);
         expect(await customers?.finish()).toEqual([]);
         expect(customers?.confirmed()).toBeGreaterThan(0);
         for (const machine of [5, 6]) {

@@ -8,8 +8,8 @@ import { runSql } from '../../../lab/machines/majors.js';
 import { untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { createPatroniPair } from '../../../lab/patroni/major-pair.js';
 import { inDatabase } from '../../../systems/postgres/server/sessions.js';
-import { approve, asked, reach, upgradeMajor } from '../major.js';
-import { toldOf } from '../upgrade.js';
+import { approve, waitForApproval, waitForState, upgradeMajor } from '../major.js';
+import { runLog } from '../upgrade.js';
 
 const insert = (id: number, machines: number[], attributes = 'any') =>
   promisify(execFile)('psql', [
@@ -41,17 +41,17 @@ it("R-MIG-2: an application that shares Patroni's role and database is fenced, a
     {
       during: async (context) => {
         const writing = application();
-        await asked(context, 'cutover');
+        await waitForApproval(context, 'cutover');
         await expect(insert(0, [5])).rejects.toThrow('fenced by rollgate');
         await approve(context, 'cutover', 'accept');
-        await reach(context, 'it has ended', isOver);
+        await waitForState(context, 'it has ended', isOver);
         const before = acknowledged.length;
         await expect.poll(() => acknowledged.length).toBeGreaterThan(before + 1);
         stop.abort();
         await writing;
       },
       after: async ({ sample }, { state }) => {
-        expect([outcomeOf(state), migrationIn(state)?.sourceVerifiedBy], toldOf(state)).toEqual([
+        expect([outcomeOf(state), migrationIn(state)?.sourceVerifiedBy], runLog(state)).toEqual([
           'completed',
           'audit',
         ]);

@@ -5,9 +5,16 @@ import { boot, cutPower, onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';
 import { callPatroniApi, dataDirOf, untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { approve, asked, expectAccepted, inputOf, reach, upgradeUnderPatroni } from '../major.js';
-import { expectUntroubled } from '../routers.js';
-import { toldOf } from '../upgrade.js';
+import {
+  approve,
+  waitForApproval,
+  expectAccepted,
+  migrationInput,
+  waitForState,
+  upgradeUnderPatroni,
+} from '../major.js';
+import { expectNoClientErrors } from '../routers.js';
+import { runLog } from '../upgrade.js';
 
 const config = '/etc/patroni/config.yml';
 const data = dataDirOf(18);
@@ -46,7 +53,7 @@ it('R-MIG-1, R-MIG-5: rejects a misconfigured Patroni, rolls back cleanly, and s
     first: async (client, sample) => {
       for (const [mistake, pattern] of isFirst ? mistakes(sample.cluster.name) : []) {
         await onNew(`cp ${config} ${config}.right; ${mistake}`);
-        const { refusals } = await retryUntilWorkerReady(() => client.planMigration(inputOf(sample)));
+        const { refusals } = await retryUntilWorkerReady(() => client.planMigration(migrationInput(sample)));
         expect(refusals).toMatchObject(
           ['n5', 'n6'].map((node) => ({
             code: 'PATRONI_JOINER',
@@ -58,11 +65,11 @@ it('R-MIG-1, R-MIG-5: rejects a misconfigured Patroni, rolls back cleanly, and s
       isFirst = false;
     },
     during: async (context) => {
-      await asked(context, 'cutover');
+      await waitForApproval(context, 'cutover');
       await context.handle.rollback({ by: 'the test', reason: 'not today' });
-      await reach(context, 'it has ended', isOver);
+      await waitForState(context, 'it has ended', isOver);
       const state = await context.handle.result();
-      expect([outcomeOf(state), state.leftUndone], toldOf(state)).toEqual(['rolled-back', []]);
+      expect([outcomeOf(state), state.leftUndone], runLog(state)).toEqual(['rolled-back', []]);
 
       expect(await onNew(`find ${data}* -mindepth 1; pgrep -lx 'patroni|postgres' || true`)).toEqual([
         '',
@@ -73,7 +80,7 @@ it('R-MIG-1, R-MIG-5: rejects a misconfigured Patroni, rolls back cleanly, and s
       expect(await runSql(1, 'app', leftoversQuery)).toBe('');
 
       await context.startAgain();
-      await reach(context, 'n5 is promoted', isPromoted('n5'));
+      await waitForState(context, 'n5 is promoted', isPromoted('n5'));
       await cutPowerDuringUpgrade(5);
       await approve(context, 'cutover', 'accept');
     },
@@ -81,7 +88,7 @@ it('R-MIG-1, R-MIG-5: rejects a misconfigured Patroni, rolls back cleanly, and s
       await expectAccepted(sample.destination, state);
       // The run continued with the same base backup.
       expect(migrationIn(state)?.phases.filter(({ phase }) => phase === 'exporting')).toHaveLength(1);
-      await expectUntroubled(clients(), toldOf(state));
+      await expectNoClientErrors(clients(), runLog(state));
     },
   }));
 });
@@ -92,7 +99,7 @@ it('R-MIG-1: restarts from the untouched standby if the source fails over after 
       const { sample } = context;
       // This is the shortest TTL that Patroni accepts.
       await callPatroniApi('n1', 'config', { ttl: 20, loop_wait: 5, retry_timeout: 5 });
-      await reach(context, 'n5 is promoted', isPromoted('n5'));
+      await waitForState(context, 'n5 is promoted', isPromoted('n5'));
       const file = await runSql(1, 'app', "SELECT pg_relation_filepath('shop.customer')");
       const copied = await onMachine(6, `stat -c '%i %W' ${data}.rollgate-major/old/${file}`);
       await cutPower(1);
@@ -106,7 +113,7 @@ it('R-MIG-1: restarts from the untouched standby if the source fails over after 
         await boot(1);
       }
       await untilPatroniHealthy(sample);
-      await asked(context, 'cutover');
+      await waitForApproval(context, 'cutover');
       // pg_upgrade uses hard links, so an unchanged inode proves that the first backup was reused.
       expect(await onMachine(6, `stat -c '%i %W' ${data}/${file}`)).toBe(copied);
       await approve(context, 'cutover', 'accept');

@@ -2,7 +2,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { describeClientReport, unexpectedErrors, lightLoad, startClients } from '../../../lab/patroni/clients.js';
+import {
+  describeClientReport,
+  unexpectedErrors,
+  lightLoad,
+  startClients,
+} from '../../../lab/patroni/clients.js';
 import { createPatroniCluster, type PatroniCluster, untilCleanedUp } from '../../../lab/patroni/cluster.js';
 import { crashPoints, forkSwitchover } from '../../../lab/patroni/mover.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';

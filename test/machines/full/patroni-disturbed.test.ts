@@ -6,13 +6,17 @@ import { failOverManually, freezeEtcdLeader, restartPatroni } from '../../../lab
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
 import { runPatroniScenario, type ServedCluster } from '../../../lab/scenario/patroni.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 type Context = ScenarioContext<ServedCluster>;
 
 /** Waits until Patroni is paused, which happens immediately before the primary is fenced. */
 const waitForSwitchover = (): Promise<void> =>
-  until('the primary moves', async () => 'pause' in ((await callPatroniApi('n1', 'config')) as object), 600_000);
+  until(
+    'the primary moves',
+    async () => 'pause' in ((await callPatroniApi('n1', 'config')) as object),
+    600_000,
+  );
 const waitForUpgrade = (context: Context, node: NodeId) =>
   context.until(`${node} is replaced`, (s) => s.step === `replace/${node}`);
 
@@ -67,11 +71,11 @@ describe('an upgrade under Patroni with injected faults', () => {
       },
       after: async ({ sample }, { state: ended }) => {
         await endFault?.();
-        expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+        expect(outcomeOf(ended), runLog(ended)).toBe('completed');
         await untilCleanedUp(sample);
         expect(await versionsOf(sample)).toEqual(['17.10', '17.10', '17.10']);
         const account = await sample.clients.finish();
-        console.log(`${toldOf(ended)}\n${describeClientReport(account)}`);
+        console.log(`${runLog(ended)}\n${describeClientReport(account)}`);
         expect(account.lost).toBe(0);
         const errors = Object.keys(account.errors);
         // A timeout from PgBouncer or from a client means that clients were paused for too long.

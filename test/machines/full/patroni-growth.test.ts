@@ -12,7 +12,7 @@ import {
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
 import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 const config = '/etc/patroni/config.yml';
 const add = ['n2', 'n3'];
@@ -36,7 +36,7 @@ it('R-FORM-5: grows a single Patroni node to three, then rebuilds a replica from
           (s) => s.status.kind === 'ended' || s.status.kind === 'blocked',
         );
         expect(grown.plan?.refusals).toEqual([]);
-        expect(outcomeOf(grown), toldOf(grown)).toBe('completed');
+        expect(outcomeOf(grown), runLog(grown)).toBe('completed');
         expect((await context.handle.result()).writes).toMatchObject({ lost: 0 });
         await untilCleanedUp(context.sample);
         // The base backup must take longer than the timeout for starting a server.
@@ -45,7 +45,7 @@ it('R-FORM-5: grows a single Patroni node to three, then rebuilds a replica from
         await context.startAgain();
       },
       async after({ sample }, { state, fired }) {
-        expect(outcomeOf(state), toldOf(state)).toBe('completed');
+        expect(outcomeOf(state), runLog(state)).toBe('completed');
         expect(state.writes).toMatchObject({ lost: 0 });
         expect(fired).toHaveLength(2);
         await untilCleanedUp(sample);
@@ -64,19 +64,20 @@ it('R-FORM-5: rolls back to a single asynchronous node, even during a copy, and 
         expect(await callPatroniApi('n1', 'config')).toMatchObject({ synchronous_mode: true });
         await context.handle.rollback({ by: 'the test' });
         const back = await context.handle.result();
-        expect(outcomeOf(back), toldOf(back)).toBe('rolled-back');
+        expect(outcomeOf(back), runLog(back)).toBe('rolled-back');
         await slowCopy(2, '32k');
         await context.startAgain();
         await context.until('n2 joins', (s) => s.step === 'add/n2');
         await until(
           'n2 copies',
           async () =>
-            (await queryColumn(context.sample, 'n1', 'SELECT pid FROM pg_stat_progress_basebackup')).length > 0,
+            (await queryColumn(context.sample, 'n1', 'SELECT pid FROM pg_stat_progress_basebackup')).length >
+            0,
         );
         await context.handle.rollback({ by: 'the test' });
       },
       async after({ sample, client, cluster }, { state }) {
-        expect(outcomeOf(state), toldOf(state)).toBe('rolled-back');
+        expect(outcomeOf(state), runLog(state)).toBe('rolled-back');
         expect(await callPatroniApi('n1', 'config')).toMatchObject({ synchronous_mode: false });
         expect(await sample.members()).toMatchObject([{ name: 'n1', role: 'leader' }]);
         expect(await onMachine(2, `pgrep -l 'patroni|pg_basebackup' || ls -A ${dataDir}`)).toBe('');

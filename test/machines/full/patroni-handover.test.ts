@@ -10,7 +10,7 @@ import {
   untilPatroniHealthy,
 } from '../../../lab/patroni/cluster.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 /** Waits until the node rejects connections because it is shutting down or stopped. */
 async function untilClosed(sample: PatroniCluster, node: string): Promise<void> {
@@ -62,7 +62,7 @@ describe.each([true, false])('a switchover performed by Patroni (synchronous: %s
           }
         },
         after: async ({ sample }, { state: ended }) => {
-          expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+          expect(outcomeOf(ended), runLog(ended)).toBe('completed');
           await untilPatroniHealthy(sample, synchronous);
           expect(await callPatroniApi('n1', 'history')).toHaveLength(1);
         },

@@ -4,22 +4,25 @@ import { failOverManually } from '../../../lab/patroni/faults.js';
 import { untilPatroniHealthy } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { migrateUnderPatroni } from '../patroni-pair.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 it('R-MIG-2, R-MIG-5: a Patroni failover on the source blocks the cutover, and the rollback leaves no slot', async () => {
   await migrateUnderPatroni({
     migration: { timeouts: { gate: '20s' } },
     during: async ({ handle, sample, until: untilRun }) => {
-      const { plan } = await untilRun('it asks for the cutover', (s) => awaitedApproval(s)?.step === 'cutover');
+      const { plan } = await untilRun(
+        'it asks for the cutover',
+        (s) => awaitedApproval(s)?.step === 'cutover',
+      );
       await failOverManually(sample);
       await untilPatroniHealthy(sample);
       await handle.approve({ by: 'the test', planHash: plan?.hash });
       const state = await untilRun('it holds', (s) => s.status.kind === 'blocked');
-      expect(currentFailure(state), toldOf(state)).toMatchObject({ step: 'cutover' });
+      expect(currentFailure(state), runLog(state)).toMatchObject({ step: 'cutover' });
       await handle.rollback({ by: 'the test', reason: 'the copy cannot go on' });
     },
     after: async ({ sample }, { state }) => {
-      expect([outcomeOf(state), migrationIn(state)?.phase], toldOf(state)).toEqual([
+      expect([outcomeOf(state), migrationIn(state)?.phase], runLog(state)).toEqual([
         'rolled-back',
         'discarded',
       ]);

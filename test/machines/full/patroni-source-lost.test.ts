@@ -10,8 +10,8 @@ import { cutReplication } from '../../../lab/patroni/faults.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createRouters } from '../../../registry/routers.js';
 import { migrateUnderPatroni } from '../patroni-pair.js';
-import { expectUntroubled } from '../routers.js';
-import { toldOf } from '../upgrade.js';
+import { expectNoClientErrors } from '../routers.js';
+import { runLog } from '../upgrade.js';
 
 /**
  * Simulates a worker that froze while clients were paused and resumes late. The watchdog on the PgBouncer
@@ -49,14 +49,14 @@ it('R-MIG-2: blocks failback to a source that lost replicated writes in a failov
 
       await handle.rollback({ by: 'the test', reason: 'to go back' });
       const held = await untilRun('it holds', (s) => s.status.kind === 'blocked');
-      expect(currentFailure(held), toldOf(held)).toMatchObject({ code: 'GATE_HELD' });
+      expect(currentFailure(held), runLog(held)).toMatchObject({ code: 'GATE_HELD' });
       await handle.skip({ by: 'the test', reason: 'there is no cut-back' });
       const { plan } = await untilRun('it asks again', (s) => awaitedApproval(s)?.step === 'accept');
       await handle.approve({ by: 'the test', planHash: plan?.hash });
 
       // The failover has lost the audit slot and broken reverse replication, so only an operator can vouch for the source.
       const unverified = await untilRun('finalization is blocked', (s) => s.status.kind === 'blocked');
-      expect(currentFailure(unverified), toldOf(unverified)).toMatchObject({ code: 'FENCE_UNVERIFIED' });
+      expect(currentFailure(unverified), runLog(unverified)).toMatchObject({ code: 'FENCE_UNVERIFIED' });
       const leader = (await sample.members()).find(({ role }) => role === 'leader');
       await runSql(
         machineOf(leader?.name ?? ''),
@@ -66,9 +66,9 @@ it('R-MIG-2: blocks failback to a source that lost replicated writes in a failov
       await handle.retry({ by: 'the test' });
     },
     after: async ({ cluster: source, destination, clients }, { state }) => {
-      expect([outcomeOf(state), migrationIn(state)?.phase], toldOf(state)).toEqual(['completed', 'accepted']);
+      expect([outcomeOf(state), migrationIn(state)?.phase], runLog(state)).toEqual(['completed', 'accepted']);
       await wakeUpLate({ source, destination });
-      await expectUntroubled(clients, toldOf(state));
+      await expectNoClientErrors(clients, runLog(state));
     },
   });
 });

@@ -8,7 +8,7 @@ import { callPatroniApi, createPatroniCluster } from '../../../lab/patroni/clust
 import { runOn } from '../../../lab/scenario/run.js';
 import { sudoers } from '../../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../../hosts/installed/settings.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 it("R-ROLL-1: upgrades Patroni's etcd without affecting PostgreSQL clients", async () => {
   const programs = await Promise.all((['3.5.35', '3.6.16'] as const).map((v) => prepareEtcd(v)));
@@ -22,7 +22,10 @@ it("R-ROLL-1: upgrades Patroni's etcd without affecting PostgreSQL clients", asy
         const { store } = sample;
         await Promise.all(
           store.nodes.map(({ host }, i) =>
-            onMachine(i + 1, grantAccessScript(sudoers('rollgate', InstalledHostSettings.parse(host), store.artifacts))),
+            onMachine(
+              i + 1,
+              grantAccessScript(sudoers('rollgate', InstalledHostSettings.parse(host), store.artifacts)),
+            ),
           ),
         );
         return { ...sample, cluster: store };
@@ -51,7 +54,7 @@ it("R-ROLL-1: upgrades Patroni's etcd without affecting PostgreSQL clients", asy
         }
       },
       after: async (_context, { state }) => {
-        expect(outcomeOf(state), toldOf(state)).toBe('completed');
+        expect(outcomeOf(state), runLog(state)).toBe('completed');
         expect(await callPatroniApi('n1', 'history')).toEqual([]);
       },
     },

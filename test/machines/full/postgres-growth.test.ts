@@ -2,12 +2,18 @@ import { expect, it } from 'vitest';
 import { clusterFile } from '../../../client/cli/commands/discover.js';
 import { outcomeOf } from '../../../core/index.js';
 import { boot, cutPower, machineAddress, onMachine, sshConfig } from '../../../lab/machines/machine.js';
-import { queryColumn, createMachineCluster, dataDir, etc, unit } from '../../../lab/machines/postgres-cluster.js';
+import {
+  queryColumn,
+  createMachineCluster,
+  dataDir,
+  etc,
+  unit,
+} from '../../../lab/machines/postgres-cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { sampleGrowth } from '../../../lab/scenario/postgres-growth.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { discoverCluster } from '../../../worker/index.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 const add = ['n2', 'n3'];
 const backups = 'SELECT pid FROM pg_stat_progress_basebackup WHERE backup_streamed > 0';
@@ -68,7 +74,7 @@ it('R-FORM-5: an incomplete base backup cannot be started, outlives its worker a
         }
       },
       async after({ sample, client, cluster }, { state }) {
-        expect(outcomeOf(state), toldOf(state)).toBe('completed');
+        expect(outcomeOf(state), runLog(state)).toBe('completed');
         expect(state.writes).toMatchObject({ lost: 0 });
         expect(await queryColumn(sample, 'n3', 'SELECT n FROM kept')).toEqual([7]);
 

@@ -11,7 +11,7 @@ import {
 } from '../../../lab/patroni/cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runOn, type Sample, type ScenarioContext } from '../../../lab/scenario/run.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 const onAll = (script: string): Promise<string[]> => Promise.all([1, 2, 3].map((n) => onMachine(n, script)));
 const sql = (statement: string): Promise<string[]> =>
@@ -55,7 +55,7 @@ async function accept(run: ScenarioContext<Sample>): Promise<void> {
     'it waits to be accepted',
     (s) => awaitedApproval(s) !== undefined || s.status.kind === 'blocked',
   );
-  expect(awaitedApproval(state), toldOf(state)).toBeDefined();
+  expect(awaitedApproval(state), runLog(state)).toBeDefined();
   const [now = ''] = await sql('SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() END');
   await until('the old storages are current', async () => {
     const seen = await sql(
@@ -90,7 +90,7 @@ it('R-MIG-6: moves Debian clusters to another file system and enables checksums 
         },
         during: accept,
         async after(_, { state }) {
-          expect(outcomeOf(state), toldOf(state)).toBe('completed');
+          expect(outcomeOf(state), runLog(state)).toBe('completed');
           expect(state.writes).toMatchObject({ lost: 0 });
           await expectMoved(dataDir, 'on');
           expect(await onAll(`systemctl is-active ${unit}`)).toEqual(thrice('active'));
@@ -119,7 +119,7 @@ it("R-MIG-6: changes storage under Patroni once pg_rewind is off, and restores P
       {
         during: accept,
         async after({ sample }, { state }) {
-          expect(outcomeOf(state), toldOf(state)).toBe('completed');
+          expect(outcomeOf(state), runLog(state)).toBe('completed');
           expect(state.writes).toMatchObject({ lost: 0 });
           await untilCleanedUp(sample);
           await expectMoved(patroniData, 'off');

@@ -11,7 +11,7 @@ import {
 } from '../../../lab/machines/machine.js';
 import { runOn, type Sample } from '../../../lab/scenario/run.js';
 import { discoverCluster } from '../../../worker/index.js';
-import { toldOf } from '../upgrade.js';
+import { runLog } from '../upgrade.js';
 
 const bin = '/usr/lib/postgresql/15/bin';
 const dataDir = '/var/lib/postgresql/15/main';
@@ -95,11 +95,11 @@ it('R-ROLL-7: repmgrd is paused for a switchover, knows the new primary, and sti
         await client.rejoin(cluster.name, 'db1');
       },
       after: async (_, { state }) => {
-        expect(outcomeOf(state), toldOf(state)).toBe('completed');
+        expect(outcomeOf(state), runLog(state)).toBe('completed');
         const primary = state.switchovers[0]?.to ?? '';
         expect(await registeredPrimary()).toBe(primary);
         for (const machine of machines) {
-          expect(toldOf(state)).toContain(`repmgrd_paused on db${machine}`);
+          expect(runLog(state)).toContain(`repmgrd_paused on db${machine}`);
           await expect
             .poll(() => query(machine, 'SELECT repmgr.repmgrd_is_running(), repmgr.repmgrd_is_paused()'))
             .toBe('t|f');

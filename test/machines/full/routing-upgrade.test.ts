@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { type Clients, lightLoad, startClients } from '../../../lab/patroni/clients.js';
-import { behindRouters, expectUntroubled, leadStraight } from '../routers.js';
-import { toldOf, upgradePostgres } from '../upgrade.js';
+import { behindRouters, expectNoClientErrors, bypassHaproxy } from '../routers.js';
+import { runLog, upgradePostgres } from '../upgrade.js';
 
 describe('a complete upgrade behind PgBouncer and HAProxy', () => {
   it.each([
@@ -18,13 +18,13 @@ describe('a complete upgrade behind PgBouncer and HAProxy', () => {
           : [],
       before: async (sample) => {
         const cluster = await behindRouters(sample);
-        if (straight) await leadStraight(entry);
+        if (straight) await bypassHaproxy(entry);
         clients = await startClients(lightLoad);
         return cluster;
       },
       after: async (_context, { state: ended }) => {
-        expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
-        if (clients) await expectUntroubled(clients, toldOf(ended));
+        expect(outcomeOf(ended), runLog(ended)).toBe('completed');
+        if (clients) await expectNoClientErrors(clients, runLog(ended));
       },
     }).finally(() => clients?.leave());
     expect(state.writes).toMatchObject({ lost: 0 });

@@ -9,8 +9,8 @@ import {
 } from '../../../lab/patroni/clients.js';
 import { untilCleanedUp } from '../../../lab/patroni/cluster.js';
 import { runPatroniScenario } from '../../../lab/scenario/patroni.js';
-import { behindRouters, leadStraight } from '../routers.js';
-import { toldOf, upgradePostgres } from '../upgrade.js';
+import { behindRouters, bypassHaproxy } from '../routers.js';
+import { runLog, upgradePostgres } from '../upgrade.js';
 
 /**
  * Repeats `run` up to three times until a backup worker takes over. On a busy host, Temporal's retry may come
@@ -20,12 +20,12 @@ async function untilTakenOver(run: () => Promise<{ readonly state: RunState }>):
   let timeline = '';
   // If the backup worker could not finish, the reason follows the second worker ID.
   const taken = /Backup worker \d+@\S+ .* \d+@\S+$/m;
-  for (let runs = 0; runs < 3 && !taken.test(timeline); runs++) timeline = toldOf((await run()).state);
+  for (let runs = 0; runs < 3 && !taken.test(timeline); runs++) timeline = runLog((await run()).state);
   expect(timeline).toMatch(taken);
 }
 
 async function expectSuccess(state: RunState, clients: Clients | undefined): Promise<void> {
-  const timeline = toldOf(state);
+  const timeline = runLog(state);
   expect(outcomeOf(state), timeline).toBe('completed');
   expect(state.writes?.lost).toBe(0);
   expect(state.switchovers[0]?.clientsWaitedMs, timeline).toBeGreaterThan(750);
@@ -50,7 +50,7 @@ describe.each([
         ...steps,
         before: async (sample) => {
           const cluster = await behindRouters(sample);
-          await leadStraight();
+          await bypassHaproxy();
           clients = await startClients(lightLoad);
           return cluster;
         },

@@ -7,7 +7,7 @@ import { createInstalledHost } from '../../../hosts/installed/host.js';
 import { createPostgresSystem } from '../../../systems/postgres/system.js';
 import { discoverCluster } from '../../../worker/index.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
-import { toldOf, upgradePostgres } from '../upgrade.js';
+import { runLog, upgradePostgres } from '../upgrade.js';
 
 const virtualIp = machineAddress(100);
 const primaryAddress = `${virtualIp}:5432`;
@@ -60,7 +60,7 @@ it('R-ROLL-1, R-SAFE-4: upgrades a cluster behind a virtual IP and never mistake
       return { ...sample.cluster, settings: { ...sample.cluster.settings, primaryAddress } };
     },
     after: async ({ sample, cluster, client }, { state }) => {
-      expect(outcomeOf(state), toldOf(state)).toBe('completed');
+      expect(outcomeOf(state), runLog(state)).toBe('completed');
       expect(state.writes).toMatchObject({ lost: 0 });
       const primary = state.switchovers[0]?.to ?? '';
       for (const { id } of cluster.nodes)

@@ -13,8 +13,8 @@ import { etc, type MachineCluster } from '../../../lab/machines/postgres-cluster
 import { type Clients, lightLoad, startClients } from '../../../lab/patroni/clients.js';
 import { routerMachine } from '../../../lab/patroni/routers.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { behindRouters, expectUntroubled, leadStraight, pgbouncer } from '../routers.js';
-import { toldOf, upgradePostgres } from '../upgrade.js';
+import { behindRouters, expectNoClientErrors, bypassHaproxy, pgbouncer } from '../routers.js';
+import { runLog, upgradePostgres } from '../upgrade.js';
 
 const machines = [1, 2, 3];
 const home = '/var/lib/postgresql';
@@ -161,8 +161,8 @@ describe('R-PLAN-2, R-SAGA-7: only the original primary accepts replication logi
           if (status.kind === 'blocked') await handle.retry({ by: 'the test' });
         },
       }).finally(restoreConfig);
-      console.log(toldOf(state));
-      expect(outcomeOf(state), toldOf(state)).toBe('rolled-back');
+      console.log(runLog(state));
+      expect(outcomeOf(state), runLog(state)).toBe('rolled-back');
       expect(state.writes?.lost).toBe(0);
     },
   );
@@ -177,7 +177,7 @@ describe('R-SAGA-7, R-ROUTE-2: paused clients that cannot be routed to the new p
         env: { ROLLGATE_PLUGINS: inCheckout('test/support/plugin/locked.mjs') },
         before: async (sample) => {
           const cluster = await behindRouters(sample);
-          await leadStraight(entry);
+          await bypassHaproxy(entry);
           clients = await startClients({ ...lightLoad, readers: 0 });
           return { ...cluster, routing: { kind: 'locked', as: { ...pgbouncer, writes: ['app'] } } };
         },
@@ -192,13 +192,13 @@ describe('R-SAGA-7, R-ROUTE-2: paused clients that cannot be routed to the new p
           await handle.rollback({ by: 'the test' });
         },
         after: async (_context, { state: ended }) => {
-          if (clients) await expectUntroubled(clients, toldOf(ended));
+          if (clients) await expectNoClientErrors(clients, runLog(ended));
         },
       }).finally(() => clients?.leave());
-      console.log(toldOf(state));
-      expect(outcomeOf(state), toldOf(state)).toBe('rolled-back');
-      expect(toldOf(state)).toMatch(/blocked: .*app.* paused by PgBouncer/);
-      expect(toldOf(state)).toContain('n1 is the primary again');
+      console.log(runLog(state));
+      expect(outcomeOf(state), runLog(state)).toBe('rolled-back');
+      expect(runLog(state)).toMatch(/blocked: .*app.* paused by PgBouncer/);
+      expect(runLog(state)).toContain('n1 is the primary again');
     },
   );
 });

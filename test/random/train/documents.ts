@@ -107,7 +107,7 @@ export function randomTrain(
 }
 
 /** Returns the documents with one random edit, which the train may reject. */
-export function changed(dice: Dice, { spec, clusters }: Documents, now: number): Documents {
+export function withRandomEdit(dice: Dice, { spec, clusters }: Documents, now: number): Documents {
   const [wave, cluster] = [dice.oneOf(spec.waves), dice.between(0, clusters.length - 1)];
   const inSpec = (to: Partial<ReleaseTrainSpec>) => ({ spec: { ...spec, ...to }, clusters });
   const inWave = (to: Partial<WaveSpec>) =>

@@ -22,8 +22,8 @@ import {
 import { day, hour, minute, second } from './chance.js';
 import type { Documents } from './documents.js';
 import { createJudge } from './judge.js';
-import { meansIn, unavailable } from './means.js';
-import { befalls, Broken, meet, withWorker, type World } from './world.js';
+import { simulatedDeps, unavailable } from './means.js';
+import { faultOccurs, InvariantViolation, countEvent, withWorker, type World } from './world.js';
 
 /** The size limit for the state of a train with 300 clusters, excluding the documents. */
 const maxStateBytes = 160 * 1024;
@@ -36,7 +36,7 @@ const throughJson = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
  *
  * @param onDecision runs after each decision
  */
-export function beginTrain(world: World, id: string, first: Documents, onDecision: () => void) {
+export function startSimulatedTrain(world: World, id: string, first: Documents, onDecision: () => void) {
   const { clock, dice, sabotage } = world;
   const digests = new Map<string, string>();
   const digest = (text: string): string => {
@@ -51,7 +51,7 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
   let documents = first;
   const judge = createJudge(world, id, first);
   const actor = { judge, packs, train: () => state };
-  const looking = meansIn(world, actor);
+  const looking = simulatedDeps(world, actor);
   const life = { isOver: false, turns: 0, looksAt: Infinity, isDeciding: false };
 
   function lookIn(ms: number): void {
@@ -73,15 +73,15 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
       life.isDeciding = false;
       if (life.isOver) return;
       if (state.wanted.revision !== revision || state.outcomes.length !== outcomes) {
-        meet(world, 'decision overtaken');
+        countEvent(world, 'decision overtaken');
         lookIn(0);
         return;
       }
       judge.decided(look, decision, at);
       if (decision) {
-        if (decision.progress.halt?.number !== state.progress.halt?.number) meet(world, 'halt');
+        if (decision.progress.halt?.number !== state.progress.halt?.number) countEvent(world, 'halt');
         (sabotage.takeDecision ?? applyDecision)(state, decision);
-        meet(world, 'decision');
+        countEvent(world, 'decision');
         for (const action of decision.actions) dispatch(action);
         onDecision();
       }
@@ -92,9 +92,9 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
       life.isOver = true;
       judge.closed(state);
       continueAsNew();
-      meet(world, `train ${state.progress.status}`);
+      countEvent(world, `train ${state.progress.status}`);
     };
-    if (!decision || !befalls(world, 'workers die with a decision', 0.001)) {
+    if (!decision || !faultOccurs(world, 'workers die with a decision', 0.001)) {
       take();
       return;
     }
@@ -118,42 +118,43 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
   function continueAsNew(): void {
     const { spec, fleet, packs: kept, ...rest } = state;
     const text = JSON.stringify(rest);
-    if (text.length > maxStateBytes) throw new Broken('bounded', `the state has ${text.length} bytes`);
+    if (text.length > maxStateBytes)
+      throw new InvariantViolation('bounded', `the state has ${text.length} bytes`);
     world.met['most bytes'] = Math.max(world.met['most bytes'] ?? 0, text.length);
     state = { ...(JSON.parse(text) as typeof rest), spec, fleet, packs: kept };
     life.turns = 0;
-    meet(world, 'continue-as-new');
+    countEvent(world, 'continue-as-new');
   }
 
   function dispatch(action: TrainAction): void {
     const input = { runId: id, action, spec: state.spec, pack: packFor(state, action) };
     const answer = (outcome: ActionOutcome): void => {
-      meet(world, `${action.kind}: ${outcome.kind}`);
+      countEvent(world, `${action.kind}: ${outcome.kind}`);
       judge.answered(action, outcome);
       recordOutcome(state, action, outcome);
       lookIn(second);
       if (outcome.kind === 'unknown') clock.after(2 * minute, () => lookIn(0));
     };
     const attempt = (number: number, ms: number): void => {
-      const queued = befalls(world, 'task lies in the queue', 0.004)
+      const queued = faultOccurs(world, 'task lies in the queue', 0.004)
         ? dice.between(0, dice.oneOf([2 * minute, 5 * hour]))
         : 0;
       clock.after(ms + queued, () => withWorker(world, () => (life.isOver ? undefined : work(number))));
     };
     const work = async (number: number): Promise<void> => {
-      const outcome = await (sabotage.act ?? act)(meansIn(world, actor, action), input).catch(
+      const outcome = await (sabotage.act ?? act)(simulatedDeps(world, actor, action), input).catch(
         (error: unknown) => {
           if (error !== unavailable) throw error;
         },
       );
-      const isLost = outcome && befalls(world, 'answer lost', 0.01);
+      const isLost = outcome && faultOccurs(world, 'answer lost', 0.01);
       if (isLost && dice.chance(0.1))
         world.back.workers = clock.now + dice.between(minute, dice.oneOf([hour, 3 * day]));
       if (outcome && !isLost) answer(outcome);
       else if (number === 4) answer({ kind: 'unknown', why: unavailable.message });
       else attempt(number + 1, (isLost ? 5 * second : 0) + 2 ** (number - 1) * second);
     };
-    meet(world, 'action');
+    countEvent(world, 'action');
     attempt(1, dice.between(20, 900));
   }
 
@@ -169,7 +170,7 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
     ask(action: TrainControl, given: TrainControlInput = {}, written?: Documents): void {
       const input = { by: 'ann', reason: 'as agreed', ...given, documents: written && packed(written) };
       if (life.isOver || whyTrainRejects(state, action, input) !== undefined) {
-        meet(world, `${action} refused`);
+        countEvent(world, `${action} refused`);
         return;
       }
       const at = new Date(clock.now).toISOString();
@@ -180,9 +181,9 @@ export function beginTrain(world: World, id: string, first: Documents, onDecisio
       );
       recordRequest(state, action, input, at, true, applyTrainControl(state, action, input, at));
       documents = written ?? documents;
-      meet(world, action);
+      countEvent(world, action);
       lookIn(dice.between(0, second));
     },
   };
 }
-export type Execution = ReturnType<typeof beginTrain>;
+export type Execution = ReturnType<typeof startSimulatedTrain>;

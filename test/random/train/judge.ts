@@ -15,7 +15,7 @@ import { minute } from './chance.js';
 import { type Documents, waveOf } from './documents.js';
 import { isDeleted, openRunOf } from './runs.js';
 import { isOpenAt } from './wall-clock.js';
-import { Broken, meet, type Run, type World } from './world.js';
+import { InvariantViolation, countEvent, type Run, type World } from './world.js';
 
 /*
  * Checks the ten invariants of a release train against the simulation's events: configuration, operator
@@ -176,7 +176,7 @@ export function createJudge(world: World, id: string, first: Documents) {
     ]);
     others.delete(cluster);
     if (others.size >= wave.atOnce) fail(2, `${cluster} starts beside ${[...others].join(', ')}`);
-    if (others.size > 0 && others.size + 1 === wave.atOnce) meet(world, 'wave is full');
+    if (others.size > 0 && others.size + 1 === wave.atOnce) countEvent(world, 'wave is full');
     for (const other of [...others].map(memberOf))
       for (const label of [...wave.apart, ...other.wave.apart])
         if (other.document.labels?.[label] === document.labels?.[label])
@@ -315,6 +315,6 @@ export function judgeStep(world: World, run: Run): void {
     fail(3, `a step of ${run.id} begins outside its windows`);
 }
 
-function fail(rule: Broken['rule'], what: string): never {
-  throw new Broken(rule, what);
+function fail(rule: InvariantViolation['rule'], what: string): never {
+  throw new InvariantViolation(rule, what);
 }

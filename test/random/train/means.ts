@@ -5,8 +5,8 @@ import type { ClusterSpec } from '../../../core/spec.js';
 import type { Train, TrainAction } from '../../../core/train/state.js';
 import { second } from './chance.js';
 import type { Judge } from './judge.js';
-import { planOf, reconsider, seenOf, startRun } from './runs.js';
-import { befalls, type Cluster, meet, type World } from './world.js';
+import { planOf, reconsider, observeSimulatedRun, startRun } from './runs.js';
+import { faultOccurs, type Cluster, countEvent, type World } from './world.js';
 
 const { signal } = new AbortController();
 
@@ -17,12 +17,12 @@ interface Actor {
 }
 
 /** Returns the train's activity dependencies in the simulated world, for one poll or one action attempt. */
-export function meansIn(world: World, { judge, train, packs }: Actor, action?: TrainAction): TrainDeps {
+export function simulatedDeps(world: World, { judge, train, packs }: Actor, action?: TrainAction): TrainDeps {
   const { clock, back } = world;
   const clusterOf = (name: string) => world.clusters.get(name) as Cluster;
   const doing = action as TrainAction;
   const temporal = <T>(answer: () => T): Promise<T> =>
-    clock.now < back.temporal || befalls(world, 'call fails', 0.002)
+    clock.now < back.temporal || faultOccurs(world, 'call fails', 0.002)
       ? Promise.reject(unavailable)
       : Promise.resolve(answer());
   return {
@@ -34,7 +34,7 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
     metric: ({ name }) => Promise.resolve(world.metrics.get(name) ?? { verdict: 'fine', observed: '1' }),
     notify(_to, message) {
       judge.notifies(doing, train(), message);
-      meet(world, clock.now < back.receivers ? 'message not delivered' : `message ${message.kind}`);
+      countEvent(world, clock.now < back.receivers ? 'message not delivered' : `message ${message.kind}`);
       return clock.now < back.receivers ? Promise.reject(unavailable) : Promise.resolve();
     },
     plan({ cluster: { name }, upgrade: { to } }) {
@@ -50,7 +50,7 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
       return Promise.resolve(plan as unknown as Plan);
     },
     runs: {
-      look: (ask, mark) => temporal(() => seenOf(world, clusterOf(ask.cluster), ask, mark)),
+      look: (ask, mark) => temporal(() => observeSimulatedRun(world, clusterOf(ask.cluster), ask, mark)),
       start({ cluster: document, upgrade }, mark) {
         const cluster = clusterOf(document.name);
         const calendars = [calendarOf(upgrade), calendarOf(document)];
@@ -60,16 +60,16 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
           if (run) judgeRun(run);
           return run?.id;
         };
-        if (befalls(world, 'somebody starts between look and start', 0.004))
+        if (faultOccurs(world, 'somebody starts between look and start', 0.004))
           startRun(world, cluster, upgrade.to, []);
-        if (!befalls(world, 'start arrives after its error', 0.004)) return temporal(arrive);
+        if (!faultOccurs(world, 'start arrives after its error', 0.004)) return temporal(arrive);
         // Temporal becomes unavailable while the request is in flight.
         back.temporal = Math.max(back.temporal, clock.now + world.dice.oneOf([0, 40 * second]));
         clock.after(world.dice.between(0, 900), arrive);
         return Promise.reject(unavailable);
       },
       async steer(name, runId, control, input) {
-        const isLost = befalls(world, 'Temporal is lost at a request', 0.03);
+        const isLost = faultOccurs(world, 'Temporal is lost at a request', 0.03);
         const lose = (): void => void (back.temporal = Math.max(back.temporal, clock.now + 40 * second));
         // The outage starts either before or after the request arrives.
         if (isLost && world.dice.chance(0.5)) lose();
@@ -77,13 +77,13 @@ export function meansIn(world: World, { judge, train, packs }: Actor, action?: T
           const run = clusterOf(name).runs.find((each) => each.id === runId && !each.end);
           if (!run) return;
           judge.steers(doing, train(), run, control, input);
-          meet(world, `train says ${control}`);
+          countEvent(world, `train says ${control}`);
           const { owner = 'a person', calendars } = input;
           if (control === 'pause')
             Object.assign(run, { heldBy: train().id, isOverruled: false }).pauses.add(owner);
           if (control === 'resume') run.pauses.delete(owner);
           if (control === 'resume' && run.pauses.size > 0)
-            meet(world, "a person's pause outlasts the train's");
+            countEvent(world, "a person's pause outlasts the train's");
           if (calendars) run.calendars = [calendars.run, calendars.cluster];
           reconsider(world, run);
         });

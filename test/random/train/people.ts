@@ -1,9 +1,9 @@
 import { clustersOf } from '../../../core/train/view.js';
 import { day, hour, minute, second } from './chance.js';
-import { changed } from './documents.js';
+import { withRandomEdit } from './documents.js';
 import type { Execution } from './execution.js';
 import { endRun, openRunOf, planOf, reconsider, resumeByHand, startRun } from './runs.js';
-import { type Cluster, meet, type Run, withWorker, type World } from './world.js';
+import { type Cluster, countEvent, type Run, withWorker, type World } from './world.js';
 
 /* Simulates the operators of a release train, and the random incidents that affect it. */
 
@@ -11,11 +11,11 @@ import { type Cluster, meet, type Run, withWorker, type World } from './world.js
  * Returns whether the status asks for an operator. Operators respond only then, so a train that waits without
  * reporting it never finishes.
  */
-export const callsForPeople = (train: Execution): boolean =>
+export const needsOperator = (train: Execution): boolean =>
   train.shown().progress.waits.some((w) => ['halt', 'pause', 'approval', 'person'].includes(w.kind));
 
 /** Simulates an operator who reads the status and takes some or all of the actions it asks for. */
-export function attend(world: World, train: Execution): void {
+export function actAsOperator(world: World, train: Execution): void {
   const { dice } = world;
   const shown = train.shown();
   for (const { name, status, waits, heldFor, busySince } of clustersOf(shown)) {
@@ -114,7 +114,8 @@ const incidents: Record<string, readonly [number, (scene: Scene) => void]> = {
   ],
   'person updates': [
     12,
-    ({ world, train }) => train.ask('update', {}, changed(world.dice, train.documents(), world.clock.now)),
+    ({ world, train }) =>
+      train.ask('update', {}, withRandomEdit(world.dice, train.documents(), world.clock.now)),
   ],
   'person may abort': [1, ({ world, train }) => world.dice.chance(0.15) && train.ask('abort')],
   'train may be terminated': [1, ({ world, restart }) => world.dice.chance(0.6) && restart()],
@@ -124,12 +125,12 @@ const weighted = Object.entries(incidents).flatMap(([name, [weight, happen]]) =>
   Array.from({ length: weight }, () => ({ name, happen })),
 );
 
-export function mishap(world: World, train: () => Pick<Scene, 'train' | 'restart'>): void {
+export function injectIncident(world: World, train: () => Pick<Scene, 'train' | 'restart'>): void {
   const { dice, clock } = world;
   const { name, happen } = dice.oneOf(weighted);
   const now = (): void => {
     if (clock.now >= world.calmAt) return;
-    meet(world, name);
+    countEvent(world, name);
     happen({
       world,
       ...train(),

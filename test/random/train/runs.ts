@@ -3,7 +3,15 @@ import { opennessAt } from '../../../core/schedule/openings.js';
 import type { RunQuery } from '../../../core/train/decide/learn.js';
 import type { RunMark, RunObservation } from '../../../core/train/state.js';
 import { day, hour, minute, second } from './chance.js';
-import { befalls, Broken, type Cluster, meet, type Run, withWorker, type World } from './world.js';
+import {
+  faultOccurs,
+  InvariantViolation,
+  type Cluster,
+  countEvent,
+  type Run,
+  withWorker,
+  type World,
+} from './world.js';
 
 /*
  * Simulates the upgrade runs of individual clusters and their retention in Temporal. Runs do not depend on
@@ -28,7 +36,7 @@ export function startRun(
   mark?: RunMark,
 ): Run | undefined {
   if (openRunOf(cluster) && world.sabotage.ownIds !== true) return undefined;
-  if (openRunOf(cluster)) throw new Broken(1, `${cluster.name} has two runs in progress`);
+  if (openRunOf(cluster)) throw new InvariantViolation(1, `${cluster.name} has two runs in progress`);
   const run: Run = {
     id: `${cluster.name}/${cluster.runs.length}`,
     cluster,
@@ -60,7 +68,7 @@ function later(world: World, run: Run, ms: number, work: () => void): void {
 function wait(world: World, run: Run, waits: Run['waits']): void {
   if (run.waits === waits) return;
   run.waits = waits;
-  if (waits) meet(world, `run ${waits}`);
+  if (waits) countEvent(world, `run ${waits}`);
   world.changed(run);
 }
 
@@ -75,7 +83,7 @@ function advance(world: World, run: Run): void {
   const openness = opennessAt(run.calendars, clock.now);
   if (openness.kind === 'closed' && !run.mayProceed) {
     wait(world, run, 'waiting-for-window');
-    run.mayProceed = befalls(world, 'person says proceed', 0.1);
+    run.mayProceed = faultOccurs(world, 'person says proceed', 0.1);
     const ms = (openness.next?.from ?? Infinity) - clock.now;
     later(world, run, run.mayProceed ? Math.min(ms, 10 * minute) : ms, () => advance(world, run));
     return;
@@ -83,18 +91,18 @@ function advance(world: World, run: Run): void {
   wait(world, run, undefined);
   world.steps(run);
   run.mayProceed = false;
-  const isSlow = befalls(world, 'slow step', 0.01);
+  const isSlow = faultOccurs(world, 'slow step', 0.01);
   later(world, run, dice.between(minute, isSlow ? 3 * hour : 6 * minute), () => afterStep(world, run));
 }
 
 function afterStep(world: World, run: Run): void {
   const { dice } = world;
-  if (befalls(world, 'run fails', 0.001)) {
+  if (faultOccurs(world, 'run fails', 0.001)) {
     endRun(world, run, { outcome: 'failed', why: 'a node is gone' });
     return;
   }
-  const isBlocked = befalls(world, 'step fails', 0.002);
-  if (isBlocked || befalls(world, 'step needs an approval', 0.001)) {
+  const isBlocked = faultOccurs(world, 'step fails', 0.002);
+  if (isBlocked || faultOccurs(world, 'step needs an approval', 0.001)) {
     wait(world, run, isBlocked ? 'blocked' : 'waiting-for-approval');
     later(world, run, dice.between(5 * minute, dice.oneOf([hour, 3 * day])), () => {
       if (dice.chance(0.6)) advance(world, run);
@@ -107,12 +115,12 @@ function afterStep(world: World, run: Run): void {
     return;
   }
   run.cluster.minor = Number(run.to.slice(3));
-  const lost = befalls(world, 'write lost', 0.002) ? dice.between(1, 9) : 0;
+  const lost = faultOccurs(world, 'write lost', 0.002) ? dice.between(1, 9) : 0;
   endRun(world, run, {
     outcome: lost > 0 ? 'failed' : 'completed',
     acknowledged: 100_000,
     lost,
-    gapMs: befalls(world, 'long write gap', 0.003) ? 9000 : dice.between(50, 900),
+    gapMs: faultOccurs(world, 'long write gap', 0.003) ? 9000 : dice.between(50, 900),
   });
 }
 
@@ -132,7 +140,7 @@ export function endRun(
     ...how,
   };
   world.open.delete(run);
-  meet(world, `run ended ${how.outcome}`);
+  countEvent(world, `run ended ${how.outcome}`);
   world.changed(run);
 }
 
@@ -151,7 +159,12 @@ export const isDeleted = ({ clock, retentionMs }: World, { endedAt = Infinity }:
   endedAt + retentionMs < clock.now;
 
 /** Returns a cluster's run as the train observes it in Temporal. */
-export function seenOf(world: World, cluster: Cluster, { runId, since }: RunQuery, mark: RunMark): RunObservation {
+export function observeSimulatedRun(
+  world: World,
+  cluster: Cluster,
+  { runId, since }: RunQuery,
+  mark: RunMark,
+): RunObservation {
   const kept = cluster.runs.filter((run) => !isDeleted(world, run));
   const isMarked = (run: Run): boolean =>
     run.mark?.trainId === mark.trainId && run.mark.attempt === mark.attempt;
@@ -162,7 +175,7 @@ export function seenOf(world: World, cluster: Cluster, { runId, since }: RunQuer
           (each) => isLeft(each) || (isMarked(each) && (since !== undefined || each === kept.at(-1))),
         )
       : kept.find((each) => each.id === runId);
-  if (!run && runId !== undefined) meet(world, 'run deleted before it was seen');
+  if (!run && runId !== undefined) countEvent(world, 'run deleted before it was seen');
   if (!run) return { kind: openRunOf(cluster) ? 'busy' : 'none' };
   const waits = run.waits && { phase: run.waits, why: `its run is ${run.waits}` };
   return run.end ?? { kind: 'open', runId: run.id, startedAt: iso(run.startedAt), ...(waits && { waits }) };

@@ -3,7 +3,7 @@ import { decide } from '../../../core/train/decide/next.js';
 import type { WaveSpec } from '../../../core/train/spec.js';
 import { applyDecision, type Train } from '../../../core/train/state.js';
 import { day } from './chance.js';
-import type { Broken } from './world.js';
+import type { InvariantViolation } from './world.js';
 
 /* Deliberate bugs that prove that the release train simulation detects a violation of each invariant. */
 
@@ -32,7 +32,7 @@ const without = (kind: string): Sabotage => ({
 });
 
 /** Each entry has the invariant that must fail, a description of the bug, and its implementation. */
-export const controls: readonly (readonly [Broken['rule'], string, Sabotage])[] = [
+export const controls: readonly (readonly [InvariantViolation['rule'], string, Sabotage])[] = [
   [1, 'a train uses separate workflow IDs', { ownIds: true }],
   [
     1,

@@ -1,11 +1,11 @@
 import { createClock, createDice, day, hour, minute, second } from './chance.js';
 import { type Documents, randomClusters, randomTrain } from './documents.js';
-import { beginTrain, type Execution } from './execution.js';
+import { startSimulatedTrain, type Execution } from './execution.js';
 import { judgeStep } from './judge.js';
-import { attend, callsForPeople, mishap } from './people.js';
+import { actAsOperator, needsOperator, injectIncident } from './people.js';
 import type { Sabotage } from './sabotage.js';
 import { hasClockChange } from './wall-clock.js';
-import { Broken, meet, withWorker, type World } from './world.js';
+import { InvariantViolation, countEvent, withWorker, type World } from './world.js';
 
 const faultsMs = 42 * day;
 /** The time allowed after the faults end. Upgrading 300 clusters serially in short windows takes months. */
@@ -24,7 +24,7 @@ interface Simulated {
   /** The number of occurrences of each event. */
   readonly met: Readonly<Record<string, number>>;
   readonly days: number;
-  readonly broken?: { readonly rule: Broken['rule']; readonly text: string };
+  readonly broken?: { readonly rule: InvariantViolation['rule']; readonly text: string };
 }
 
 /**
@@ -73,8 +73,8 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
 
   let executions = 0;
   function begin(documents: Documents, index = lines.length): void {
-    const train = beginTrain(world, `train-${++executions}`, documents, () => {
-      if (line.isAttended || !callsForPeople(train)) return;
+    const train = startSimulatedTrain(world, `train-${++executions}`, documents, () => {
+      if (line.isAttended || !needsOperator(train)) return;
       line.isAttended = true;
       clock.after(dice.between(minute, dice.oneOf([hour, hour, day])), () => withWorker(world, respond));
     });
@@ -82,14 +82,14 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
     lines[index] = line;
     const respond = (): void => {
       if (train.isOver()) return;
-      line.isAttended = callsForPeople(train);
+      line.isAttended = needsOperator(train);
       if (!line.isAttended) return;
-      attend(world, train);
+      actAsOperator(world, train);
       clock.after(dice.between(minute, 3 * hour), () => withWorker(world, respond));
     };
   }
   function causeIncident(): void {
-    mishap(world, () => {
+    injectIncident(world, () => {
       const line = dice.oneOf(lines);
       const { train } = line;
       const restart = (): void => {
@@ -98,7 +98,7 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
         line.isAway = true;
         clock.after(minute, () => {
           train.terminate();
-          meet(world, world.open.size > 0 ? 'train terminated beside runs' : 'train terminated');
+          countEvent(world, world.open.size > 0 ? 'train terminated beside runs' : 'train terminated');
           clock.after(dice.between(minute, dice.oneOf([5 * minute, day])), () =>
             begin(train.documents(), lines.indexOf(line)),
           );
@@ -113,7 +113,7 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
   if (dice.chance(0.2)) {
     const some = clusters.slice(dice.between(0, 260)).slice(0, 40);
     clock.after(dice.between(0, 10 * day), () => {
-      meet(world, 'second train');
+      countEvent(world, 'second train');
       begin(randomTrain(dice, 'other', dice.oneOf(['17.7', '17.11']), some, start));
     });
   }
@@ -126,12 +126,12 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
       () => isRunning() && clock.now < world.calmAt + calmMs && (world.met['decision'] ?? 0) < 30_000,
     );
     if (isRunning())
-      throw new Broken(
+      throw new InvariantViolation(
         'ends',
         `it has not ended: ${JSON.stringify(lines.map((l) => l.train.shown().progress.waits))}`,
       );
   } catch (error) {
-    if (!(error instanceof Broken)) throw error;
+    if (!(error instanceof InvariantViolation)) throw error;
     const events = lines.flatMap(({ train }) =>
       train
         .shown()
@@ -143,6 +143,6 @@ export async function simulate(seed: number, sabotage: Sabotage = {}): Promise<S
     );
     return { ...result(), broken: { rule: error.rule, text } };
   }
-  if (hasClockChange(first.spec, start, clock.now)) meet(world, 'clock change');
+  if (hasClockChange(first.spec, start, clock.now)) countEvent(world, 'clock change');
   return result();
 }

@@ -67,14 +67,14 @@ export interface Run {
   endedAt?: number;
 }
 
-export function meet({ met }: World, what: string): void {
+export function countEvent({ met }: World, what: string): void {
   met[what] = (met[what] ?? 0) + 1;
 }
 
 /** Decides randomly whether a fault occurs now, and counts it if so. */
-export function befalls(world: World, what: string, share: number): boolean {
+export function faultOccurs(world: World, what: string, share: number): boolean {
   const does = world.clock.now < world.calmAt && world.dice.chance(share);
-  if (does) meet(world, what);
+  if (does) countEvent(world, what);
   return does;
 }
 
@@ -87,7 +87,7 @@ export function withWorker(world: World, work: () => unknown): unknown {
 }
 
 /** A failed check. `rule` is the number of an invariant in judge.ts, or the name of another guarantee. */
-export class Broken extends Error {
+export class InvariantViolation extends Error {
   constructor(
     readonly rule: number | 'ends' | 'bounded' | 'messages',
     what: string,

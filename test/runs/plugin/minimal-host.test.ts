@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { outcomeOf } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 
 it('R-OWN-1: a host with only the lifecycle, software and lock ports upgrades a service through its adapter', async () => {
   const script = inCheckout('lab/shelf/node.sh');
@@ -18,7 +18,7 @@ it('R-OWN-1: a host with only the lifecycle, software and lock ports upgrades a 
         })),
       }),
     after: async ({ sample, cluster }, { state: ended }) => {
-      expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+      expect(outcomeOf(ended), runLog(ended)).toBe('completed');
       for (const { id, host } of cluster.nodes) {
         expect(host.kind).toBe('minimal');
         expect(await sample.admin(id, 'status')).toContain('version=2.0.0\n');

@@ -9,7 +9,7 @@ import { runOn } from '../../../lab/scenario/run.js';
 import { createShelfCluster } from '../../../lab/shelf/cluster.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { testAdapter } from '../../../worker/index.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 
 const plugin = inCheckout('test/support/plugin/shelf.mjs');
 const script = inCheckout('lab/shelf/node.sh');
@@ -58,7 +58,7 @@ it("completes a run with a probe, using a plugin's system, host and router", asy
     {
       before: ({ cluster, directory }) => clusterOfPlugin(cluster, directory),
       after: async ({ sample, cluster }, { state: ended }) => {
-        expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+        expect(outcomeOf(ended), runLog(ended)).toBe('completed');
         for (const { id } of cluster.nodes)
           expect(await sample.admin(id, 'status')).toContain('version=2.0.0\n');
         const options = {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { runOn } from '../../../lab/scenario/run.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 import { createValkeyReplication } from '../../support/valkey-replication.js';
 
 it('R-OWN-1: upgrades and rolls back Valkey, repointing its replicas, without losing writes', async () => {
@@ -50,7 +50,7 @@ it('R-OWN-1: upgrades and rolls back Valkey, repointing its replicas, without lo
         await handle.rollback({ by: 'the test' });
       },
       after: async ({ sample, cluster }, { state: ended }) => {
-        expect(outcomeOf(ended), toldOf(ended)).toBe('rolled-back');
+        expect(outcomeOf(ended), runLog(ended)).toBe('rolled-back');
         for (const { id } of cluster.nodes) expect(await sample.version(id)).toBe('9.0.3');
         expect(await sample.info('n1', 'connected_slaves')).toBe('2');
         expect(await sample.call('n1', 'KEYS', '*')).toBe('rollgate:group');

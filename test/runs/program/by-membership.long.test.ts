@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { type NodeId, outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../../lab/shelf/cluster.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 
 const strategy = { strategy: 'by-membership', replacements: { n1: 'n4', n2: 'n5', n3: 'n6' } };
 
@@ -16,7 +16,7 @@ it('R-ROLL-11, R-OWN-1: new nodes replace the old ones, which do not rejoin', as
     sample: { spares: 3 },
     upgrade: strategy,
     after: async ({ sample }, { state: ended }) => {
-      expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+      expect(outcomeOf(ended), runLog(ended)).toBe('completed');
       const fresh = ['n4', 'n5', 'n6'];
       expect(await listOf(sample, 'n4', 'members')).toEqual(fresh);
       expect(await listOf(sample, 'n4', 'voters')).toEqual(fresh);
@@ -52,7 +52,7 @@ it('R-SAGA-5, R-OWN-1: a rollback rejoins the old nodes with their previous data
       await handle.rollback({ by: 'the test' });
     },
     after: async ({ sample }, { state: ended }) => {
-      expect(outcomeOf(ended), toldOf(ended)).toBe('rolled-back');
+      expect(outcomeOf(ended), runLog(ended)).toBe('rolled-back');
       const old = ['n1', 'n2', 'n3'];
       expect(await listOf(sample, 'n1', 'members')).toEqual(old);
       for (const id of old) expect(await sample.admin(id, 'status')).toContain('version=1.0.0\n');

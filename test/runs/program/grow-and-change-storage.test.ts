@@ -1,10 +1,17 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { currentFailure, isOver, outcomeOf, phaseOf, type RunState, awaitedApproval } from '../../../core/index.js';
+import {
+  currentFailure,
+  isOver,
+  outcomeOf,
+  phaseOf,
+  type RunState,
+  awaitedApproval,
+} from '../../../core/index.js';
 import { everyReply, storageActivities } from '../../../lab/scenario/crash/scenario.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 import { adapterWith } from '../../support/adapter-with.js';
 import { alterJournal } from '../../support/shelf-journal.js';
 
@@ -31,7 +38,7 @@ const done = ({ steps }: RunState, kind: string): string[] =>
     .map((s) => s.id.slice(kind.length + 1));
 
 function expectProven(state: RunState): void {
-  expect(outcomeOf(state), toldOf(state)).toBe('completed');
+  expect(outcomeOf(state), runLog(state)).toBe('completed');
   expect(done(state, 'restart').sort()).toEqual(all);
   expect(state.writes).toMatchObject({ lost: 0, linearizability: { verdict: 'linearizable' } });
   expect(state.writes?.acknowledged).toBeGreaterThan(50);

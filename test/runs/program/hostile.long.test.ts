@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { isOver, outcomeOf } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 
 /** These scripts replace the adapter's normal behavior. `$real` is the working adapter. */
 const faults = {
@@ -54,7 +54,7 @@ it('R-OWN-1: an adapter that misreports, hangs or crashes blocks the run without
       }
     },
     after: async ({ sample, cluster }, { state: ended }) => {
-      expect(outcomeOf(ended), toldOf(ended)).toBe('completed');
+      expect(outcomeOf(ended), runLog(ended)).toBe('completed');
       const begun = ended.timeline.filter((e) =>
         ['draining', 'upgrading', 'complete'].includes(e.status ?? ''),
       );

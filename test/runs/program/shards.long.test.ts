@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { outcomeOf, awaitedApproval } from '../../../core/index.js';
 import { runShelfScenario } from '../../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../../lab/shelf/cluster.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 
 async function expectVersion(sample: ShelfCluster, version: string): Promise<void> {
   for (const { id } of sample.cluster.nodes)
@@ -19,7 +19,7 @@ it('R-OWN-3: upgrades and rolls back two shards, with separate switchovers and w
       await handle.rollback({ by: 'the test' });
     },
     after: async ({ sample }, { state: ended }) => {
-      expect(outcomeOf(ended), toldOf(ended)).toBe('rolled-back');
+      expect(outcomeOf(ended), runLog(ended)).toBe('rolled-back');
       await expectVersion(sample, '1.0.0');
     },
   });

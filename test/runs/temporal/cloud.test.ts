@@ -10,14 +10,14 @@ import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createShelfCluster, type ShelfCluster } from '../../../lab/shelf/cluster.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 import { temporalAddress } from '../../support/client/temporal.js';
 import { makeCertificates } from '../../support/etcd/tls.js';
-import { cloudBefore } from '../../support/temporal-cloud.js';
+import { startCloudProxy } from '../../support/temporal-cloud.js';
 
 const namespace = `cloud-${randomUUID().slice(0, 8)}`;
 const directory = mkdtempSync(join(tmpdir(), 'rollgate-cloud-'));
-let cloud: Awaited<ReturnType<typeof cloudBefore>>;
+let cloud: Awaited<ReturnType<typeof startCloudProxy>>;
 
 beforeAll(async () => {
   const connection = await Connection.connect({ address: temporalAddress() });
@@ -28,7 +28,7 @@ beforeAll(async () => {
   await connection.close();
   const { server, client } = await makeCertificates(join(directory, 'certificates'));
   const apiKey = randomUUID();
-  cloud = await cloudBefore(temporalAddress(), { tls: server, apiKey });
+  cloud = await startCloudProxy(temporalAddress(), { tls: server, apiKey });
   vi.stubEnv('TEMPORAL_ADDRESS', cloud.address);
   vi.stubEnv('TEMPORAL_NAMESPACE', namespace);
   vi.stubEnv('TEMPORAL_API_KEY', apiKey);
@@ -56,7 +56,7 @@ it('R-SAFE-1: completes a run with an API key and mTLS, without access to search
   };
   await runOn(stage, {
     after: async ({ client, cluster, artifacts }, { state }) => {
-      expect(outcomeOf(state), toldOf(state)).toBe('completed');
+      expect(outcomeOf(state), runLog(state)).toBe('completed');
       expect(cloud.refused).toContain('/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes');
 
       const warnings = readFileSync(join(artifacts, '../worker.log'), 'utf8')

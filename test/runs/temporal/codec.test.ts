@@ -6,7 +6,7 @@ import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { runOn } from '../../../lab/scenario/run.js';
 import { createShelfCluster } from '../../../lab/shelf/cluster.js';
-import { toldOf } from '../../machines/upgrade.js';
+import { runLog } from '../../machines/upgrade.js';
 import { temporalAddress } from '../../support/client/temporal.js';
 
 /** Collects the payload encodings and failure messages in a workflow history. */
@@ -33,7 +33,7 @@ it('R-SAFE-1: with a codec, Temporal stores no readable payload or failure messa
     },
     {
       after: async ({ client, cluster, handle }, { state }) => {
-        expect(outcomeOf(state), toldOf(state)).toBe('completed');
+        expect(outcomeOf(state), runLog(state)).toBe('completed');
         const failing = await client.start({ cluster, upgrade: upgradeTo(cluster.name, '9.9.9') });
         expect(outcomeOf(await failing.result())).toBe('failed');
         expect(await client.list({ cluster: cluster.name })).toHaveLength(2);

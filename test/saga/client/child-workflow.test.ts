@@ -4,11 +4,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createRollgateClient } from '../../../client/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
 import { upgradeCluster } from '../../support/client/parent-workflow.js';
-import { createStage, temporalAddress } from '../../support/client/temporal.js';
+import { createClientFixture, temporalAddress } from '../../support/client/temporal.js';
 import { connectWorker } from '../../support/temporal-worker.js';
 
 it('runs as a child workflow, accepts controls and passes its final state to the parent', async () => {
-  const stage = await createStage();
+  const stage = await createClientFixture();
   onTestFinished(() => stage.close());
   await stage.startWorker();
   const { connection, cluster } = stage;

@@ -4,13 +4,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePort } from '../../../lab/free-port.js';
 import { createRollgateClient, type RollgateClient } from '../../../client/index.js';
-import { program as programOf } from '../../support/client/program.js';
-import { createStage, type Stage } from '../../support/client/temporal.js';
+import { spawnCli as programOf } from '../../support/client/program.js';
+import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
 
-let stage: Stage;
+let stage: ClientFixture;
 let client: RollgateClient;
 beforeAll(async () => {
-  stage = await createStage();
+  stage = await createClientFixture();
   await stage.startWorker();
   client = createRollgateClient({ connection: stage.connection, taskQueue: stage.taskQueue });
 });

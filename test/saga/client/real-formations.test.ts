@@ -7,13 +7,13 @@ import {
   formationStages,
   type RollgateClient,
 } from '../../../client/index.js';
-import { createStage, type Stage } from '../../support/client/temporal.js';
+import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
 
-let stage: Stage;
+let stage: ClientFixture;
 let client: RollgateClient;
 
 beforeEach(async () => {
-  stage = await createStage();
+  stage = await createClientFixture();
   client = createRollgateClient({ connection: stage.connection, taskQueue: stage.taskQueue });
 });
 afterEach(() => stage.close());

@@ -1,15 +1,21 @@
-import { currentFailure, isPauseRequested, outcomeOf, phaseOf, awaitedApproval } from '../../../core/run/status.js';
+import {
+  currentFailure,
+  isPauseRequested,
+  outcomeOf,
+  phaseOf,
+  awaitedApproval,
+} from '../../../core/run/status.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createRollgateClient, type RunHandle } from '../../../client/index.js';
 import type { ControlAction, RunState } from '../../../core/index.js';
 import { findTemporal } from '../../../lab/temporal-binary.js';
-import { execute, program } from '../../support/client/program.js';
-import { createStage, type Stage, temporalAddress } from '../../support/client/temporal.js';
+import { execute, spawnCli } from '../../support/client/program.js';
+import { createClientFixture, type ClientFixture, temporalAddress } from '../../support/client/temporal.js';
 
-let stage: Stage;
+let stage: ClientFixture;
 beforeEach(async () => {
-  stage = await createStage();
+  stage = await createClientFixture();
   await stage.startWorker();
 });
 afterEach(() => stage.close());
@@ -31,7 +37,7 @@ type SendControl = (
 
 /** Sends a control with the rollgate CLI. */
 const byCli: SendControl = (cluster, action, state) =>
-  program(
+  spawnCli(
     [
       action,
       cluster,

@@ -8,12 +8,12 @@ import {
   type TrainSpecs,
 } from '../../../client/index.js';
 import { rollgate } from '../../support/client/rollgate.js';
-import { createStage, type Stage } from '../../support/client/temporal.js';
+import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
 
-let stage: Stage;
+let stage: ClientFixture;
 let client: RollgateClient;
 beforeEach(async () => {
-  stage = await createStage();
+  stage = await createClientFixture();
   await stage.startWorker();
   client = createRollgateClient({ connection: stage.connection, taskQueue: stage.taskQueue });
 });

@@ -5,7 +5,12 @@ import { pausesOf } from '../../../core/run/pauses.js';
 import { storedProgress, type Train } from '../../../core/train/state.js';
 import { buildUpgradeSpec } from '../../../core/train/upgrade.js';
 import { stateAtEnd } from '../../../temporal/executions.js';
-import { barrier, createTrainStage, type FleetCluster, type TrainStage } from '../../support/train/stage.js';
+import {
+  barrier,
+  createTrainFixture,
+  type FleetCluster,
+  type TrainFixture,
+} from '../../support/train/stage.js';
 import {
   actionsIn,
   endedRuns,
@@ -17,9 +22,9 @@ import {
   untilRun,
 } from '../../support/train/trains.js';
 
-let stage: TrainStage;
+let stage: TrainFixture;
 beforeAll(async () => {
-  stage = await createTrainStage();
+  stage = await createTrainFixture();
 });
 afterAll(() => stage.close());
 
@@ -113,7 +118,10 @@ describe('R-TRAIN-1: a train finds its runs and never starts one twice', () => {
 
   it('failure 3: a stalled worker starts no run after the deadline', async ({ expect }) => {
     const cluster = stage.cluster('1.1');
-    const input = { cluster: cluster.document, upgrade: buildUpgradeSpec(trainSpec('late'), cluster.name, false) };
+    const input = {
+      cluster: cluster.document,
+      upgrade: buildUpgradeSpec(trainSpec('late'), cluster.name, false),
+    };
     const mark = { train: 'late', trainId: 'late', to: '1.1', attempt: 1 };
     await expect(stage.runs.start(input, mark, Date.now() - 1)).rejects.toSatisfy(isGrpcDeadlineError);
     const runId = await stage.runs.start(input, mark, Date.now() + 60_000);

@@ -7,7 +7,7 @@ import { storedProgress, type Train, type TrainDecision } from '../../../core/tr
 import { packTrain } from '../../../temporal/train-payload.js';
 import { recordHistory } from '../../support/recorded-history.js';
 import { workerOptions } from '../../support/temporal-worker.js';
-import { createTrainStage, type TrainStage } from '../../support/train/stage.js';
+import { createTrainFixture, type TrainFixture } from '../../support/train/stage.js';
 import {
   actionsIn,
   endedRuns,
@@ -18,9 +18,9 @@ import {
 } from '../../support/train/trains.js';
 import { statusesOf, type TestTrain, trainSpec } from '../../support/train/trains.js';
 
-let stage: TrainStage;
+let stage: TrainFixture;
 beforeAll(async () => {
-  stage = await createTrainStage();
+  stage = await createTrainFixture();
 });
 afterAll(() => stage.close());
 
@@ -282,7 +282,7 @@ describe('R-TRAIN-1: a train in other namespaces', () => {
     ['without the search attribute of trains', { attributes: Object.values(searchAttributes) }],
     ['without any search attribute, and with a codec', { attributes: [], encoded: true }],
   ] as const)('%s', async ([, options], { expect, onTestFinished }) => {
-    const own = await createTrainStage(options);
+    const own = await createTrainFixture(options);
     onTestFinished(() => own.close());
     const [cluster, bad] = [own.cluster(), own.cluster()];
     bad.model.brokenArtifacts.add('a/1.1');

@@ -1,5 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { drainedNode, currentFailure, outcomeOf, type RunState, awaitedApproval } from '../../../core/index.js';
+import {
+  drainedNode,
+  currentFailure,
+  outcomeOf,
+  type RunState,
+  awaitedApproval,
+} from '../../../core/index.js';
 import { forgetPrimary } from '../../fakes/model-roles.js';
 import { Model, type ModelNode } from '../../fakes/model.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';

@@ -67,7 +67,10 @@ describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
     const run = await harness.start(model, byCaller);
     await waitsFor(run, 'b');
     await run.update('rejoin', { node: 'b', withinMs: 100 });
-    const state = await run.until('the reason', (s) => drainedNode(s) === 'b' && currentFailure(s) !== undefined);
+    const state = await run.until(
+      'the reason',
+      (s) => drainedNode(s) === 'b' && currentFailure(s) !== undefined,
+    );
     expect(currentFailure(state)?.message).toMatch(/version-reported .*: b .*1\.0/);
     expect(model.node('b').routed).toBe(false);
     await run.update('abort');
@@ -80,7 +83,10 @@ describe.concurrent('R-ROLL: an upgrade installed by the caller', () => {
     await waitsFor(run, 'b');
     Object.assign(model.node('b'), { version: '1.1', installed: '1.1', role: 'primary' });
     await run.update('rejoin', { withinMs: 100 });
-    const state = await run.until('the reason', (s) => drainedNode(s) === 'b' && currentFailure(s) !== undefined);
+    const state = await run.until(
+      'the reason',
+      (s) => drainedNode(s) === 'b' && currentFailure(s) !== undefined,
+    );
     expect(currentFailure(state)?.message).toMatch(/\(a, b\).*writes/);
     expect(onNodes(model)).toEqual(['drain b']);
     model.node('b').role = 'replica';

@@ -408,7 +408,9 @@ describe.concurrent('R-PLAN-2: a release that does not support the feature level
     model.commanded.active = '2';
     await run.update('rollback', { by: 'ann' });
     const held = await blocked(run);
-    expect(currentFailure(held)?.message).toMatch(/version-understands-level .*level 2,.*1\.0 .*supported: 1/);
+    expect(currentFailure(held)?.message).toMatch(
+      /version-understands-level .*level 2,.*1\.0 .*supported: 1/,
+    );
     expect(model.nodes.map((n) => n.version)).toEqual(['1.1', '1.1', '1.1']);
     model.commanded.active = '1';
     await run.update('retry');

@@ -3,11 +3,11 @@ import { drainedNode, currentFailure, outcomeOf, awaitedApproval } from '../../.
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
-import { createForgetfulHarness, type Harness } from './harness.js';
+import { createShortHistoryHarness, type Harness } from './harness.js';
 
 let harness: Harness;
 beforeAll(async () => {
-  harness = await createForgetfulHarness();
+  harness = await createShortHistoryHarness();
 });
 afterAll(() => harness.close());
 

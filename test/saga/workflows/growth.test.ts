@@ -1,12 +1,18 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { currentFailure, outcomeOf, RollgateError, type RunState, awaitedApproval } from '../../../core/index.js';
+import {
+  currentFailure,
+  outcomeOf,
+  RollgateError,
+  type RunState,
+  awaitedApproval,
+} from '../../../core/index.js';
 import { describePlan } from '../../../core/plan/describe.js';
 import { hostCommandFailure, notTried } from '../../../core/view.js';
 import { summarize } from '../../../report/summarize.js';
 import { Summary } from '../../../report/summary-schema.js';
 import { withoutData } from '../../fakes/model-disks.js';
 import { Model } from '../../fakes/model.js';
-import { createForgetfulHarness, createHarness, type Harness } from './harness.js';
+import { createShortHistoryHarness, createHarness, type Harness } from './harness.js';
 
 let harness: Harness;
 beforeAll(async () => {
@@ -240,7 +246,8 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
 
   it('R-PLAN-2: reports missing host permissions only once', async () => {
     const model = single();
-    const blind = (node: string) => notTried(node, `node ${node}: ${hostCommandFailure}: sudo wants a password`);
+    const blind = (node: string) =>
+      notTried(node, `node ${node}: ${hostCommandFailure}: sudo wants a password`);
     const rights = { code: 'HOST_RIGHTS', node: 'b', message: 'may not', remedy: 'Give them.' };
     model.disks.obstacles = [blind('b'), blind('c'), rights, { ...rights, code: 'NO_ROOM' }];
     expect((await grown(model)).plan?.refusals.map((r) => `${r.code} ${r.node}`)).toEqual([
@@ -251,7 +258,7 @@ describe.concurrent('R-FORM-5: growing a running cluster', () => {
   });
 
   it('completes across continue-as-new', async () => {
-    const forgetful = await createForgetfulHarness();
+    const forgetful = await createShortHistoryHarness();
     try {
       const run = await forgetful.grow(single(), { add });
       expect(outcomeOf(await run.result())).toBe('completed');

@@ -32,7 +32,12 @@ import { migrationDependencies, MigrationModel } from '../../fakes/model-migrati
 import { type Model, modelDependencies } from '../../fakes/model.js';
 import type { Handle, LocalHandle } from '../../fakes/temporal/client.js';
 import { recordHistory } from '../../support/recorded-history.js';
-import { connectWorker, countActivities, settled, workerOptions } from '../../support/temporal-worker.js';
+import {
+  connectWorker,
+  countActivities,
+  waitUntilIdle,
+  workerOptions,
+} from '../../support/temporal-worker.js';
 
 /*
  * Runs the real workflows and activities against in-memory models. Workflows run in the test process by
@@ -140,7 +145,7 @@ export function createHarness(): Promise<Harness> {
 }
 
 /** Creates a harness whose workflows continue as new early, instead of after thousands of events. */
-export async function createForgetfulHarness(): Promise<Harness> {
+export async function createShortHistoryHarness(): Promise<Harness> {
   if (!onTemporal) return createLocalHarness(15);
   const { TEMPORAL_ADDRESS: usual } = process.env;
   delete process.env['TEMPORAL_ADDRESS'];
@@ -482,7 +487,7 @@ function testRun(handle: Handle): TestRun {
             `never: ${what}; phase ${phaseOf(state)}, failure ${currentFailure(state)?.message ?? 'none'}`,
           );
         }
-        await (isRemote(handle) ? settled(handle.workflowId, polls) : delay(5));
+        await (isRemote(handle) ? waitUntilIdle(handle.workflowId, polls) : delay(5));
       }
     },
     result: async () => {

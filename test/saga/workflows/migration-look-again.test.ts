@@ -5,12 +5,12 @@ import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 import {
   approve,
-  asked,
+  withApprovals,
   blocked,
   expectAccepted,
   expectDiscarded,
   observing,
-  ofMigration,
+  asMigration,
 } from './migration-run.js';
 
 let harness: Harness;
@@ -252,9 +252,9 @@ async function resumeTwoHoursLater(
 describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () => {
   it('compares again after a late approval, without a second approval', async () => {
     const model = new MigrationModel();
-    const first = await harness.migrate(model, asked);
+    const first = await harness.migrate(model, withApprovals);
     const waiting = await first.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
-    const run = await resumeTwoHoursLater(model, first, asked, ofMigration(waiting));
+    const run = await resumeTwoHoursLater(model, first, withApprovals, asMigration(waiting));
     await approve(run, 'cutover');
     await approve(run, 'accept');
     const state = await run.result();
@@ -276,9 +276,9 @@ describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () =
 
   it('blocks despite the approval if the new comparison finds a difference', async () => {
     const model = new MigrationModel();
-    const first = await harness.migrate(model, asked);
+    const first = await harness.migrate(model, withApprovals);
     const waiting = await first.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
-    const run = await resumeTwoHoursLater(model, first, asked, ofMigration(waiting));
+    const run = await resumeTwoHoursLater(model, first, withApprovals, asMigration(waiting));
     model.copies.corrupt('destination', 'customers', 1, 'another');
     await approve(run, 'cutover');
     const state = await blocked(run);
@@ -294,7 +294,7 @@ describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () =
     await first.update('rollback');
     const waiting = await first.until('asked again', (s) => awaitedApproval(s)?.step === 'cutover/2');
     const spec = { observe: { for: '0ms', acceptance: true } };
-    const run = await resumeTwoHoursLater(model, first, spec, ofMigration(waiting));
+    const run = await resumeTwoHoursLater(model, first, spec, asMigration(waiting));
     await approve(run, 'cutover/2');
     await approve(run, 'accept');
     const state = await run.result();
@@ -315,12 +315,12 @@ describe.concurrent('R-MIG-1: a stale comparison does not allow a cutover', () =
     model.fail('unfence', 'SYSTEM_REFUSED');
     const spec = { cutover: { approval: false, window: { from: clock(-60), to: clock(60) } } };
     const first = await harness.migrate(model, spec);
-    const state = ofMigration(await blocked(first));
+    const state = asMigration(await blocked(first));
     expect(state.leftUndone.map((l) => l.what)).toEqual(['fence/forward']);
     const { migration } = state.spec;
     const cutover = { ...migration.cutover, window: { from: clock(120), to: clock(180) } };
     const aged = { ...state, spec: { ...state.spec, migration: { ...migration, cutover } } };
-    const run = await resumeTwoHoursLater(model, first, spec, ofMigration(aged));
+    const run = await resumeTwoHoursLater(model, first, spec, asMigration(aged));
     const end = await run.result();
     expectAccepted(model, end);
     expect(model.effects.filter((e) => e === 'cut before-cutover-1')).toHaveLength(1);

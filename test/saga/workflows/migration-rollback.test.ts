@@ -6,7 +6,7 @@ import { blockedBy } from '../../support/status.js';
 import { createHarness, type Harness } from './harness.js';
 import {
   approve,
-  asked,
+  withApprovals,
   blocked,
   expectAccepted,
   expectDiscarded,
@@ -102,7 +102,7 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
 
   it('discards the migration on an abort before the cutover', async () => {
     const model = new MigrationModel();
-    const run = await harness.migrate(model, asked);
+    const run = await harness.migrate(model, withApprovals);
     await run.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     await run.update('abort', { by: 'ann' });
     const state = await run.result();
@@ -113,7 +113,7 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
 
   it('reports a failed discard with the cleanup command', async () => {
     const model = new MigrationModel();
-    const run = await harness.migrate(model, { ...asked, onFailure: 'rollback' });
+    const run = await harness.migrate(model, { ...withApprovals, onFailure: 'rollback' });
     await run.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     model.onCall = (call) => {
       if (call === 'discard') throw new RollgateError('SYSTEM_REFUSED', 'no', 'Say yes.');
@@ -133,7 +133,7 @@ describe.concurrent('R-MIG-5: a rollback restores the source and empties the tar
 describe.concurrent('R-MIG-2: failback to the source before finalization', () => {
   it('fails back, then cuts over again after a new approval and finalizes', async () => {
     const model = new MigrationModel();
-    const run = await harness.migrate(model, asked);
+    const run = await harness.migrate(model, withApprovals);
     await approve(run, 'cutover');
     await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
     await run.update('rollback', { by: 'ann', reason: 'the application has errors' });
@@ -385,7 +385,10 @@ describe.concurrent('R-MIG-2: failback to the source before finalization', () =>
 
   it('blocks the cutover if the target has two primaries', async () => {
     const model = new MigrationModel();
-    const run = await harness.migrate(model, { ...asked, timeouts: { gate: '3s', switchover: '1m' } });
+    const run = await harness.migrate(model, {
+      ...withApprovals,
+      timeouts: { gate: '3s', switchover: '1m' },
+    });
     await run.until('the cutover waits', (state) => awaitedApproval(state)?.step === 'cutover');
     model.clusters.destination.node('b2').role = 'primary';
     await approve(run, 'cutover');

@@ -30,7 +30,7 @@ export const refusalOf = async (request: Promise<unknown>): Promise<string> => {
 export const phasesOf = (state: RunState): string[] => migrationIn(state)?.phases.map((p) => p.phase) ?? [];
 
 /** Narrows a run state to that of a migration, or throws. */
-export function ofMigration(state: RunState): MigrationRunState {
+export function asMigration(state: RunState): MigrationRunState {
   if (state.kind !== 'StorageMigration') throw new Error(`a ${state.kind}`);
   return state;
 }
@@ -73,7 +73,7 @@ export const forward = [
   'observing',
 ];
 
-export const asked = {
+export const withApprovals = {
   cutover: { approval: true },
   observe: { for: '0ms', acceptance: true },
 };

@@ -7,7 +7,7 @@ import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
 import {
   approve,
-  asked,
+  withApprovals,
   blocked,
   expectAccepted,
   expectDiscarded,
@@ -26,7 +26,7 @@ afterAll(() => harness.close());
 describe.concurrent('R-MIG-1: migration phases', () => {
   it('migrates a live source through all phases and approvals', async () => {
     const model = new MigrationModel();
-    const run = await harness.migrate(model, { ...asked, approvals: { before: ['start'] } });
+    const run = await harness.migrate(model, { ...withApprovals, approvals: { before: ['start'] } });
     await approve(run, 'prepare');
     const before = await approve(run, 'cutover');
     expect(migrationIn(before)?.phase).toBe('awaiting-approval');
@@ -108,7 +108,7 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     const model = new MigrationModel();
     const back = model.copies.streams.back;
     const run = await harness.migrate(model, {
-      ...asked,
+      ...withApprovals,
       observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
     });
     await approve(run, 'cutover');
@@ -171,7 +171,7 @@ describe.concurrent('R-MIG-1: migration phases', () => {
         throw new RollgateError('SECRET_UNRESOLVED', 'no password', 'Set it.');
     };
     const run = await harness.migrate(model, {
-      ...asked,
+      ...withApprovals,
       observe: { for: '0ms', acceptance: true, maxCommitWait: '20ms' },
     });
     await approve(run, 'cutover');
@@ -224,7 +224,10 @@ describe.concurrent('R-MIG-1: migration phases', () => {
     const model = new MigrationModel();
     model.obstacles = [{ code: 'NO_KEY', message: 'orders has no key', remedy: 'Give it one.' }];
     const refused = await (await harness.migrate(model)).result();
-    expect(currentFailure(refused)).toMatchObject({ code: 'PLAN_REFUSED', message: 'NO_KEY: orders has no key' });
+    expect(currentFailure(refused)).toMatchObject({
+      code: 'PLAN_REFUSED',
+      message: 'NO_KEY: orders has no key',
+    });
     model.obstacles = [];
     const changed = await (await harness.migrate(model, {}, { expectPlan: 'another' })).result();
     expect(currentFailure(changed)?.code).toBe('PLAN_CHANGED');
@@ -325,7 +328,7 @@ describe.concurrent('R-MIG-1: initial copy and replication', () => {
 
   it('blocks the cutover if a replica of the target is down', async () => {
     const model = new MigrationModel();
-    const run = await harness.migrate(model, { ...asked, timeouts: { gate: '500ms' } });
+    const run = await harness.migrate(model, { ...withApprovals, timeouts: { gate: '500ms' } });
     await run.until('waits', (s) => awaitedApproval(s)?.step === 'cutover');
     model.clusters.destination.node('b2').running = false;
     await approve(run, 'cutover');
@@ -592,7 +595,7 @@ describe.concurrent('R-SAGA-3: migration controls', () => {
 
   it('requires a separate approval for a second cutover', async () => {
     const model = new MigrationModel();
-    const run = await harness.migrate(model, { ...asked, onFailure: 'wait' });
+    const run = await harness.migrate(model, { ...withApprovals, onFailure: 'wait' });
     await approve(run, 'cutover');
     await run.until('acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');
     await run.update('rollback');

@@ -4,7 +4,7 @@ import { pausesOf } from '../../../core/run/pauses.js';
 import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { renderRunMarkdown as markdown } from '../../../workflows/engine/publish.js';
 import { Model } from '../../fakes/model.js';
-import { createForgetfulHarness, createHarness, type Harness, type TestRun } from './harness.js';
+import { createShortHistoryHarness, createHarness, type Harness, type TestRun } from './harness.js';
 
 let harness: Harness;
 beforeAll(async () => {
@@ -119,7 +119,7 @@ describe.concurrent('R-TRAIN-2: pause ownership', () => {
   });
 
   it('pauses persist across continue-as-new and pipeline stages', async () => {
-    const forgetful = await createForgetfulHarness();
+    const forgetful = await createShortHistoryHarness();
     const model = new Model();
     const run = await forgetful.pipe(model, ['1.1', '1.2'], {
       upgrade: { approvals: { before: ['finish'] } },

@@ -2,7 +2,7 @@ import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/st
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { createHarness, type Harness, type TestRun } from './harness.js';
-import { approve, asked } from './migration-run.js';
+import { approve, withApprovals } from './migration-run.js';
 import { documentOf } from '../../../core/index.js';
 
 let harness: Harness;
@@ -115,7 +115,7 @@ describe.concurrent('R-MIG-7: a pipeline of upgrades and migrations', () => {
     const model = new MigrationModel();
     const run = await harness.pipe(model, ['17.11', 'B'], {
       ...back,
-      migration: { ...asked, ...back.migration },
+      migration: { ...withApprovals, ...back.migration },
     });
     await approve(run, 'cutover');
     await run.until('the acceptance waits', (s) => awaitedApproval(s)?.step === 'accept');

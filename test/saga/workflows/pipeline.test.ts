@@ -64,7 +64,10 @@ describe.concurrent('R-SWITCH-5: a pipeline runs its stages in order as one run'
     const run = await harness.pipe(model, ['1.1', '1.2'], { upgrade: { approvals: { before: ['start'] } } });
     const first = await run.until('the first stage waits', (s) => awaitedApproval(s)?.step === 'prepare');
     await run.update('approve', { step: 'prepare', planHash: first.plan?.hash, by: 'ann' });
-    await run.until('the second stage waits', (s) => s.pipeline?.stage === 1 && awaitedApproval(s) !== undefined);
+    await run.until(
+      'the second stage waits',
+      (s) => s.pipeline?.stage === 1 && awaitedApproval(s) !== undefined,
+    );
     await run.update('abort', { by: 'ann' });
     const state = await run.result();
     expect(outcomeOf(state)).toBe('aborted');

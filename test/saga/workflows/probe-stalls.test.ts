@@ -1,5 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { currentFailure, outcomeOf, RollgateError, type RunState, awaitedApproval } from '../../../core/index.js';
+import {
+  currentFailure,
+  outcomeOf,
+  RollgateError,
+  type RunState,
+  awaitedApproval,
+} from '../../../core/index.js';
 import { buildRunView } from '../../../core/run/view.js';
 import { summarize } from '../../../report/summarize.js';
 import { withoutData } from '../../fakes/model-disks.js';
@@ -61,7 +67,9 @@ describe.concurrent('R-SAGA-7: stalled writes that only the probe detects', () =
     const model = new MigrationModel();
     const run = await observing(harness, model);
     model.clusters.source.unwritable = [{ since }];
-    expect(awaitedApproval(await run.until('a stall', (s) => s.probeStall !== undefined))?.step).toBe('accept');
+    expect(awaitedApproval(await run.until('a stall', (s) => s.probeStall !== undefined))?.step).toBe(
+      'accept',
+    );
     model.clusters.source.unwritable = [];
     await run.until('writes resume', (s) => s.probeStall === undefined);
     await approve(run, 'accept');

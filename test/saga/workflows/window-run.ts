@@ -9,14 +9,17 @@ import type { TestRun } from './harness.js';
 const dayMs = 86_400_000;
 
 /** Formats a time as a freeze boundary, in UTC and to the second. */
-export const wall = (time: number): string => new Date(time).toISOString().slice(0, 19).replace('T', ' ');
+export const freezeTime = (time: number): string =>
+  new Date(time).toISOString().slice(0, 19).replace('T', ' ');
 
 const today = Math.floor(Date.now() / dayMs) * dayMs;
 /** The time at which the `closed` calendar opens and the `open` calendar closes. */
-export const turn = today + 9 * dayMs;
+export const boundary = today + 9 * dayMs;
 
-export const closed = { freezes: [{ from: wall(today - dayMs), to: wall(turn), reason: 'year end' }] };
-export const open = { freezes: [{ from: wall(turn), to: wall(turn + dayMs) }] };
+export const closed = {
+  freezes: [{ from: freezeTime(today - dayMs), to: freezeTime(boundary), reason: 'year end' }],
+};
+export const open = { freezes: [{ from: freezeTime(boundary), to: freezeTime(boundary + dayMs) }] };
 
 export const reschedule = (run: TestRun, calendar: Calendar, cluster: Calendar = {}): Promise<unknown> =>
   run.update('reschedule', { by: 'ann', calendars: { run: calendar, cluster } });
@@ -44,14 +47,14 @@ export function lateInQueue(model: Model, activity: string, run: () => TestRun):
   model.onTask = async (name, input) => {
     if (name !== activity || input.notAfter === undefined) return;
     model.onTask = () => undefined;
-    expect(input.notAfter).toBe(turn);
+    expect(input.notAfter).toBe(boundary);
     await reschedule(run(), closed);
     input.notAfter = Date.now();
   };
 }
 
 /** Asserts that the run completed without failures, unfinished steps or leftovers. */
-export function expectSmooth(state: RunState): void {
+export function expectCleanRun(state: RunState): void {
   expect(state.status).toMatchObject({ kind: 'ended', outcome: 'completed' });
   expect(state.timeline.filter((e) => e.kind === 'failure')).toEqual([]);
   expect(state.steps.filter((s) => s.result !== 'done')).toEqual([]);

@@ -8,7 +8,7 @@ import { approve, expectAccepted } from './migration-run.js';
 import {
   before,
   closed,
-  expectSmooth,
+  expectCleanRun,
   lateInQueue,
   open,
   proceed,
@@ -116,7 +116,7 @@ describe.concurrent.each(Object.entries(kinds))('R-TRAIN-2: maintenance windows 
   it('waits before disruptive steps only', async () => {
     const run = await kind.start(kind.model(), closed);
     expect(await stepByStep(run)).toEqual(kind.steps);
-    expectSmooth(await run.result());
+    expectCleanRun(await run.result());
   });
 
   it.each(Object.entries(kind.late))('failure 3: defers a late %s', async (activity, [step, effect]) => {
@@ -127,7 +127,7 @@ describe.concurrent.each(Object.entries(kinds))('R-TRAIN-2: maintenance windows 
     await waiting(run, step);
     expect(seen()).toBe(false);
     await reschedule(run, {});
-    expectSmooth(await run.result());
+    expectCleanRun(await run.result());
     expect(seen()).toBe(true);
   });
 });
@@ -139,7 +139,7 @@ describe.concurrent('R-TRAIN-2: maintenance windows and long operations', () => 
     const held = (await waiting(run, 'switch')).gates.filter((g) => g.name === 'soak-held');
     await reschedule(run, {});
     const state = await run.result();
-    expectSmooth(state);
+    expectCleanRun(state);
     expect(held).not.toEqual([]);
     expect(state.gates.filter((g) => g.name === 'soak-held')).toEqual(held);
   });
@@ -165,7 +165,7 @@ describe.concurrent('R-TRAIN-2: maintenance windows and long operations', () => 
     await run.until('paused', (s) => s.status.kind === 'paused');
     expect(model.effects.filter((e) => /^(stop|use|drop) /.test(e))).toEqual([]);
     await run.update('resume');
-    expectSmooth(await run.result());
+    expectCleanRun(await run.result());
     expect(model.effects).not.toContain('drop b new');
   });
 

@@ -7,19 +7,19 @@ import { Summary } from '../../../report/summary-schema.js';
 import { renderText } from '../../../report/text.js';
 import { renderRunMarkdown as markdown } from '../../../workflows/engine/publish.js';
 import { Model } from '../../fakes/model.js';
-import { createForgetfulHarness, createHarness, type Harness, type TestRun } from './harness.js';
+import { createShortHistoryHarness, createHarness, type Harness, type TestRun } from './harness.js';
 import { refusalOf } from './migration-run.js';
 import {
   before,
   closed,
-  expectSmooth,
+  expectCleanRun,
   lateInQueue,
   open,
   proceed,
   reschedule,
-  turn,
+  boundary,
   waiting,
-  wall,
+  freezeTime,
 } from './window-run.js';
 
 let harness: Harness;
@@ -42,7 +42,7 @@ async function halfWay(model: Model, upgrade: Record<string, unknown> = {}): Pro
 
 async function reopened(run: TestRun): Promise<void> {
   await reschedule(run, {});
-  expectSmooth(await run.result());
+  expectCleanRun(await run.result());
 }
 
 describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance window', () => {
@@ -53,11 +53,11 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     expect([disruptions(model), model.probing, [...model.timersStopped]]).toEqual([[], false, []]);
     expect(awaitedWindow(state)).toMatchObject({
       why: expect.stringContaining('"year end"') as string,
-      opensAt: new Date(turn).toISOString(),
+      opensAt: new Date(boundary).toISOString(),
     });
     expect(markdown(state)).toMatch(/replace\/b .* until \w{3} [\d-]+ 00:00 UTC .*"year end"/);
     expect(markdown(state)).toContain(`rollgate proceed ${state.run.cluster} --reason`);
-    expect(state.plan?.notes.at(-1)).toContain(`${new Date(turn).toISOString().slice(0, 10)} 00:00 UTC`);
+    expect(state.plan?.notes.at(-1)).toContain(`${new Date(boundary).toISOString().slice(0, 10)} 00:00 UTC`);
 
     const end = Math.ceil(Date.now() / 1000) * 1000 + 1000;
     before(model, 'drain b', () => {
@@ -65,9 +65,9 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
       return Promise.resolve();
     });
     const seen: boolean[] = [];
-    await reschedule(run, { freezes: [{ from: '2020-01-01', to: wall(end) }] });
+    await reschedule(run, { freezes: [{ from: '2020-01-01', to: freezeTime(end) }] });
     const over = await run.result();
-    expectSmooth(over);
+    expectCleanRun(over);
     expect(seen).toEqual([true, true, true]);
     const summary = Summary.parse(summarize(over));
     const said = /replace\/b waited .*probe was stopped/;
@@ -78,7 +78,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
   it('reports the reason for each part of a wait', async () => {
     const run = await harness.start(new Model(), closed);
     await waiting(run, 'replace/b');
-    await reschedule(run, { freezes: [{ from: '2020-01-01', to: wall(turn), reason: 'audit' }] });
+    await reschedule(run, { freezes: [{ from: '2020-01-01', to: freezeTime(boundary), reason: 'audit' }] });
     await run.until('the other freeze', (s) => awaitedWindow(s)?.why.includes('audit') === true);
     await reopened(run);
     const text = renderText(Summary.parse(summarize(await run.result())));
@@ -98,7 +98,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
 
   it('keeps the probe running during a short wait between nodes', async () => {
     const model = new Model();
-    const soon = { freezes: [{ from: '2020-01-01', to: wall(Date.now() + 30 * 60_000) }] };
+    const soon = { freezes: [{ from: '2020-01-01', to: freezeTime(Date.now() + 30 * 60_000) }] };
     before(model, 'stop b', () => reschedule(run, soon));
     const run = await harness.start(model);
     await waiting(run, 'replace/c');
@@ -111,7 +111,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
 
   it('restarts a probe that exited during a short wait before the next step', async () => {
     const model = new Model();
-    const soon = { freezes: [{ from: '2020-01-01', to: wall(Date.now() + 30 * 60_000) }] };
+    const soon = { freezes: [{ from: '2020-01-01', to: freezeTime(Date.now() + 30 * 60_000) }] };
     before(model, 'stop b', () => reschedule(run, soon));
     const run = await harness.start(model);
     await waiting(run, 'replace/c');
@@ -252,7 +252,7 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
       2,
     ]);
     await run.update('resume');
-    expectSmooth(await run.result());
+    expectCleanRun(await run.result());
   });
 
   it.each(['a window', 'the owner of a pause'])(
@@ -320,12 +320,12 @@ describe.concurrent('R-TRAIN-2: disruptive steps start only in a maintenance win
     await run.until('it waits', (s) => awaitedWindow(s) !== undefined);
     await reschedule(run, {});
     const back = await harness.start(model, {}, buildDowngrade(await run.result()));
-    expectSmooth(await back.result());
+    expectCleanRun(await back.result());
     expect(model.nodes.map((n) => n.version)).toEqual(['1.0', '1.0', '1.0']);
   });
 
   it('preserves windows, waits and proceed requests across continue-as-new', async () => {
-    const forgetful = await createForgetfulHarness();
+    const forgetful = await createShortHistoryHarness();
     const model = new Model();
     const run = await forgetful.start(model, open);
     before(model, 'stop b', () => reschedule(run, closed));

@@ -10,7 +10,7 @@ import type { RollgateClient, RunHandle } from '../../../client/index.js';
 /* Fakes of the rollgate client and its run handles for CLI tests. */
 
 /** A control request that a fake run has received. */
-export interface Told {
+export interface RecordedControl {
   readonly action: ControlAction;
   readonly input: ControlInput;
 }
@@ -21,7 +21,7 @@ export interface Told {
  */
 export function fakeRun(
   states: readonly (RunState | RollgateError)[],
-  controls: Told[] = [],
+  controls: RecordedControl[] = [],
   refusal?: RollgateError,
 ): RunHandle {
   let index = 0;

@@ -7,7 +7,7 @@ import { temporalAddress } from './temporal.js';
 const main = inCheckout('dist/client/cli/main.js');
 
 /** Runs the built CLI in a child process. `env` selects the task queue. */
-export const program = (argv: readonly string[], env: Record<string, string>) =>
+export const spawnCli = (argv: readonly string[], env: Record<string, string>) =>
   execute(process.execPath, [main, ...argv], env);
 
 /** Runs an executable with the shared Temporal server in its environment. */

@@ -3,7 +3,7 @@ import { runCli } from '../../../client/cli/program.js';
 import type { RollgateClient } from '../../../client/index.js';
 import { fakeClient } from './fake-client.js';
 
-export interface Ended {
+export interface CliResult {
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -20,7 +20,7 @@ export async function rollgate(
     /** The user's response to any prompt. */
     readonly answer?: string;
   } = {},
-): Promise<Ended> {
+): Promise<CliResult> {
   const stdout = collect(options.terminal === true);
   const stderr = collect(false);
   const code = await runCli(argv, {

@@ -5,7 +5,7 @@ import {
   RollingUpgradeSpec,
   type UpgradeRunState,
 } from '../../../core/index.js';
-import { asking, over, running } from '../status.js';
+import { awaitingApproval, withOutcome, running } from '../status.js';
 
 /* Fixtures for a rolling upgrade of the two-node cluster `orders`: its plan and run states. */
 
@@ -120,7 +120,7 @@ export function rolling(changes: Partial<UpgradeRunState> = {}): UpgradeRunState
 export function waiting(): UpgradeRunState {
   const step = 'switchover/default';
   const approval = { step, title: 'Switch over from pg-1', since: at(3), expiresAt: at(50) };
-  return rolling({ step, status: asking(approval) });
+  return rolling({ step, status: awaitingApproval(approval) });
 }
 
 export function ended(outcome: Ending, changes: Partial<UpgradeRunState> = {}): UpgradeRunState {
@@ -129,5 +129,5 @@ export function ended(outcome: Ending, changes: Partial<UpgradeRunState> = {}): 
     timeline: [...rolling().timeline, { at: at(9), kind: 'step', text: `run ${outcome}` }],
     ...changes,
   });
-  return over(state, outcome, at(9));
+  return withOutcome(state, outcome, at(9));
 }

@@ -17,7 +17,7 @@ export function temporalAddress(): string {
   return address;
 }
 
-export interface Stage {
+export interface ClientFixture {
   readonly connection: Connection;
   readonly taskQueue: string;
   readonly model: Model;
@@ -31,7 +31,7 @@ export interface Stage {
 /**
  * Creates an in-memory model cluster with its own task queue. `startWorker` serves the queue in this process.
  */
-export async function createStage(): Promise<Stage> {
+export async function createClientFixture(): Promise<ClientFixture> {
   const address = temporalAddress();
   const connection = await Connection.connect({ address });
   await registerSearchAttributes(connection, 'default');
@@ -40,7 +40,7 @@ export async function createStage(): Promise<Stage> {
   const model = new Model();
   let stop: (() => Promise<void>) | undefined;
 
-  const fixture: Stage = {
+  const fixture: ClientFixture = {
     connection,
     taskQueue,
     model,

@@ -120,7 +120,7 @@ export async function join(
 }
 
 /** Returns the node's server log. */
-export const logOf = (sample: EtcdSampleCluster, node: NodeId): Promise<string> =>
+export const readServerLog = (sample: EtcdSampleCluster, node: NodeId): Promise<string> =>
   readFile(layoutOf(nodeSpec(sample.cluster, node)).log, 'utf8');
 
 /** Starts a member on its existing data with the settings of `cluster`. */
@@ -136,7 +136,7 @@ export async function install(sample: EtcdSampleCluster, node: NodeId, version: 
 }
 
 /** Writes a key on `from` and waits until each of `nodes` has it locally. */
-export async function replicates(
+export async function expectReplication(
   sample: EtcdSampleCluster,
   from: NodeId,
   nodes: readonly NodeId[],

@@ -25,7 +25,7 @@ export async function withData(sample: EtcdSampleCluster): Promise<ClusterSpec> 
 }
 
 /** Expects each node to have the initial keys locally. */
-export async function expectBefore(sample: EtcdSampleCluster, nodes: readonly NodeId[]): Promise<void> {
+export async function expectInitialData(sample: EtcdSampleCluster, nodes: readonly NodeId[]): Promise<void> {
   for (const node of nodes) {
     for (let i = 0; i < keys; i++) {
       expect(await sample.get(node, `before/${i}`, { local: true }), `before/${i} on ${node}`).toBe(

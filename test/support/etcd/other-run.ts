@@ -38,7 +38,7 @@ export const startFormation = (
 export const ended = (handle: RunHandle): Promise<RunState> => handle.wait();
 
 /** Retries `request` on retryable errors for up to a minute, for example while a killed worker restarts. */
-export async function patiently<T>(request: () => Promise<T>): Promise<T> {
+export async function retryTransient<T>(request: () => Promise<T>): Promise<T> {
   const deadline = Date.now() + 60_000;
   for (;;) {
     try {

@@ -45,13 +45,13 @@ export async function expectMembers(
 }
 
 /** Returns how often the run started each node. */
-export const starts = ({ journals }: Pick<ScenarioResult, 'journals'>): Record<NodeId, number> =>
+export const startCounts = ({ journals }: Pick<ScenarioResult, 'journals'>): Record<NodeId, number> =>
   Object.fromEntries(
     Object.entries(journals).map(([node, lines]) => [node, lines.filter((l) => l.action === 'start').length]),
   );
 
 /** Returns the host actions that the current run has performed so far. */
-export async function touches({
+export async function readHostActions({
   cluster,
   handle,
 }: ScenarioContext<EtcdSampleCluster>): Promise<readonly string[]> {

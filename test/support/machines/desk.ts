@@ -16,7 +16,7 @@ import type { HostConnection } from '../../../shell/settings.js';
  * A simulated host for testing rollgate's shell scripts without root or a database server. Stub executables
  * come first on its PATH. Each stub records its arguments and runs the script that the test supplies.
  */
-export interface Desk {
+export interface StubHost {
   readonly directory: string;
   /** The value for the `machine` setting of a host or router. */
   readonly machine: HostConnection;
@@ -55,7 +55,7 @@ const sudoStub = `while :; do
   esac
 done; exec "$@"`;
 
-export function createDesk(): Desk {
+export function createStubHost(): StubHost {
   const directory = mkdtempSync(join(tmpdir(), 'rollgate-desk-'));
   const at = (path: string): string => join(directory, path);
   const write = (path: string, text: string, mode?: number): string => {

@@ -1,10 +1,10 @@
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import type { NodeSpec } from '../../../core/index.js';
-import type { Desk } from './desk.js';
+import type { StubHost } from './desk.js';
 
 /** Returns a node on the stub host that is installed with apt and runs as the systemd service `unit`. */
-export const installedNode = (stubHost: Desk, dataDir: string, unit: string): NodeSpec => ({
+export const installedNode = (stubHost: StubHost, dataDir: string, unit: string): NodeSpec => ({
   id: 'n-1',
   group: 'default',
   address: '127.0.0.1:1',

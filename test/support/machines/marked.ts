@@ -7,7 +7,7 @@ const continuation = /(?:\|\||&&|[|\\,])$/;
  * command.
  * @returns the script, in which each marked line appends `name:number` to `log`, and the marked line numbers
  */
-export function marked(text: string, name: string, log: string): { text: string; lines: number[] } {
+export function instrumentScript(text: string, name: string, log: string): { text: string; lines: number[] } {
   const lines: number[] = [];
   /**
    * The current language, the brace depth in `awk`, the previous line and the open here-document's delimiter.

@@ -1,7 +1,7 @@
-import type { Desk } from './desk.js';
+import type { StubHost } from './desk.js';
 
 /** Logs in as a user whom sudo permits exactly these commands as root, and any command as another user. */
-export function permitOnly(stubHost: Desk, commands: readonly string[]): void {
+export function permitOnly(stubHost: StubHost, commands: readonly string[]): void {
   stubHost.login('rollgate', 1000);
   stubHost.write('permitted', `${commands.join('\n')}\n`);
   const entry = (users: string, rules: readonly string[]): string =>

@@ -3,7 +3,7 @@ import { createReadStream, existsSync, mkdirSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import type { Desk } from './desk.js';
+import type { StubHost } from './desk.js';
 
 /* Simulates a Red Hat host by running the real dnf and rpm on a temporary root directory. */
 
@@ -68,7 +68,7 @@ export interface RedHat {
  * Returns a stub for rpmrebuild, which Debian lacks and which would look for files outside `root`. The stub
  * repackages installed files with rpmbuild and, unlike the real tool, omits scriptlets.
  */
-export const remaker = (root: string): string => `
+export const rpmrebuildStub = (root: string): string => `
 for word; do case $word in --directory=*) into=\${word#*=} ;; esac; name=$word; done
 {
   rpm -q --qf 'Name: %{NAME}\\nVersion: %{VERSION}\\nRelease: %{RELEASE}\\nSummary: %{SUMMARY}\\nLicense: %{LICENSE}\\n' "$name"
@@ -80,7 +80,7 @@ for word; do case $word in --directory=*) into=\${word#*=} ;; esac; name=$word; 
 exec rpmbuild -bb --quiet -D "_topdir $desk/build" -D "_rpmdir ${root}$into" -D 'debug_package %{nil}' "$desk/remade.spec"`;
 
 /** Sets up dnf and rpm on the stub host, with a repository that offers these versions of PostgreSQL 17. */
-export async function createRedHat(stubHost: Desk, versions: readonly string[]): Promise<RedHat> {
+export async function createRedHat(stubHost: StubHost, versions: readonly string[]): Promise<RedHat> {
   const [root, repository] = ['red-hat', 'repository'].map((name) => join(stubHost.directory, name)) as [
     string,
     string,

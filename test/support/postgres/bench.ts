@@ -15,7 +15,7 @@ import { layoutOf } from '../../../hosts/local/layout.js';
 import { connectTemporal } from '../../../temporal/connection.js';
 
 /** A run in progress. */
-export interface Going {
+export interface ActiveRun {
   readonly handle: RunHandle;
   /**
    * Polls until the state satisfies `predicate`. Throws with the reason if the run is blocked or ends first.
@@ -31,7 +31,7 @@ export interface Bench {
   /**
    * Runs an upgrade to its end. Failures block the run, so a rollback happens only if the test requests it.
    */
-  run(upgrade: Record<string, unknown>, during?: (going: Going) => Promise<void>): Promise<RunState>;
+  run(upgrade: Record<string, unknown>, during?: (going: ActiveRun) => Promise<void>): Promise<RunState>;
   /** Returns the actions that a run performed on each node's host. */
   changes(runId: string): Promise<Readonly<Record<NodeId, readonly JournalLine['action'][]>>>;
   close(): Promise<void>;

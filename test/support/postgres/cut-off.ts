@@ -17,15 +17,15 @@ export async function behindLink(
   return { link, cluster: { ...cluster, nodes: [{ ...node, address: link.address }] } };
 }
 
-export interface Cut extends CutOptions {
+export interface Partition extends CutOptions {
   readonly links: readonly Link[];
   /** Whether stalled connections are reset when the partition ends. Otherwise they resume. */
   readonly forgotten?: boolean;
 }
 
 /** Cuts the links for 30 seconds and runs `meanwhile` during the partition. */
-export async function cutOff(
-  { links, forgotten = false, ...options }: Cut,
+export async function partition(
+  { links, forgotten = false, ...options }: Partition,
   meanwhile: () => Promise<void> = () => Promise.resolve(),
 ): Promise<void> {
   for (const link of links) link.cut(options);
@@ -39,9 +39,9 @@ export async function cutOff(
 }
 
 /** Starts a partition as soon as messages containing `texts` have passed through a link, in that order. */
-export async function cutOffAt(
+export async function partitionAfter(
   { through, texts }: { through: Link; texts: readonly string[] },
-  cut: Cut,
+  cut: Partition,
   meanwhile?: () => Promise<void>,
 ): Promise<void> {
   for (const text of texts.slice(0, -1)) {
@@ -57,7 +57,7 @@ export async function cutOffAt(
       resolve();
     });
   });
-  await cutOff({ links, ...(forgotten !== undefined && { forgotten }), ...options }, meanwhile);
+  await partition({ links, ...(forgotten !== undefined && { forgotten }), ...options }, meanwhile);
 }
 
 export interface DirectWriter {

@@ -44,7 +44,7 @@ export async function write(
   return journals;
 }
 
-export interface Conversation {
+export interface Workload {
   readonly seed: number;
   readonly writers: number;
   /** The number of writes per writer. */
@@ -57,9 +57,9 @@ export interface Conversation {
  * Simulates concurrent clients and returns their journals. Each operation takes effect at one instant between
  * its call and its response. One reader reads continuously until the writers finish.
  */
-export async function converse(
+export async function simulateClients(
   facet: ProbeFacet,
-  { seed, writers, writes, pause }: Conversation,
+  { seed, writers, writes, pause }: Workload,
 ): Promise<{ journals: Step[][]; reading: Step[] }> {
   const random = seeded(seed);
   const registers = await facet.registers?.(cluster);

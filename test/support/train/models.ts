@@ -17,10 +17,10 @@ export function documentOf(model: Model, name: string): ClusterSpec {
 export const clusterNameOf = ({ host }: NodeSpec): string => String(host['cluster']);
 
 /** Serializes the state that an upgrade changes, so that processes can share a model through a file. */
-export const textOf = ({ nodes, epochs, settings, effects, scratch }: Model): string =>
+export const serializeModel = ({ nodes, epochs, settings, effects, scratch }: Model): string =>
   JSON.stringify({ nodes, epochs: [...epochs], settings: [...settings], effects, scratch });
 
-export function modelOf(text: string): Model {
+export function parseModel(text: string): Model {
   type Stored = Pick<Model, 'nodes' | 'effects' | 'scratch'> &
     Record<'epochs' | 'settings', [string, unknown][]>;
   const stored = JSON.parse(text) as Stored;

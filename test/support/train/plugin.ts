@@ -6,7 +6,7 @@ import { toReleasedHost } from '../../../compat/host.js';
 import { modelHost } from '../../fakes/model-host.js';
 import { modelSystem } from '../../fakes/model-system.js';
 import type { Model } from '../../fakes/model.js';
-import { clusterNameOf, modelOf, smallModel, textOf } from './models.js';
+import { clusterNameOf, parseModel, smallModel, serializeModel } from './models.js';
 
 /*
  * A plugin that gives real worker processes access to model clusters. Each model is a file in the directory
@@ -24,12 +24,12 @@ async function withModel(name: string, use: (model: Model) => unknown): Promise<
   const file = join(directory, `${name}.json`);
   const text = readFileSync(file, 'utf8');
   const last = cache.get(name);
-  const entry = last?.text === text ? last : { text, model: modelOf(text) };
+  const entry = last?.text === text ? last : { text, model: parseModel(text) };
   cache.set(name, entry);
   try {
     return await use(entry.model);
   } finally {
-    const changed = textOf(entry.model);
+    const changed = serializeModel(entry.model);
     if (changed !== entry.text) {
       entry.text = changed;
       writeFileSync(`${file}.${process.pid}`, changed);

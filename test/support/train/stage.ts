@@ -21,7 +21,7 @@ import { type Model, modelDependencies } from '../../fakes/model.js';
 import { temporalAddress } from '../client/temporal.js';
 import { connectWorker, workerOptions } from '../temporal-worker.js';
 import { clusterNameOf, documentOf, smallModel } from './models.js';
-import { eventually, patientRuns, startTrain, type TestTrain } from './trains.js';
+import { eventually, lenientRunSettings, startTrain, type TestTrain } from './trains.js';
 
 /* A fixture for release train tests with model clusters, an in-process worker and webhook receivers. */
 
@@ -57,7 +57,7 @@ type ActivityWrapper = (
   next: () => Promise<unknown>,
 ) => Promise<unknown>;
 
-export interface TrainStage {
+export interface TrainFixture {
   readonly client: Client;
   /** The port through which the worker starts and observes runs. */
   readonly runs: TrainRuns;
@@ -89,7 +89,10 @@ const shortId = (): string => randomUUID().slice(0, 8);
 const allAttributes = [...Object.values(searchAttributes), trainAttribute];
 
 /** Creates the fixture on the shared Temporal server. */
-export async function createTrainStage({ attributes, encoded }: FixtureOptions = {}): Promise<TrainStage> {
+export async function createTrainFixture({
+  attributes,
+  encoded,
+}: FixtureOptions = {}): Promise<TrainFixture> {
   const connection = await Connection.connect({ address: temporalAddress() });
   const namespace = attributes ? await newNamespace(connection) : 'default';
   await registerSearchAttributes(connection, namespace, attributes ?? allAttributes);
@@ -172,7 +175,7 @@ export async function createTrainStage({ attributes, encoded }: FixtureOptions =
       return startTrain({ client, taskQueue }, name, documents, fields);
     },
     startRun({ name, document }, to) {
-      const upgrade = RollingUpgradeSpec.parse({ name: 'by-hand', cluster: name, to, ...patientRuns });
+      const upgrade = RollingUpgradeSpec.parse({ name: 'by-hand', cluster: name, to, ...lenientRunSettings });
       return client.workflow.start('rollingUpgrade', {
         workflowId: workflowIdOf(name),
         taskQueue,
@@ -224,8 +227,8 @@ function dispatchByCluster(
   };
 }
 
-async function webhooks(): Promise<Pick<TrainStage, 'receiver' | 'close'>> {
-  const receivers = new Map<string, ReturnType<TrainStage['receiver']> & { status: number }>();
+async function webhooks(): Promise<Pick<TrainFixture, 'receiver' | 'close'>> {
+  const receivers = new Map<string, ReturnType<TrainFixture['receiver']> & { status: number }>();
   const server = createServer((request, response) => {
     void text(request).then((body) => {
       const to = receivers.get(request.url ?? '');

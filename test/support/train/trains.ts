@@ -53,7 +53,7 @@ export async function statusOf<State>(handle: WorkflowHandle, triesLeft = 5): Pr
 }
 
 /** Upgrade settings with generous timeouts, so that a busy host slows a run down but does not fail it. */
-export const patientRuns = {
+export const lenientRunSettings = {
   soak: '0ms',
   poll: '10ms',
   maxObservationAge: '1m',
@@ -66,7 +66,7 @@ export const trainSpec = (name: string, { upgrade, ...fields }: Fields = {}): Re
     to: '1.1',
     waves: [{ clusters: 'others' }],
     lookEvery: '500ms',
-    upgrade: { ...patientRuns, ...(upgrade as Fields | undefined) },
+    upgrade: { ...lenientRunSettings, ...(upgrade as Fields | undefined) },
     ...fields,
   });
 

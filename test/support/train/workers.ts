@@ -10,14 +10,14 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { superviseWorker, type WorkerProcess } from '../../../lab/worker-process.js';
 import { connectTemporal } from '../../../temporal/connection.js';
 import type { Model } from '../../fakes/model.js';
-import { documentOf, modelOf, smallModel, textOf } from './models.js';
+import { documentOf, parseModel, smallModel, serializeModel } from './models.js';
 import { eventually, startTrain, type TestTrain } from './trains.js';
 
 /**
  * A fleet of model clusters served by real worker processes. The probe is disabled because it needs real
  * servers.
  */
-export interface Yard {
+export interface FleetLab {
   readonly client: Client;
   readonly directory: string;
   cluster(version?: string): ClusterSpec;
@@ -37,7 +37,7 @@ export interface Yard {
 
 const plugin = 'test/support/train/plugin';
 
-export async function createYard(): Promise<Yard> {
+export async function createFleetLab(): Promise<FleetLab> {
   const directory = await mkdtemp(join(tmpdir(), 'rollgate-train-'));
   const { connection, namespace } = await connectTemporal();
   const client = new Client({ connection, namespace });
@@ -49,10 +49,10 @@ export async function createYard(): Promise<Yard> {
     directory,
     cluster(version) {
       const [name, model] = [`c-${randomUUID().slice(0, 13)}`, smallModel(version)];
-      writeFileSync(fileOf(name), textOf(model));
+      writeFileSync(fileOf(name), serializeModel(model));
       return documentOf(model, name);
     },
-    model: ({ name }) => modelOf(readFileSync(fileOf(name), 'utf8')),
+    model: ({ name }) => parseModel(readFileSync(fileOf(name), 'utf8')),
     async build() {
       const build = await mkdtemp(join(directory, 'build-'));
       for (const part of ['dist', 'package.json'])

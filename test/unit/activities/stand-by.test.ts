@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { type AttemptStatus, standBy } from '../../../activities/switchover/stand-by.js';
-import type { DataSystem, EffectContext, FencedSwitchover, Router, ReconcileInput } from '../../../core/index.js';
+import type {
+  DataSystem,
+  EffectContext,
+  FencedSwitchover,
+  Router,
+  ReconcileInput,
+} from '../../../core/index.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { Model } from '../../fakes/model.js';
 import { modelSystem } from '../../fakes/model-system.js';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { RollgateError, type ClusterView } from '../../../core/index.js';
 import type { Check, StartInput } from '../../../client/index.js';
-import { fakeRun, type Told } from '../../support/client/fake-client.js';
+import { fakeRun, type RecordedControl } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { ended, plan, rolling, waiting } from '../../support/client/run-states.js';
 import { specFile } from '../../support/client/spec-file.js';
@@ -125,7 +125,7 @@ describe('R-SAGA-3: controls', () => {
   it.each(['pause', 'resume', 'retry', 'rollback', 'abort', 'skip', 'reject'])(
     '%s sends the operator and reason',
     async (action) => {
-      const told: Told[] = [];
+      const told: RecordedControl[] = [];
       const client = { get: () => Promise.resolve(fakeRun([rolling()], told)) };
       const { code, stdout } = await rollgate([action, 'orders', '--reason', 'lunch', '--by', 'ann'], {
         client,
@@ -162,14 +162,14 @@ describe('R-SAGA-3: controls', () => {
   });
 
   it('the operator defaults to the operating system user', async () => {
-    const told: Told[] = [];
+    const told: RecordedControl[] = [];
     const client = { get: () => Promise.resolve(fakeRun([rolling()], told)) };
     await rollgate(['pause', 'orders'], { client });
     expect(told[0]?.input.by).toBeTruthy();
   });
 
   it('approve sends the step and plan hash', async () => {
-    const told: Told[] = [];
+    const told: RecordedControl[] = [];
     const client = { get: () => Promise.resolve(fakeRun([waiting()], told)) };
     const argv = [
       'approve',
@@ -192,7 +192,7 @@ describe('R-SAGA-3: controls', () => {
     ['no hash', ['--step', 'switchover/default']],
     ['no step', ['--plan-hash', plan.hash]],
   ])('approve with %s fails and prints the pending step and plan', async (_, options) => {
-    const told: Told[] = [];
+    const told: RecordedControl[] = [];
     const client = { get: () => Promise.resolve(fakeRun([waiting()], told)) };
     const { code, stderr } = await rollgate(['approve', 'orders', ...options], { client });
     expect(code).toBe(2);

@@ -9,11 +9,11 @@ import {
   RollgateError,
   type RunStatus,
 } from '../../../core/index.js';
-import { fakeRun, type Told } from '../../support/client/fake-client.js';
+import { fakeRun, type RecordedControl } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { cluster, rolling } from '../../support/client/run-states.js';
 import { specFile } from '../../support/client/spec-file.js';
-import { over, running } from '../../support/status.js';
+import { withOutcome, running } from '../../support/status.js';
 
 const { file, remove } = specFile();
 afterAll(remove);
@@ -52,8 +52,8 @@ const waits = {
   since: at,
 } as const;
 const out = state(waits, 'drained');
-const serves = over(state(running('rejoining'), 'complete'), 'completed');
-const notDrained = over(state(running('draining'), 'pending', { cause: held }), 'rolled-back');
+const serves = withOutcome(state(running('rejoining'), 'complete'), 'completed');
+const notDrained = withOutcome(state(running('draining'), 'pending', { cause: held }), 'rolled-back');
 
 const runs = (looks: Parameters<typeof fakeRun>[0]) => ({
   begin: () => Promise.resolve(fakeRun(looks)),
@@ -127,7 +127,7 @@ describe('R-ROLL-4: drain', () => {
 
 describe('R-ROLL-6: rejoin', () => {
   it('resolves when the node is back in service', async () => {
-    const told: Told[] = [];
+    const told: RecordedControl[] = [];
     const back = state(running('rejoining'), 'rejoining');
     const ended = await rejoinNode(fakeRun([out, back, serves], told), node, { by: 'ci', withinMs: 5 });
     expect(ended.status.kind).toBe('ended');
@@ -135,7 +135,7 @@ describe('R-ROLL-6: rejoin', () => {
   });
 
   it('succeeds without a request if the node has already rejoined', async () => {
-    const told: Told[] = [];
+    const told: RecordedControl[] = [];
     await expect(rejoinNode(fakeRun([serves], told), node)).resolves.toMatchObject({ kind: 'NodeDrain' });
     expect(told).toEqual([]);
   });

@@ -11,7 +11,7 @@ import {
 } from '../../support/client/formation-states.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { ended } from '../../support/client/run-states.js';
-import { asking } from '../../support/status.js';
+import { awaitingApproval } from '../../support/status.js';
 
 const files = formationFiles();
 afterAll(files.remove);
@@ -132,7 +132,7 @@ describe('form status with a run in progress', () => {
     expect(runs.stdout).not.toContain('FILE');
     expect(runs.json.run).toMatchObject({ kind: 'ClusterFormation', status: { work: 'forming' } });
     const waits = forming({
-      status: asking({
+      status: awaitingApproval({
         step: 'init/etcd-1',
         title: 'Make a seed of etcd-1',
         since: '2026-01-01T00:00:03.000Z',

@@ -8,12 +8,12 @@ import {
   type RunState,
 } from '../../../core/index.js';
 import type { RollgateClient, StartFormationInput } from '../../../client/index.js';
-import { fakeRun, type Told } from '../../support/client/fake-client.js';
+import { fakeRun, type RecordedControl } from '../../support/client/fake-client.js';
 import { formationFiles } from '../../support/client/formation-files.js';
 import { forming, formationPlan } from '../../support/client/formation-states.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { ended, rolling } from '../../support/client/run-states.js';
-import { over } from '../../support/status.js';
+import { withOutcome } from '../../support/status.js';
 
 const files = formationFiles();
 afterAll(files.remove);
@@ -24,7 +24,7 @@ const noRun = (): Promise<never> =>
   Promise.reject(new RollgateError('RUN_NOT_FOUND', 'there is no run rollgate/registry', 'rollgate list'));
 
 const formed = (outcome: Ending, changes: Partial<FormationRunState> = {}): FormationRunState =>
-  over(forming({ step: undefined, ...changes }), outcome);
+  withOutcome(forming({ step: undefined, ...changes }), outcome);
 
 /** Creates a fake client that records the formations it starts. */
 function starter(...looks: RunState[]) {
@@ -142,7 +142,7 @@ describe('R-FORM-3: form rollback', () => {
   });
 
   it('sends a rollback request with the operator and reason to an active run', async () => {
-    const told: Told[] = [];
+    const told: RecordedControl[] = [];
     const get = () => Promise.resolve(fakeRun([forming()], told));
     const argv = ['form', 'rollback', ...named, '--by', 'ann', '--reason', 'no room'];
     const { code, stdout } = await rollgate(argv, { client: { get } });
@@ -159,7 +159,7 @@ describe('R-FORM-3: form rollback', () => {
   });
 
   it('does not roll back an active rolling upgrade', async () => {
-    const told: Told[] = [];
+    const told: RecordedControl[] = [];
     const get = () => Promise.resolve(fakeRun([rolling()], told));
     const { code, stderr } = await rollgate(['form', 'rollback', ...named], { client: { get } });
     expect(code).toBe(1);

@@ -13,7 +13,7 @@ import { fakeRun } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { plan, rolling } from '../../support/client/run-states.js';
 import { migratedRun } from '../report/migration-fixture.js';
-import { over, running } from '../../support/status.js';
+import { withOutcome, running } from '../../support/status.js';
 
 const example = (name: string): string =>
   fileURLToPath(new URL(`../../../docs/examples/postgres/${name}.yaml`, import.meta.url));
@@ -119,7 +119,9 @@ describe('R-MIG-3: validate', () => {
     expect(codeOf(() => validationInput(inPhase('bootstrapping')))).toBe('CONTROL_REFUSED');
     expect(codeOf(() => validationInput(inPhase('cutting-over')))).toBe('CONTROL_REFUSED');
     expect(codeOf(() => validationInput(rolling()))).toBe('CONTROL_REFUSED');
-    expect(codeOf(() => validationInput(over(inPhase('observing'), 'completed')))).toBe('CONTROL_REFUSED');
+    expect(codeOf(() => validationInput(withOutcome(inPhase('observing'), 'completed')))).toBe(
+      'CONTROL_REFUSED',
+    );
   });
 });
 

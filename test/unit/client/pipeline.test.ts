@@ -11,10 +11,10 @@ import { at } from '../report/fixture.js';
 import {
   betweenStages,
   completedPipeline,
-  pipelineBack,
-  pipelineGoingBack,
+  rolledBackPipeline,
+  rollingBackPipeline,
   pipelineId,
-  pipelineTurning,
+  pipelineBeforeRollback,
   waitingPipeline,
 } from '../report/pipeline-fixture.js';
 
@@ -53,7 +53,7 @@ describe('R-SAGA-6, R-SWITCH-5: pipeline status display', () => {
   });
 
   it('shows the stage being rolled back, the cause and what follows', () => {
-    const frame = runFrame(pipelineGoingBack(), plain);
+    const frame = runFrame(rollingBackPipeline(), plain);
     expect(frame).toMatch(
       /Rollback of stage 1 of 2.*orders-18: orders-17\.10.*orders-17\.10 completed, orders-to-18 rolled.back/,
     );
@@ -62,17 +62,17 @@ describe('R-SAGA-6, R-SWITCH-5: pipeline status display', () => {
   });
 
   it("R-SAGA-5: reflects any stage's incomplete cleanup in the output and exit code", () => {
-    const { chapters = [], ...state } = pipelineBack();
+    const { chapters = [], ...state } = rolledBackPipeline();
     const leftUndone = [{ what: 'discard-migration', command: 'rollgate migrate discard', error: 'refused' }];
     const left = { ...state, chapters: chapters.map((c, i) => (i === 1 ? { ...c, leftUndone } : c)) };
     expect(runFrame(left, plain)).toMatch(/ACTION REQUIRED: .*refused.*rollgate migrate discard/);
     expect(exitCodeOf(left)).toBe(4);
-    expect(exitCodeOf(pipelineBack())).toBe(3);
+    expect(exitCodeOf(rolledBackPipeline())).toBe(3);
   });
 
   it.each([
     ['between two stages', betweenStages(), 0],
-    ['between the rollbacks of two stages', pipelineTurning(), 0],
+    ['between the rollbacks of two stages', pipelineBeforeRollback(), 0],
     ['waiting for an approval', waitingPipeline(), 5],
     ['completed', completedPipeline(), 0],
   ])("uses the pipeline's exit code: %s", (_, state, code) => {

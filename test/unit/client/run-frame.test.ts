@@ -8,7 +8,7 @@ import { forming } from '../../support/client/formation-states.js';
 import { ended, rolling } from '../../support/client/run-states.js';
 import { at as secondsIn } from '../report/fixture.js';
 import { copyingRun, differingRun, migratedRun, waitingRun } from '../report/migration-fixture.js';
-import { over, running } from '../../support/status.js';
+import { withOutcome, running } from '../../support/status.js';
 
 describe('R-SAGA-6: formation status display', () => {
   it('shows the seed, mode, checkpoint and rollback action', () => {
@@ -38,7 +38,7 @@ describe('R-SAGA-6: formation status display', () => {
 
   it('R-FORM-3: shows the resume command after a failure, unless it is watch', () => {
     const last = (resumeHint: string) =>
-      runFrame(over(forming({ step: undefined, resumeHint }), 'failed'), plain);
+      runFrame(withOutcome(forming({ step: undefined, resumeHint }), 'failed'), plain);
     expect(last('rollgate form init -f a.yaml')).toContain('To continue: rollgate form init -f a.yaml');
     expect(last('rollgate watch registry')).not.toContain('To continue');
     expect(last('')).not.toContain('To continue');
@@ -102,7 +102,7 @@ describe('R-SAGA-6: major upgrade status display', () => {
       `Rollback orders-18 → orders: completed at ${secondsIn(51.72)}, writes paused for 39 ms`,
     );
     expect(lines.join('\n')).not.toContain('Copy:');
-    expect(runFrame(over(copyingRun(), 'failed'), plain)).not.toContain('Copy:');
+    expect(runFrame(withOutcome(copyingRun(), 'failed'), plain)).not.toContain('Copy:');
   });
 
   it('R-MIG-3: shows mismatched rows with their values and counts the omitted ones', () => {

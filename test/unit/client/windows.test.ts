@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { fakeRun, type Told } from '../../support/client/fake-client.js';
+import { fakeRun, type RecordedControl } from '../../support/client/fake-client.js';
 import { rollgate } from '../../support/client/rollgate.js';
 import { rolling } from '../../support/client/run-states.js';
 import { specFile } from '../../support/client/spec-file.js';
@@ -24,7 +24,7 @@ function files(upgrade: string): string {
 }
 
 async function runCli(argv: string[], state = rolling()) {
-  const told: Told[] = [];
+  const told: RecordedControl[] = [];
   const client = { get: () => Promise.resolve(fakeRun([state], told)) };
   return { ...(await rollgate(argv, { client })), told };
 }

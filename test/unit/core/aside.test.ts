@@ -7,15 +7,15 @@ import { drainCandidates } from '../../../core/kinds/node-drain/plan.js';
 import { nextStep } from '../../../core/kinds/rolling-upgrade/next-step.js';
 import { planRollingUpgrade } from '../../../core/kinds/rolling-upgrade/plan.js';
 import { type SpecialReplica, known, type NodeView } from '../../../core/view.js';
-import { at, dark, sampleCluster, samplePlanInput, sampleView } from './sample.js';
+import { at, unread, sampleCluster, samplePlanInput, sampleView } from './sample.js';
 
 const cascade: SpecialReplica = { reason: 'follows pg-2', follows: 'pg-2' };
 const late: SpecialReplica = { reason: 'applies with a delay of 1h', follows: 'pg-1', late: true };
 /** The observed state of each kind of non-promotable replica. */
 const following: Partial<NodeView> = { upstream: known('pg-2'), inSync: known(false), aside: cascade };
 const delayed: Partial<NodeView> = {
-  upstream: dark,
-  inSync: dark,
+  upstream: unread,
+  inSync: unread,
   lag: known(1e12),
   epoch: known(2),
   aside: late,

@@ -12,7 +12,7 @@ import type { Member } from '../../../core/ports/data-system.js';
 import type { MembersView } from '../../../core/run/activities.js';
 import { ClusterSpec } from '../../../core/spec.js';
 import { type GroupView, known, nodesOf } from '../../../core/view.js';
-import { dark, leveledPlanInput, levelRules, node, sampleUpgrade, sampleView } from './sample.js';
+import { unread, leveledPlanInput, levelRules, node, sampleUpgrade, sampleView } from './sample.js';
 
 const [low, high] = ['3.5.9', '3.6.1'];
 const replacements = { 'pg-1': 'pg-4', 'pg-2': 'pg-5', 'pg-3': 'pg-6' };
@@ -111,7 +111,7 @@ describe('R-ROLL-11: the next replacement depends only on the member list', () =
   it('assumes that a member of unknown version may limit the feature level', () => {
     const view = seen({ members: ['pg-1', 'pg-4', 'pg-5', 'pg-6'], leads: 'pg-4' });
     const [group] = view.view?.groups ?? [];
-    const nodes = group?.nodes.map((n) => (n.id === 'pg-1' ? { ...n, version: dark } : n));
+    const nodes = group?.nodes.map((n) => (n.id === 'pg-1' ? { ...n, version: unread } : n));
     const hidden = { ...view, view: sampleView({}, { ...group, nodes }) };
     expect(nextReplacement({ seen: hidden, pairs, level: '3.6' })).toMatchObject({ kind: 'switch' });
   });
@@ -150,7 +150,7 @@ describe('R-ROLL-11: the next replacement depends only on the member list', () =
 
   it('requires a known leader and member list', () => {
     const view = seen({ members: ['pg-1', 'pg-2', 'pg-3'] });
-    expect(nextReplacement({ seen: { ...view, members: dark }, pairs, level: '3.6' })).toMatchObject({
+    expect(nextReplacement({ seen: { ...view, members: unread }, pairs, level: '3.6' })).toMatchObject({
       kind: 'stuck',
       message: /member list: permission denied/,
     });
@@ -388,7 +388,7 @@ describe('R-PLAN-2: failed by-membership checks have a code and a remedy', () =>
     const base = seen(three);
     for (const [empty, says] of [
       [known(false), 'is not empty'],
-      [dark, 'permission denied'],
+      [unread, 'permission denied'],
     ] as const) {
       const { codes, made } = refused({ seen: { ...base, empty: { ...base.empty, 'pg-5': empty } } });
       expect(codes).toEqual(['TARGET_NOT_EMPTY']);
@@ -422,7 +422,7 @@ describe('R-PLAN-2: failed by-membership checks have a code and a remedy', () =>
   });
 
   it('NODE_UNREACHABLE: an unreadable member list and an unreachable node', () => {
-    const view = sampleView({ 'pg-1': { reachable: dark } });
-    expect(refused({ seen: { members: dark, view, empty: {} } }).codes).toContain('NODE_UNREACHABLE');
+    const view = sampleView({ 'pg-1': { reachable: unread } });
+    expect(refused({ seen: { members: unread, view, empty: {} } }).codes).toContain('NODE_UNREACHABLE');
   });
 });

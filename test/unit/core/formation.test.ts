@@ -13,7 +13,7 @@ import {
   formationStages,
 } from '../../../core/spec.js';
 import { known, unknown } from '../../../core/view.js';
-import { dark, levelRules, node, observedAt, sampleView, sha256 } from './sample.js';
+import { unread, levelRules, node, observedAt, sampleView, sha256 } from './sample.js';
 
 const ids = ['pg-1', 'pg-2', 'pg-3'] as const;
 const version = '3.6.1';
@@ -173,11 +173,11 @@ describe('R-FORM-1, R-FORM-3: the next stage depends only on the data and the me
 
   it('is stuck if the mode, members or leader are unknown', () => {
     const at = (view: FormationView) => nextStage(view, whole, formationStages);
-    expect(at({ mode: dark, empty })).toMatchObject({
+    expect(at({ mode: unread, empty })).toMatchObject({
       stage: 'stuck',
       message: /pg-1: permission denied/,
     });
-    expect(at({ ...formed(['pg-1']), members: dark })).toMatchObject({
+    expect(at({ ...formed(['pg-1']), members: unread })).toMatchObject({
       stage: 'stuck',
       message: expect.stringContaining('permission denied') as string,
     });
@@ -308,7 +308,7 @@ describe('R-PLAN-2: a refused formation plan has a code, a remedy and no steps',
     [
       'MODE_UNKNOWN',
       {
-        change: { view: { mode: dark, empty } },
+        change: { view: { mode: unread, empty } },
         node: 'pg-1',
         says: /pg-1: permission denied/,
         remedy: /rollgate-mode\.json/,
@@ -391,7 +391,7 @@ describe('R-PLAN-2: a refused formation plan has a code, a remedy and no steps',
     [
       'SEED_UNKNOWN',
       {
-        change: seen({ coherent: dark, bytes: unknown('no such directory') }),
+        change: seen({ coherent: unread, bytes: unknown('no such directory') }),
         node: 'pg-1',
         says: /integrity \(permission denied\).*size \(no such directory\)/,
         remedy: /read access/,
@@ -445,7 +445,7 @@ describe('R-PLAN-2: a refused formation plan has a code, a remedy and no steps',
     [
       'NO_QUORUM',
       {
-        change: { view: { ...formed(['pg-1']), members: dark } },
+        change: { view: { ...formed(['pg-1']), members: unread } },
         says: /member list: permission denied/,
         remedy: /leader/,
       },
@@ -470,7 +470,7 @@ describe('R-PLAN-2: a refused formation plan has a code, a remedy and no steps',
     [
       'TARGET_NOT_EMPTY',
       {
-        change: { view: ofMode(undefined, { empty: { ...empty, 'pg-2': dark } }) },
+        change: { view: ofMode(undefined, { empty: { ...empty, 'pg-2': unread } }) },
         node: 'pg-2',
         says: 'permission denied',
         remedy: /empty.*read/,

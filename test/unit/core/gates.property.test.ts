@@ -5,7 +5,7 @@ import type { Gate, GateVerdict } from '../../../core/gates/gate.js';
 import type { RoutingState } from '../../../core/ports/router.js';
 import { known, type NodeView, type Observed } from '../../../core/view.js';
 import { createRandom, type Random } from './random.js';
-import { at, dark, ids, node, sampleView } from './sample.js';
+import { at, unread, ids, node, sampleView } from './sample.js';
 
 type GateKind = Gate['gate'];
 type Path = readonly string[];
@@ -16,7 +16,7 @@ type Path = readonly string[];
 function randomNode(id: string, random: Random): NodeView {
   const well = node(id);
   const fact = <T>(right: Observed<T>, wrong: T): Observed<T> =>
-    random.chance(0.03) ? dark : random.chance(0.04) ? known(wrong) : right;
+    random.chance(0.03) ? unread : random.chance(0.04) ? known(wrong) : right;
   return {
     ...well,
     reachable: fact(well.reachable, false),
@@ -51,10 +51,10 @@ const randomView = (random: Random): Observation => ({
     {},
     {
       primaries: random.chance(0.95) ? ['pg-1'] : random.pick([[], ['pg-2'], ['pg-1', 'pg-2']]),
-      epoch: random.chance(0.95) ? known(3) : dark,
+      epoch: random.chance(0.95) ? known(3) : unread,
       featureLevel: {
-        active: random.chance(0.9) ? known('3.6') : random.pick([dark, known('3.5')]),
-        downgrade: random.chance(0.9) ? known(undefined) : random.pick([dark, known('3.5')]),
+        active: random.chance(0.9) ? known('3.6') : random.pick([unread, known('3.5')]),
+        downgrade: random.chance(0.9) ? known(undefined) : random.pick([unread, known('3.5')]),
       },
       nodes: ids.map((id) => randomNode(id, random)),
     },
@@ -62,10 +62,10 @@ const randomView = (random: Random): Observation => ({
   streams: {
     back: random.chance(0.9)
       ? known({
-          flowing: random.chance(0.9) ? known(true) : random.pick([dark, known(false)]),
-          lag: random.chance(0.9) ? known(0) : random.pick([dark, known(1e9)]),
+          flowing: random.chance(0.9) ? known(true) : random.pick([unread, known(false)]),
+          lag: random.chance(0.9) ? known(0) : random.pick([unread, known(1e9)]),
         })
-      : dark,
+      : unread,
   },
 });
 
@@ -197,7 +197,7 @@ function makeUnknown<T>(value: T, path: Path): T {
         ? 'unknown'
         : key === 'stop'
           ? { ...(inner as object), verdict: 'unknown' }
-          : dark;
+          : unread;
   Reflect.set(copy as object, key, replaced);
   return copy as T;
 }
@@ -242,26 +242,26 @@ describe.each(Object.entries(generators))('R-ROLL-3: %s, in random clusters', (_
     const random = createRandom(7);
     const blind = (n: NodeView): NodeView => ({
       ...n,
-      reachable: dark,
-      role: dark,
-      version: dark,
-      serving: dark,
-      position: dark,
-      lag: dark,
-      inSync: dark,
-      upstream: dark,
-      epoch: dark,
-      inFlight: dark,
-      featureLevel: dark,
-      understands: dark,
-      levelSince: dark,
+      reachable: unread,
+      role: unread,
+      version: unread,
+      serving: unread,
+      position: unread,
+      lag: unread,
+      inSync: unread,
+      upstream: unread,
+      epoch: unread,
+      inFlight: unread,
+      featureLevel: unread,
+      understands: unread,
+      levelSince: unread,
       stop: { verdict: 'unknown', evidence: 'dark' },
     });
     const view = sampleView(
       {},
       {
-        epoch: dark,
-        featureLevel: { active: dark, downgrade: dark },
+        epoch: unread,
+        featureLevel: { active: unread, downgrade: unread },
         nodes: ids.map((id) => blind(node(id))),
       },
     );

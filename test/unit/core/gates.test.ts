@@ -4,7 +4,7 @@ import { allPass, evaluateGates, sameVerdicts } from '../../../core/gates/evalua
 import type { GateContext, Observation } from '../../../core/gates/facts.js';
 import type { Gate, GateVerdict, Verdict } from '../../../core/gates/gate.js';
 import { type ClusterView, known } from '../../../core/view.js';
-import { at, dark, leveledView, node, observedAt, sampleView } from './sample.js';
+import { at, unread, leveledView, node, observedAt, sampleView } from './sample.js';
 
 type GateKind = Gate['gate'];
 
@@ -32,10 +32,10 @@ const context: GateContext = {
   heldSince: { 'pg-1': at(-60_000), 'pg-2': at(-60_000), 'pg-3': at(-60_000) },
 };
 
-const away = { reachable: known(false), role: dark, serving: dark };
+const away = { reachable: known(false), role: unread, serving: unread };
 const promoted = sampleView(
   {
-    'pg-1': { ...away, epoch: dark, upstream: dark },
+    'pg-1': { ...away, epoch: unread, upstream: unread },
     'pg-2': { role: known('primary'), upstream: known(undefined), epoch: known(4) },
     'pg-3': { upstream: known('pg-2'), epoch: known(4) },
   },
@@ -108,19 +108,19 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'reachability is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { reachable: dark } }),
+        view: sampleView({ 'pg-2': { reachable: unread } }),
         says: /pg-2 is reachable: permission denied/,
       },
       {
         why: 'a role is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { role: dark } }),
+        view: sampleView({ 'pg-2': { role: unread } }),
         says: /role .*pg-2/,
       },
       {
         why: 'the serving state is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { serving: dark } }),
+        view: sampleView({ 'pg-2': { serving: unread } }),
         says: /pg-2 is serving/,
       },
       {
@@ -169,7 +169,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'a node of unknown role could be a second primary',
         verdict: 'unknown',
-        view: sampleView({ 'pg-3': { role: dark } }),
+        view: sampleView({ 'pg-3': { role: unread } }),
         says: /undetected primary.*role of pg-3/,
       },
       {
@@ -281,7 +281,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         why: 'only the primary remains and its state is unknown',
         verdict: 'unknown',
         gate: { except: ['pg-3'] },
-        view: sampleView({ 'pg-1': { reachable: dark } }),
+        view: sampleView({ 'pg-1': { reachable: unread } }),
         says: /pg-1 is reachable/,
       },
       {
@@ -306,7 +306,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'lag is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-3': { lag: dark } }),
+        view: sampleView({ 'pg-3': { lag: unread } }),
         says: /lag .*pg-3/,
       },
       {
@@ -324,7 +324,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the sync state is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-3': { inSync: dark } }),
+        view: sampleView({ 'pg-3': { inSync: unread } }),
         says: /whether pg-3 is in sync: permission denied/,
       },
     ],
@@ -353,7 +353,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'a version is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-3': { version: dark } }),
+        view: sampleView({ 'pg-3': { version: unread } }),
         says: /version .*pg-3/,
       },
     ],
@@ -384,7 +384,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'a node does not respond',
         verdict: 'unknown',
-        view: sampleView({ 'pg-3': { reachable: dark } }),
+        view: sampleView({ 'pg-3': { reachable: unread } }),
         says: /pg-3/,
       },
     ],
@@ -464,7 +464,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the count is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { inFlight: dark } }),
+        view: sampleView({ 'pg-2': { inFlight: unread } }),
         says: /pg-2: permission denied/,
       },
       {
@@ -508,7 +508,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'lag is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { lag: dark } }),
+        view: sampleView({ 'pg-2': { lag: unread } }),
         says: /lag .*pg-2/,
       },
       {
@@ -539,13 +539,13 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the serving state is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { serving: dark } }),
+        view: sampleView({ 'pg-2': { serving: unread } }),
         says: /pg-2 is serving/,
       },
       {
         why: 'the role is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { role: dark } }),
+        view: sampleView({ 'pg-2': { role: unread } }),
         says: /role .*pg-2/,
       },
     ],
@@ -570,7 +570,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the version is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { version: dark } }),
+        view: sampleView({ 'pg-2': { version: unread } }),
         says: /version .*pg-2/,
       },
     ],
@@ -632,19 +632,19 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'upstream is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { upstream: dark } }),
+        view: sampleView({ 'pg-2': { upstream: unread } }),
         says: /upstream.* pg-2/,
       },
       {
         why: 'lag is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { lag: dark } }),
+        view: sampleView({ 'pg-2': { lag: unread } }),
         says: /lag .*pg-2/,
       },
       {
         why: 'the sync state is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { inSync: dark } }),
+        view: sampleView({ 'pg-2': { inSync: unread } }),
         says: /in sync: permission denied/,
       },
     ],
@@ -694,7 +694,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         why: 'a primary needs no sync state',
         verdict: 'pass',
         gate: { node: 'pg-1' },
-        view: sampleView({ 'pg-1': { inSync: dark } }),
+        view: sampleView({ 'pg-1': { inSync: unread } }),
         says: /pg-1 has been healthy/,
       },
       {
@@ -706,7 +706,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the state is unknown now',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { inSync: dark } }),
+        view: sampleView({ 'pg-2': { inSync: unread } }),
         says: /in sync: permission denied/,
       },
     ],
@@ -731,7 +731,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'one that is known suffices',
         verdict: 'pass',
-        view: sampleView({ 'pg-2': { reachable: dark } }),
+        view: sampleView({ 'pg-2': { reachable: unread } }),
         says: /^pg-3 .*in sync/,
       },
       {
@@ -768,7 +768,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'all are unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-2': { lag: dark }, 'pg-3': { lag: dark } }),
+        view: sampleView({ 'pg-2': { lag: unread }, 'pg-3': { lag: unread } }),
         says: /lag .*pg-2/,
       },
       {
@@ -824,7 +824,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         why: 'the position is unknown',
         verdict: 'unknown',
         gate: { candidates: ['pg-2'] },
-        view: sampleView({ 'pg-2': { position: dark } }),
+        view: sampleView({ 'pg-2': { position: unread } }),
         says: /position .*pg-2/,
       },
     ],
@@ -857,7 +857,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the epoch is unknown',
         verdict: 'unknown',
-        view: { ...promoted, groups: promoted.groups.map((g) => ({ ...g, epoch: dark })) },
+        view: { ...promoted, groups: promoted.groups.map((g) => ({ ...g, epoch: unread })) },
         says: /epoch .*default/,
       },
     ],
@@ -894,7 +894,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'a lag is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-3': { lag: dark } }),
+        view: sampleView({ 'pg-3': { lag: unread } }),
         says: /lag .*pg-3/,
       },
       {
@@ -924,19 +924,19 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the stream is stopped and its lag is unknown',
         verdict: 'hold',
-        view: streaming({ back: known({ flowing: known(false), lag: dark }) }),
+        view: streaming({ back: known({ flowing: known(false), lag: unread }) }),
         says: /not running.*lag: permission denied/,
       },
       {
         why: 'the lag is unknown',
         verdict: 'unknown',
-        view: streaming({ back: known({ flowing: known(true), lag: dark }) }),
+        view: streaming({ back: known({ flowing: known(true), lag: unread }) }),
         says: /permission denied/,
       },
       {
         why: 'the stream could not be queried',
         verdict: 'unknown',
-        view: streaming({ back: dark }),
+        view: streaming({ back: unread }),
         says: /reverse replication: permission denied/,
       },
       {
@@ -986,19 +986,19 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the primary’s epoch is unknown',
         verdict: 'unknown',
-        view: withNode(promoted, 'pg-2', { epoch: dark }),
+        view: withNode(promoted, 'pg-2', { epoch: unread }),
         says: /epoch .*pg-2/,
       },
       {
         why: 'a replica’s epoch is unknown',
         verdict: 'unknown',
-        view: withNode(promoted, 'pg-3', { epoch: dark }),
+        view: withNode(promoted, 'pg-3', { epoch: unread }),
         says: /epoch .*pg-3/,
       },
       {
         why: 'a replica’s upstream is unknown',
         verdict: 'unknown',
-        view: withNode(promoted, 'pg-3', { upstream: dark }),
+        view: withNode(promoted, 'pg-3', { upstream: unread }),
         says: /upstream.* pg-3/,
       },
       {
@@ -1034,7 +1034,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'one node is unknown',
         verdict: 'unknown',
-        view: sampleView({ 'pg-3': { version: dark } }),
+        view: sampleView({ 'pg-3': { version: unread } }),
         says: /version .*pg-3/,
       },
       {
@@ -1061,7 +1061,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         why: "an included node's version is unknown",
         verdict: 'unknown',
         gate: { except: ['pg-3'] },
-        view: sampleView({ 'pg-2': { version: dark } }),
+        view: sampleView({ 'pg-2': { version: unread } }),
         says: /version .*pg-2/,
       },
       {
@@ -1080,7 +1080,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: "the group's level is ignored",
         verdict: 'pass',
-        view: leveledView({ group: { featureLevel: { active: known('3.6'), downgrade: dark } } }),
+        view: leveledView({ group: { featureLevel: { active: known('3.6'), downgrade: unread } } }),
         says: /pg-2 .*3\.5/,
       },
       {
@@ -1098,7 +1098,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the feature level is unknown',
         verdict: 'unknown',
-        view: leveledView({ changes: { 'pg-2': { featureLevel: dark } } }),
+        view: leveledView({ changes: { 'pg-2': { featureLevel: unread } } }),
         says: /feature level .*pg-2: permission denied/,
       },
       {
@@ -1152,19 +1152,19 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the feature level is unknown',
         verdict: 'unknown',
-        view: leveledView({ group: { featureLevel: { active: dark, downgrade: known(undefined) } } }),
+        view: leveledView({ group: { featureLevel: { active: unread, downgrade: known(undefined) } } }),
         says: /feature level .*default/,
       },
       {
         why: 'the downgrade status is unknown',
         verdict: 'unknown',
-        view: leveledView({ downgrade: dark }),
+        view: leveledView({ downgrade: unread }),
         says: /default .*downgraded: permission denied/,
       },
       {
         why: 'the feature level of a node is unknown',
         verdict: 'unknown',
-        view: leveledView({ changes: { 'pg-2': { featureLevel: dark } } }),
+        view: leveledView({ changes: { 'pg-2': { featureLevel: unread } } }),
         says: /feature level .*pg-2/,
       },
       { why: 'the group reports no level', verdict: 'unknown', says: /default does not report/ },
@@ -1195,7 +1195,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'one node reports nothing',
         verdict: 'unknown',
-        view: understanding(['1', '2'], { 'pg-3': { understands: dark } }),
+        view: understanding(['1', '2'], { 'pg-3': { understands: unread } }),
         says: /levels pg-3 .*permission denied/,
       },
       {
@@ -1262,7 +1262,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the feature level is unknown',
         verdict: 'unknown',
-        view: leveledView({ group: { featureLevel: { active: dark, downgrade: known(undefined) } } }),
+        view: leveledView({ group: { featureLevel: { active: unread, downgrade: known(undefined) } } }),
         says: /feature level .*default/,
       },
       { why: 'the group reports no level', verdict: 'unknown', says: /default does not report/ },
@@ -1297,7 +1297,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
         view: learning({ reachable: known(false) }),
         says: /pg-3 is unreachable/,
       },
-      { why: 'lag is unknown', verdict: 'unknown', view: learning({ lag: dark }), says: /lag .*pg-3/ },
+      { why: 'lag is unknown', verdict: 'unknown', view: learning({ lag: unread }), says: /lag .*pg-3/ },
       {
         why: 'the node is ahead',
         verdict: 'unknown',
@@ -1307,7 +1307,7 @@ const gates: { readonly [K in GateKind]: Cases<K> } = {
       {
         why: 'the role is unknown',
         verdict: 'unknown',
-        view: learning({ role: dark }),
+        view: learning({ role: unread }),
         says: /role .*pg-3/,
       },
       {

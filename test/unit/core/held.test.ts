@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Soak, updateSoak } from '../../../core/gates/soak.js';
 import { known } from '../../../core/view.js';
-import { at, dark, sampleView } from './sample.js';
+import { at, unread, sampleView } from './sample.js';
 
 const maxGapMs = 5000;
 
@@ -27,10 +27,10 @@ describe('R-ROLL-6: the soak period of each node', () => {
 
   it.each([
     { why: 'does not respond', change: { reachable: known(false) } },
-    { why: 'has an unknown role', change: { role: dark } },
+    { why: 'has an unknown role', change: { role: unread } },
     { why: 'does not serve', change: { serving: known(false) } },
     { why: 'is out of sync', change: { inSync: known(false) } },
-    { why: 'has an unknown sync state', change: { inSync: dark } },
+    { why: 'has an unknown sync state', change: { inSync: unread } },
   ])('restarts only for a node that $why', ({ change }) => {
     const interrupted = observe(observe(undefined, 0), 1000, sampleView({ 'pg-2': change }));
     expect(interrupted?.since).toEqual({ 'pg-1': at(0), 'pg-3': at(0) });
@@ -38,7 +38,7 @@ describe('R-ROLL-6: the soak period of each node', () => {
   });
 
   it('ignores the sync state of a primary', () => {
-    expect(observe(undefined, 0, sampleView({ 'pg-1': { inSync: dark } }))?.since['pg-1']).toBe(at(0));
+    expect(observe(undefined, 0, sampleView({ 'pg-1': { inSync: unread } }))?.since['pg-1']).toBe(at(0));
   });
 
   it('is reset for all nodes by a failed observation', () => {

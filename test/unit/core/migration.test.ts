@@ -116,7 +116,9 @@ describe('R-MIG-1: phase transitions', () => {
     expect(whyCannotEnterPhase(destination, 'observing')).toBeUndefined();
     expect(whyCannotEnterPhase(destination, 'discarded')).toContain('cannot be discarded');
     expect(whyCannotEnterPhase(readyState('observing'), 'cut-back')).toContain('source cluster is not');
-    expect(whyCannotEnterPhase({ ...readyState('observing'), authority: 'source' }, 'cut-back')).toBeUndefined();
+    expect(
+      whyCannotEnterPhase({ ...readyState('observing'), authority: 'source' }, 'cut-back'),
+    ).toBeUndefined();
     expect(whyCannotEnterPhase({ ...readyState('observing'), authority: 'source' }, 'accepted')).toContain(
       'target cluster is not',
     );
@@ -153,7 +155,9 @@ describe('R-MIG-1: phase transitions', () => {
     );
     // Only the latest validation counts, whether it passed or failed.
     const [good, bad] = [validation(cut), validation(cut, 2)];
-    expect(whyCannotEnterPhase({ ...state, validations: [...others, good, bad] }, to)).toContain('mismatched');
+    expect(whyCannotEnterPhase({ ...state, validations: [...others, good, bad] }, to)).toContain(
+      'mismatched',
+    );
     expect(whyCannotEnterPhase({ ...state, validations: [...others, bad, good] }, to)).toBeUndefined();
   });
 

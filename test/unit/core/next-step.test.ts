@@ -7,7 +7,7 @@ import {
 } from '../../../core/kinds/rolling-upgrade/next-step.js';
 import type { NodeProgress } from '../../../core/run/state.js';
 import { type ClusterView, type GroupView, known } from '../../../core/view.js';
-import { dark, ids, type Leveled, leveledView } from './sample.js';
+import { unread, ids, type LevelOptions, leveledView } from './sample.js';
 
 const [low, high] = ['3.5.9', '3.6.1'];
 const all = (version: string): Record<string, string> => Object.fromEntries(ids.map((id) => [id, version]));
@@ -31,7 +31,7 @@ const moved = {
     'pg-3': { upstream: known('pg-2') },
   },
   group: { primaries: ['pg-2'] },
-} satisfies Leveled;
+} satisfies LevelOptions;
 
 const mine = (status: NodeProgress['status']): NodeProgress => ({
   id: 'pg-1',
@@ -109,10 +109,13 @@ describe('R-SWITCH-4: a switch step precedes the last node if that node raises t
       view: leveledView({
         versions: [low, high, high],
         ...moved,
-        changes: { ...moved.changes, 'pg-1': { ...moved.changes['pg-1'], version: dark } },
+        changes: { ...moved.changes, 'pg-1': { ...moved.changes['pg-1'], version: unread } },
       }),
     },
-    { why: 'the feature level', view: leveledView({ versions: [low, high, high], active: dark, ...moved }) },
+    {
+      why: 'the feature level',
+      view: leveledView({ versions: [low, high, high], active: unread, ...moved }),
+    },
     {
       why: 'whether the group has a feature level',
       view: leveledView({
@@ -129,7 +132,7 @@ describe('R-SWITCH-4: a switch step precedes the last node if that node raises t
     const view = leveledView({
       versions: [low, high, high],
       ...moved,
-      changes: { 'pg-3': { version: dark } },
+      changes: { 'pg-3': { version: unread } },
     });
     const [group] = view.groups;
     if (!group) throw new Error('no group');
@@ -162,7 +165,7 @@ describe('R-SWITCH-3: feature level commands before any node changes', () => {
   });
 
   it.each([
-    { why: 'the feature level', level: { active: dark, downgrade: known(undefined) } },
+    { why: 'the feature level', level: { active: unread, downgrade: known(undefined) } },
     { why: 'any feature level', level: undefined },
   ])('issues no command without knowing $why', ({ level }) => {
     expect(switchBefore({ ...group('3.6'), featureLevel: level }, '3.5')).toBeUndefined();
@@ -173,14 +176,14 @@ describe('R-SWITCH-3: feature level commands before any node changes', () => {
     { why: 'one node runs the older series', versions: [high, low, high], how: undefined },
     { why: 'all nodes run the older series', versions: [low, '3.5.30', '3.5.31'], how: undefined },
   ] as const)('lowers a feature level only if it could still rise: $why', ({ versions, how }) => {
-    for (const active of [known('3.5'), dark]) {
+    for (const active of [known('3.5'), unread]) {
       const [seen] = leveledView({ versions, active }).groups;
       expect(seen && switchBefore(seen, '3.5')?.how).toBe(how);
     }
   });
 
   it("leaves a node of unknown version to that node's gate", () => {
-    const view = leveledView({ versions: [high, high, high], changes: { 'pg-2': { version: dark } } });
+    const view = leveledView({ versions: [high, high, high], changes: { 'pg-2': { version: unread } } });
     const [seen] = view.groups;
     expect(seen && switchBefore(seen, '3.5')).toBeUndefined();
   });
@@ -225,7 +228,7 @@ describe('R-SWITCH-3: feature level commands before any node changes', () => {
       versions: [low, high, high],
       downgrade: known('3.5'),
       ...moved,
-      changes: { ...moved.changes, 'pg-1': { reachable: known(false), role: dark, version: dark } },
+      changes: { ...moved.changes, 'pg-1': { reachable: known(false), role: unread, version: unread } },
     });
     expect(next(view, { progress: [mine('failed')] })).toMatchObject({
       kind: 'replace',

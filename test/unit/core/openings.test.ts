@@ -91,7 +91,9 @@ describe('R-TRAIN-2, failure 4: maintenance windows and change freezes', () => {
   });
 
   it('formats times in the given time zone', () => {
-    expect(formatLocalTime(utc('2027-01-05T09:00'), 'Europe/Berlin')).toBe('Tue 2027-01-05 10:00 Europe/Berlin');
+    expect(formatLocalTime(utc('2027-01-05T09:00'), 'Europe/Berlin')).toBe(
+      'Tue 2027-01-05 10:00 Europe/Berlin',
+    );
   });
 });
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { replacementOrder } from '../../../core/kinds/rolling-upgrade/next-step.js';
 import { type GroupView, known, type NodeView } from '../../../core/view.js';
 import { createRandom } from './random.js';
-import { dark, node } from './sample.js';
+import { unread, node } from './sample.js';
 
 const group = (nodes: readonly NodeView[], primaries: readonly string[] = ['pg-1']): GroupView => ({
   id: 'default',
@@ -33,14 +33,14 @@ describe('R-ROLL-1: upgrades in-sync replicas, then other replicas, then the pri
     },
     {
       why: 'treats an unknown sync state as out of sync',
-      nodes: [node('pg-2', { inSync: dark }), node('pg-3'), node('pg-1')],
+      nodes: [node('pg-2', { inSync: unread }), node('pg-3'), node('pg-1')],
       expected: ['pg-3', 'pg-2', 'pg-1'],
     },
     {
       why: 'orders unknown or invalid lag after valid lag',
       nodes: [
         node('pg-1'),
-        node('pg-2', { lag: dark }),
+        node('pg-2', { lag: unread }),
         node('pg-3', { lag: known(-1) }),
         node('pg-4', { lag: known(7) }),
       ],
@@ -66,7 +66,7 @@ describe('R-ROLL-1: upgrades in-sync replicas, then other replicas, then the pri
     },
     {
       why: 'a node of unknown version is not left out',
-      nodes: [node('pg-1'), node('pg-2', { version: dark }), node('pg-3')],
+      nodes: [node('pg-1'), node('pg-2', { version: unread }), node('pg-3')],
       expected: ['pg-2', 'pg-3', 'pg-1'],
     },
     {
@@ -96,7 +96,7 @@ describe('R-ROLL-1: upgrades in-sync replicas, then other replicas, then the pri
     for (let i = 0; i < 200; i++) {
       const nodes = ['pg-1', 'pg-2', 'pg-3', 'pg-4', 'pg-5'].map((id) =>
         node(id, {
-          lag: random.pick([known(0), known(5), dark]),
+          lag: random.pick([known(0), known(5), unread]),
           inSync: random.pick([known(true), known(false)]),
         }),
       );

@@ -68,7 +68,9 @@ describe('R-SAGA-6, R-SWITCH-5: the scope of a pipeline rollback', () => {
       return { ...state, plan: state.plan && { ...state.plan, kind: 'done' } };
     };
     expect(describePipelineRollback({ ...third(), chapters: [done(1), idle(2)] })).toMatch(/back one \(/);
-    expect(describePipelineRollback({ ...third(), chapters: [idle(1), idle(2)] })).toMatch(/one, two.*no changes/);
+    expect(describePipelineRollback({ ...third(), chapters: [idle(1), idle(2)] })).toMatch(
+      /one, two.*no changes/,
+    );
   });
 
   test('is absent without a pipeline, after a stage or pipeline ends, and while retiring the source', () => {

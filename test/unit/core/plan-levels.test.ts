@@ -3,7 +3,7 @@ import { planRollingUpgrade } from '../../../core/kinds/rolling-upgrade/plan.js'
 import { describePlan } from '../../../core/plan/describe.js';
 import type { Plan, PlanStep } from '../../../core/plan/plan.js';
 import { known } from '../../../core/view.js';
-import { dark, leveledPlanInput, leveledView, levelRules } from './sample.js';
+import { unread, leveledPlanInput, leveledView, levelRules } from './sample.js';
 
 type Change = Parameters<typeof leveledPlanInput>[0];
 
@@ -264,17 +264,17 @@ describe('R-PLAN-2: an unknown feature level', () => {
   it.each([
     {
       why: 'the feature level is unknown',
-      group: { featureLevel: { active: dark, downgrade: known(undefined) } },
+      group: { featureLevel: { active: unread, downgrade: known(undefined) } },
       says: /default: feature level \(permission denied\)$/,
     },
     {
       why: 'the downgrade is unknown',
-      group: { featureLevel: { active: known('3.5'), downgrade: dark } },
+      group: { featureLevel: { active: known('3.5'), downgrade: unread } },
       says: /: downgrade status \(permission denied\)$/,
     },
     {
       why: 'both are unknown',
-      group: { featureLevel: { active: dark, downgrade: dark } },
+      group: { featureLevel: { active: unread, downgrade: unread } },
       says: /feature level, downgrade status \(/,
     },
     {
@@ -292,7 +292,7 @@ describe('R-PLAN-2: an unknown feature level', () => {
 
   it('reports only NODE_UNREACHABLE if a node is unreachable', () => {
     const view = leveledView({
-      group: { featureLevel: { active: dark, downgrade: dark } },
+      group: { featureLevel: { active: unread, downgrade: unread } },
       changes: { 'pg-3': { reachable: known(false) } },
     });
     expect(codes(plan({ view }))).toEqual(['NODE_UNREACHABLE']);
@@ -358,7 +358,9 @@ describe('R-PLAN-1: the hash', () => {
   });
 
   it('ignores transient observations', () => {
-    const again = plan({ view: leveledView({ changes: { 'pg-2': { featureLevel: dark, lag: known(3) } } }) });
+    const again = plan({
+      view: leveledView({ changes: { 'pg-2': { featureLevel: unread, lag: known(3) } } }),
+    });
     expect(again.hash).toBe(plan().hash);
   });
 });

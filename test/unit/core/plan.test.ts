@@ -6,7 +6,7 @@ import {
 import type { ArtifactReport, Plan, Refusal } from '../../../core/plan/plan.js';
 import { known, type StopSafety, unknown } from '../../../core/view.js';
 import {
-  dark,
+  unread,
   node,
   sampleArtifacts,
   sampleCluster,
@@ -198,7 +198,11 @@ describe('R-PLAN-3: nodes that already run the target version', () => {
   });
 
   it('does not report "done" if a node is unreachable', () => {
-    const view = sampleView({ 'pg-1': onTarget, 'pg-2': onTarget, 'pg-3': { ...onTarget, reachable: dark } });
+    const view = sampleView({
+      'pg-1': onTarget,
+      'pg-2': onTarget,
+      'pg-3': { ...onTarget, reachable: unread },
+    });
     expect(plan({ view })).toMatchObject({
       kind: 'refused',
       refusals: [{ code: 'NODE_UNREACHABLE', node: 'pg-3' }],
@@ -284,7 +288,7 @@ const refusals: readonly RefusalCase[] = [
     why: 'reachability unknown',
     code: 'NODE_UNREACHABLE',
     node: 'pg-3',
-    change: { view: sampleView({ 'pg-3': { reachable: dark } }) },
+    change: { view: sampleView({ 'pg-3': { reachable: unread } }) },
     message: /permission denied/,
     remedy: /pg-3 .*worker/,
   },
@@ -302,7 +306,7 @@ const refusals: readonly RefusalCase[] = [
     why: `${fact} of a replica unknown`,
     code: 'NODE_STATE_UNKNOWN',
     node: 'pg-3',
-    change: { view: sampleView({ 'pg-3': { [fact]: dark } }) },
+    change: { view: sampleView({ 'pg-3': { [fact]: unread } }) },
     message: /pg-3: .*permission denied/,
     remedy: /privilege/,
   })),
@@ -310,7 +314,7 @@ const refusals: readonly RefusalCase[] = [
     why: `${fact} of the primary unknown`,
     code: 'NODE_STATE_UNKNOWN',
     node: 'pg-1',
-    change: { view: sampleView({ 'pg-1': { [fact]: dark } }) },
+    change: { view: sampleView({ 'pg-1': { [fact]: unread } }) },
     message: /pg-1: .*permission denied/,
     remedy: /privilege/,
   })),
@@ -330,14 +334,14 @@ const refusals: readonly RefusalCase[] = [
   {
     why: 'the epoch of the group unknown',
     code: 'NODE_STATE_UNKNOWN',
-    change: { view: sampleView({}, { epoch: dark }) },
+    change: { view: sampleView({}, { epoch: unread }) },
     message: /group default: epoch/,
     remedy: /privileges/,
   },
   {
     why: 'durability unknown',
     code: 'NODE_STATE_UNKNOWN',
-    change: { view: sampleView({}, { durability: dark }) },
+    change: { view: sampleView({}, { durability: unread }) },
     message: /replication mode/,
     remedy: /privileges/,
   },
@@ -695,7 +699,7 @@ describe('R-PLAN-2: failed checks have a code, a reason and a remedy', () => {
 
   it('reports all failed checks together', () => {
     const view = sampleView(
-      { 'pg-2': { inSync: known(false) }, 'pg-3': { reachable: dark } },
+      { 'pg-2': { inSync: known(false) }, 'pg-3': { reachable: unread } },
       {},
       { obstacles: [replayPaused] },
     );
@@ -710,8 +714,8 @@ describe('R-PLAN-2: failed checks have a code, a reason and a remedy', () => {
 
   it('does not report an unreachable primary as NO_PRIMARY', () => {
     const view = sampleView(
-      { 'pg-1': { reachable: known(false), role: dark, version: dark } },
-      { primaries: [], epoch: dark },
+      { 'pg-1': { reachable: known(false), role: unread, version: unread } },
+      { primaries: [], epoch: unread },
     );
     expect(codes(plan({ view }))).toEqual(['NODE_UNREACHABLE']);
   });

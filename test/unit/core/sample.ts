@@ -26,7 +26,7 @@ const target = '17.10';
 export const at = (ms: number): string => new Date(Date.parse(observedAt) + ms).toISOString();
 
 /** A fact that could not be observed. */
-export const dark = unknown('permission denied');
+export const unread = unknown('permission denied');
 
 type NodeChange = Partial<NodeView>;
 type Changes = Readonly<Record<string, NodeChange>>;
@@ -129,7 +129,7 @@ export const levelRules: VersionRules = {
   levels: { lowered: 'by-command', lowerFrom: '3.6.0', source: 'https://example.org/downgrade' },
 };
 
-export interface Leveled {
+export interface LevelOptions {
   /** The versions of pg-1, pg-2 and pg-3. */
   readonly versions?: readonly [string, string, string];
   readonly active?: Observed<string>;
@@ -145,7 +145,7 @@ export function leveledView({
   downgrade,
   changes = {},
   group = {},
-}: Leveled = {}): ClusterView {
+}: LevelOptions = {}): ClusterView {
   const level = active ?? known('3.5');
   const view = sampleView(
     Object.fromEntries(

@@ -6,7 +6,7 @@ import { describePipelinePlan, describePlan } from '../../../core/plan/describe.
 import type { Plan, VersionRules } from '../../../core/plan/plan.js';
 import { VersionSwitchSpec } from '../../../core/spec.js';
 import { known, type NodeView, type Observed } from '../../../core/view.js';
-import { dark, ids, leveledPlanInput, levelRules, sampleUpgrade, sampleView, sha256 } from './sample.js';
+import { unread, ids, leveledPlanInput, levelRules, sampleUpgrade, sampleView, sha256 } from './sample.js';
 
 /** Release 1.0 supports only the old feature level, 1.1 supports both, and 1.2 only the new one. */
 const rules: VersionRules = {
@@ -125,7 +125,7 @@ describe('R-SWITCH-1: planning a version switch by command', () => {
 describe('R-PLAN-2: a version switch is refused', () => {
   it.each([
     ['a node does not support the level', { changes: { 'pg-2': { understands: known(['1']) } } }],
-    ["a node's supported levels are unreadable", { changes: { 'pg-2': { understands: dark } } }],
+    ["a node's supported levels are unreadable", { changes: { 'pg-2': { understands: unread } } }],
     ['a node does not report supported levels', { changes: { 'pg-2': { understands: undefined } } }],
   ] as const)('%s', (_, cluster) => {
     const made = plan(cluster);
@@ -136,7 +136,7 @@ describe('R-PLAN-2: a version switch is refused', () => {
 
   it.each([
     ['an unsupported downgrade', { level: '2', lowers: false }, '1', 'LEVEL_DOWNGRADE'],
-    ['a feature level that is not known', { active: dark }, '2', 'FEATURE_LEVEL_UNKNOWN'],
+    ['a feature level that is not known', { active: unread }, '2', 'FEATURE_LEVEL_UNKNOWN'],
     ['an unparsable feature level', { level: 'IV3' }, '2', 'FEATURE_LEVEL_UNKNOWN'],
     ['a node that is down', { changes: { 'pg-3': { reachable: known(false) } } }, '2', 'NODE_UNREACHABLE'],
     ['a replica that is behind', { changes: { 'pg-3': { inSync: known(false) } } }, '2', 'NOT_IN_SYNC'],

@@ -3,7 +3,7 @@ import { previewRollback } from '../../../core/kinds/rolling-upgrade/undo.js';
 import type { NodeProgress } from '../../../core/run/state.js';
 import { describeUndo } from '../../../core/run/undo.js';
 import { plan, rolling } from '../../support/client/run-states.js';
-import { over } from '../../support/status.js';
+import { withOutcome } from '../../support/status.js';
 
 const node = (id: string, change: Partial<NodeProgress> = {}): NodeProgress => ({
   id,
@@ -82,7 +82,9 @@ describe('R-SAGA-6: the rollback preview', () => {
 
   it('names the point of no return, if the plan has one', () => {
     const final = { ...plan, pointOfNoReturn: 'switch/default' };
-    expect(previewRollback({ nodes: [], switchovers: [], plan: final }).pointOfNoReturn).toBe('switch/default');
+    expect(previewRollback({ nodes: [], switchovers: [], plan: final }).pointOfNoReturn).toBe(
+      'switch/default',
+    );
     const nodes = [node('pg-1'), node('pg-2', done)];
     expect(describeUndo(rolling({ nodes, plan: final }))).toBe(
       'Rollback: reverts pg-2 to 17.5; point of no return: switch/default',
@@ -93,6 +95,6 @@ describe('R-SAGA-6: the rollback preview', () => {
   it('is absent if the run has finished or is already rolling back', () => {
     const nodes = [node('pg-2', done)];
     expect(describeUndo(rolling({ nodes, direction: 'back' }))).toBeUndefined();
-    expect(describeUndo(over(rolling({ nodes }), 'completed'))).toBeUndefined();
+    expect(describeUndo(withOutcome(rolling({ nodes }), 'completed'))).toBeUndefined();
   });
 });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { generate } from '../../random/generate.js';
-import { type Evidence, judgeEnd } from '../../random/judge.js';
+import { type Evidence, checkRunInvariants } from '../../random/judge.js';
 import { ended } from '../../support/client/run-states.js';
 
 const [earlier, at, later] = ['2026-01-01T00:00:01Z', '2026-01-01T00:00:02Z', '2026-01-01T00:00:03Z'];
@@ -24,5 +24,7 @@ it.each<[keyof typeof states, Partial<Evidence>, number]>([
   ['rolled-back', { injected: [{ kind: 'killed-worker', at: earlier }] }, 1],
   ['rolled-back', { injected: [{ kind: 'operator', asks: 'pause', at: earlier }] }, 1],
 ])('the judge of random runs: %s with %j has %i violations', (outcome, evidence, count) => {
-  expect(judgeEnd(generate(1), states[outcome], { ...clean, ...evidence }).violations).toHaveLength(count);
+  expect(checkRunInvariants(generate(1), states[outcome], { ...clean, ...evidence }).violations).toHaveLength(
+    count,
+  );
 });

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
-import { createDesk } from '../../support/machines/desk.js';
+import { createStubHost } from '../../support/machines/desk.js';
 
 const working = {
   uname: 'echo Linux',
@@ -18,7 +18,7 @@ const silent = 'unshare apt-get systemd-nspawn mmdebstrap nft psql dpkg-scanpack
 
 /** A host on which everything that with-machines.sh calls is a stub. */
 function hostWith(stubs: Record<string, string>) {
-  const stub = createDesk();
+  const stub = createStubHost();
   onTestFinished(() => stub.remove());
   for (const name of silent) stub.stand(name);
   for (const [name, script] of Object.entries({ ...working, ...stubs })) stub.stand(name, script);

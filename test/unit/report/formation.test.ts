@@ -6,7 +6,7 @@ import { summarize } from '../../../report/summarize.js';
 import { renderText } from '../../../report/text.js';
 import { formedRun, seededRun } from './etcd-fixture.js';
 import { at, finishedRun } from './fixture.js';
-import { over, running } from '../../support/status.js';
+import { withOutcome, running } from '../../support/status.js';
 
 const textOf = (state: RunState): string => renderText(summarize(state));
 const htmlOf = (state: RunState): string => renderHtml(summarize(state), state);
@@ -15,7 +15,7 @@ const htmlOf = (state: RunState): string => renderHtml(summarize(state), state);
 function unseen(): RunState {
   const run = seededRun();
   return {
-    ...over(run, 'failed', endedAtOf(run)),
+    ...withOutcome(run, 'failed', endedAtOf(run)),
     formation: { mode: 'standalone', checkpoint: '', checkpoints: [], token: 'config-1' },
   };
 }
@@ -88,7 +88,7 @@ describe('R-FORM-3: summary.txt of a cluster formation', () => {
   test('shows no version change in a rollback', () => {
     const run = seededRun();
     const text = textOf({
-      ...over(run, 'rolled-back', endedAtOf(run)),
+      ...withOutcome(run, 'rolled-back', endedAtOf(run)),
       direction: 'back',
       formation: { mode: 'standalone', checkpoint: '', checkpoints: [], token: 'config-1' },
     });

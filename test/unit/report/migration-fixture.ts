@@ -10,7 +10,7 @@ import type {
   Validation,
 } from '../../../core/index.js';
 import { StorageMigrationSpec } from '../../../core/spec.js';
-import { blocked, asking, running } from '../../support/status.js';
+import { blocked, awaitingApproval, running } from '../../support/status.js';
 import { at, finishedRun } from './fixture.js';
 
 /* Run states of a major upgrade in various phases, for tests of reports and status output. */
@@ -343,7 +343,7 @@ export function waitingRun(step: keyof typeof approvals): MigrationRunState {
   return {
     ...run,
     step,
-    status: asking({ step, title, since: at(seconds), expiresAt }, 'migrating'),
+    status: awaitingApproval({ step, title, since: at(seconds), expiresAt }, 'migrating'),
     timeline: [
       ...run.timeline,
       { at: at(seconds), kind: 'step', step, text: `waits for approval of ${step} until ${expiresAt}` },

@@ -8,7 +8,12 @@ import { trains } from '../../support/client/train-states.js';
 import { formedRun, switchedRun } from './etcd-fixture.js';
 import { failedRun, finishedRun, runInProgress } from './fixture.js';
 import { copyingRun, differingRun, migratedRun } from './migration-fixture.js';
-import { betweenStages, completedPipeline, pipelineBack, pipelineGoingBack } from './pipeline-fixture.js';
+import {
+  betweenStages,
+  completedPipeline,
+  rolledBackPipeline,
+  rollingBackPipeline,
+} from './pipeline-fixture.js';
 import { shardedRun } from './shards-fixture.js';
 
 const run = (state: RunState): string => renderHtml(summarize(state), state);
@@ -28,8 +33,8 @@ export const pages = {
   'a migration whose copies differ': run(differingRun()),
   'a pipeline': pipeline(completedPipeline()),
   'a pipeline between its stages': pipeline(betweenStages()),
-  'a pipeline that is rolling back': pipeline(pipelineGoingBack()),
-  'a pipeline that was rolled back': pipeline(pipelineBack()),
+  'a pipeline that is rolling back': pipeline(rollingBackPipeline()),
+  'a pipeline that was rolled back': pipeline(rolledBackPipeline()),
   'a train': renderTrainHtml(trains.completed, '2027-01-14T00:00:00.000Z'),
   'a train that is halted': renderTrainHtml(trains.halted, '2027-01-12T13:00:00.000Z'),
 } as const;

@@ -6,7 +6,7 @@ import {
   type RunState,
 } from '../../../core/index.js';
 import type { StageState } from '../../../report/summarize-pipeline.js';
-import { over, running } from '../../support/status.js';
+import { withOutcome, running } from '../../support/status.js';
 import { at, finishedRun } from './fixture.js';
 import { differingRun, migratedRun, waitingRun } from './migration-fixture.js';
 
@@ -110,7 +110,7 @@ function rollback(): RunState {
   const run = firstStage();
   return asStage(
     {
-      ...over(run, 'rolled-back', endedAtOf(run)),
+      ...withOutcome(run, 'rolled-back', endedAtOf(run)),
       direction: 'back',
       nodes: run.nodes.map((n) => ({ ...n, version: '17.5', swappedAt: n.startedAt })),
       decisions: [],
@@ -127,7 +127,7 @@ function rollback(): RunState {
 }
 
 /** Returns the pipeline after both stages were rolled back. */
-export const pipelineBack = (): StageState =>
+export const rolledBackPipeline = (): StageState =>
   staged(
     rollback(),
     [firstStage(), discardedMigration()],
@@ -136,11 +136,11 @@ export const pipelineBack = (): StageState =>
   );
 
 /** Returns the pipeline after the major upgrade was discarded and before the first stage is rolled back. */
-export const pipelineTurning = (): StageState =>
+export const pipelineBeforeRollback = (): StageState =>
   staged(discardedMigration(), [firstStage()], { stage: 1 }, ['completed', 'rolled-back']);
 
 /** Returns the pipeline while the first stage is rolling back. */
-export const pipelineGoingBack = (): StageState => {
+export const rollingBackPipeline = (): StageState => {
   return staged(
     {
       ...rollback(),

@@ -10,13 +10,13 @@ import {
   betweenStages,
   completedPipeline,
   firstStage,
-  pipelineBack,
-  pipelineGoingBack,
+  rolledBackPipeline,
+  rollingBackPipeline,
   pipelineId,
-  pipelineTurning,
+  pipelineBeforeRollback,
   waitingPipeline,
 } from './pipeline-fixture.js';
-import { over } from '../../support/status.js';
+import { withOutcome } from '../../support/status.js';
 
 const textOf = (state: StageState): string => renderPipelineText(summarizePipeline(state));
 const htmlOf = (state: StageState): string => renderPipelineHtml(summarizePipeline(state), state);
@@ -32,7 +32,7 @@ const lossy = (): StageState => {
   const { writes, status } = failedRun();
   const { failure } = status;
   return withFirst(completedPipeline(), (c) => ({
-    ...over(c, 'completed', endedAtOf(c), failure),
+    ...withOutcome(c, 'completed', endedAtOf(c), failure),
     ...(writes && { writes }),
   }));
 };
@@ -51,9 +51,9 @@ const justStarted = (): StageState => ({
 
 const states: [string, () => StageState][] = [
   ['completed', completedPipeline],
-  ['rolled back', pipelineBack],
-  ['rolling back', pipelineGoingBack],
-  ['about to roll back', pipelineTurning],
+  ['rolled back', rolledBackPipeline],
+  ['rolling back', rollingBackPipeline],
+  ['about to roll back', pipelineBeforeRollback],
   ['waiting in its second stage', waitingPipeline],
   ['between its stages', betweenStages],
   ['just started', justStarted],
@@ -92,7 +92,7 @@ describe('R-PROOF-1, R-SWITCH-5: summary.json of a pipeline', () => {
   });
 
   test('R-MIG-7: adds a rollback as a separate chapter of the stage that it undoes', () => {
-    expect(summarizePipeline(pipelineBack())).toMatchObject({
+    expect(summarizePipeline(rolledBackPipeline())).toMatchObject({
       run: { outcome: 'rolled-back' },
       direction: 'back',
       stages: [
@@ -109,8 +109,8 @@ describe('R-PROOF-1, R-SWITCH-5: summary.json of a pipeline', () => {
 
   test.each([
     ['between two stages', betweenStages, ['completed', undefined]],
-    ['before a rollback', pipelineTurning, ['completed', 'rolled-back']],
-    ['while rolling back', pipelineGoingBack, ['running', 'rolled-back']],
+    ['before a rollback', pipelineBeforeRollback, ['completed', 'rolled-back']],
+    ['while rolling back', rollingBackPipeline, ['running', 'rolled-back']],
   ] as const)('is still running %s', (_, make, outcomes) => {
     const { run, stages } = summarizePipeline(make());
     expect(run).toMatchObject({ outcome: 'running', endedAt: undefined });
@@ -134,7 +134,7 @@ describe('R-PROOF-2: pipeline totals', () => {
   });
 
   test('list the unmeasured intervals between stages', () => {
-    const { writes } = summarizePipeline(pipelineBack());
+    const { writes } = summarizePipeline(rolledBackPipeline());
     expect(writes?.between).toMatchObject([
       { ms: 4000, from: at(44.2), to: at(48.2), after: `${pipelineId}.1`, before: `${pipelineId}.2` },
       { after: `${pipelineId}.2`, before: `${pipelineId}.1.back` },
@@ -172,7 +172,7 @@ describe('R-PROOF-2: pipeline totals', () => {
 
 describe('R-PROOF-1: summary.txt of a pipeline', () => {
   test('starts with an overview of all stages and rollbacks', () => {
-    const text = textOf(pipelineBack());
+    const text = textOf(rolledBackPipeline());
     expect(text).toContain('orders: postgres pipeline orders-18 to orders-18  ROLLED-BACK');
     expect(text).toMatch(
       /^1 +orders-17\.10 +rolling upgrade +17\.10 +completed +45\.1 s +48213 +0 +431 ms$/m,
@@ -191,7 +191,7 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
   });
 
   test("includes each chapter's run report under its own heading", () => {
-    const parts = textOf(pipelineBack()).split(/={72}\n/);
+    const parts = textOf(rolledBackPipeline()).split(/={72}\n/);
     expect(parts.filter((_, i) => i % 2 === 1)).toEqual([
       'Part 1 of 3: stage 1 of 2, rolling upgrade orders-17.10\n',
       'Part 2 of 3: stage 2 of 2, major upgrade orders-to-18\n',
@@ -216,7 +216,7 @@ describe('R-PROOF-1: summary.txt of a pipeline', () => {
     expect(textOf(betweenStages())).toMatch(/^2 +orders-to-18 +major upgrade +orders-18 +pending$/m);
     const { pipeline, ...failed } = betweenStages();
     const ended: StageState = {
-      ...over(failed, 'failed', endedAtOf(failed)),
+      ...withOutcome(failed, 'failed', endedAtOf(failed)),
       pipeline: { ...pipeline, outcome: 'failed' },
     };
     expect(textOf(ended)).toMatch(/^2 +orders-to-18 +major upgrade +orders-18 +not started$/m);
@@ -234,7 +234,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
   const count = (text: string, of: RegExp): number => text.match(of)?.length ?? 0;
 
   test('is a single self-contained document', () => {
-    const html = htmlOf(pipelineBack());
+    const html = htmlOf(rolledBackPipeline());
     for (const once of [
       /<!doctype/g,
       /<html/g,
@@ -261,7 +261,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
   });
 
   test('links each row to a chapter with the full run report', () => {
-    const html = htmlOf(pipelineBack());
+    const html = htmlOf(rolledBackPipeline());
     const [head = '', ...chapters] = html.split('<article class="chapter"');
     for (const [i, name] of ['orders-17.10', 'orders-to-18', 'orders-17.10 (rollback)'].entries()) {
       expect(head).toContain(`<a href="#chapter-${i + 1}">${name}</a>`);
@@ -282,8 +282,8 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
       [...htmlOf(state).matchAll(/<article[^>]*class="chapter"[^>]*>\s*<details( open)?/g)].map(
         (m) => m[1] === ' open',
       );
-    expect(open(pipelineBack())).toEqual([true, true, true]);
-    const { chapters = [], ...many } = pipelineBack();
+    expect(open(rolledBackPipeline())).toEqual([true, true, true]);
+    const { chapters = [], ...many } = rolledBackPipeline();
     expect(open({ ...many, chapters: [...chapters, firstStage(), firstStage()] })).toEqual([
       false,
       true,
@@ -299,7 +299,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
     expect(alarm).toBeGreaterThan(0);
     expect(alarm).toBeLessThan(html.indexOf('Key figures'));
     expect(html.slice(alarm, alarm + 400)).toMatch(/href="#chapter-1">orders-17\.10<\/a>: 1 of 21,007/);
-    expect(htmlOf(pipelineBack())).not.toContain('role="alert"');
+    expect(htmlOf(rolledBackPipeline())).not.toContain('role="alert"');
   });
 
   test('shows a pending approval and its stage above the stage table', () => {
@@ -311,7 +311,7 @@ describe('R-PROOF-1: report.html of a pipeline', () => {
 
   test('escapes text from the cluster', () => {
     const evil = `"><img src=x onerror=alert(1)>'&`;
-    const { pipeline, ...state } = withFirst(pipelineBack(), (c) => ({
+    const { pipeline, ...state } = withFirst(rolledBackPipeline(), (c) => ({
       ...c,
       failure: { code: evil, message: evil, remedy: evil, at: at(1) },
     }));

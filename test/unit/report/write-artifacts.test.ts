@@ -6,7 +6,7 @@ import { PipelineSummary } from '../../../report/pipeline-schema.js';
 import { Summary } from '../../../report/summary-schema.js';
 import { writeArtifacts } from '../../../report/write-artifacts.js';
 import { finishedRun, runInProgress } from './fixture.js';
-import { betweenStages, pipelineBack, pipelineId, pipelineTurning } from './pipeline-fixture.js';
+import { betweenStages, rolledBackPipeline, pipelineId, pipelineBeforeRollback } from './pipeline-fixture.js';
 
 let directory: string;
 beforeEach(async () => {
@@ -43,7 +43,7 @@ describe('R-PROOF-1: artifacts/<run id>/', () => {
 
   test('R-SWITCH-5: rewrites a single pipeline report after each stage', async () => {
     const reports: { outcome: string; chapters: number; sections: number }[] = [];
-    for (const state of [betweenStages(), pipelineTurning(), pipelineBack()]) {
+    for (const state of [betweenStages(), pipelineBeforeRollback(), rolledBackPipeline()]) {
       const written = await writeArtifacts(state, directory);
       expect(written.directory).toBe(join(directory, pipelineId));
       const read = (name: string): Promise<string> => readFile(join(written.directory, name), 'utf8');

@@ -7,7 +7,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createScripts, type RunScript } from '../../../shell/scripts.js';
 import { createCommandRouter } from '../../../routers/command/router.js';
 import { CommandRoutingSettings } from '../../../routers/command/settings.js';
-import { createDesk } from '../../support/machines/desk.js';
+import { createStubHost } from '../../support/machines/desk.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -51,7 +51,7 @@ test('R-ROUTE-2: a stalled worker does not pause clients after the watchdog has 
 });
 
 test('R-ROUTE-2: pauses and resumes clients with the configured commands', async () => {
-  const stub = createDesk();
+  const stub = createStubHost();
   try {
     stub.stand('lb');
     const words = ['drain', 'restore', 'state', 'hold', 'release'].map((word) => [word, ['lb', word]]);
@@ -66,7 +66,7 @@ test('R-ROUTE-2: pauses and resumes clients with the configured commands', async
 });
 
 test('R-PLAN-5: verifies that the commands are executable and runs the check command', async () => {
-  const stub = createDesk();
+  const stub = createStubHost();
   try {
     stub.stand('lb', 'case $1 in state) echo routed ;; check) echo "no rights for $2" >&2; exit 1 ;; esac');
     const obstacles = async (more: object): Promise<unknown> => {

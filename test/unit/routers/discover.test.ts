@@ -7,13 +7,13 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { detectRouters } from '../../../routers/discover.js';
 import { createRouters } from '../../../registry/routers.js';
 import { installedNode } from '../../support/machines/installed-node.js';
-import { createDesk, type Desk } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/desk.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };
-let stub: Desk;
+let stub: StubHost;
 let ends: (() => Promise<unknown>)[];
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   // Discovery reads /proc, which also lists the poolers of other tests and of containers. Show only this test's processes.
   stub.stand(
     'cat',
@@ -100,7 +100,7 @@ backend replicas
 });
 
 test('control: the pooler of another test is not seen', async () => {
-  const other = createDesk();
+  const other = createStubHost();
   await runs(join(other.directory, 'pgbouncer'), 'other.ini');
   other.remove();
   expect(await found()).toEqual([]);

@@ -8,7 +8,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createScripts } from '../../../shell/scripts.js';
 import { createHaproxy } from '../../../routers/haproxy/router.js';
 import { HaproxySettings } from '../../../routers/haproxy/settings.js';
-import { createDesk, type Desk } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/desk.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -27,7 +27,7 @@ const usual = `1
 4 read 1 n1 127.0.0.1 2 0 1 1 2 6 3 4 6
 `;
 
-let stub: Desk;
+let stub: StubHost;
 let haproxy: Server;
 let asked: string[];
 let state: string;
@@ -35,7 +35,7 @@ let stat: string;
 let denies: boolean;
 beforeEach(async () => {
   [state, stat, denies] = [usual, '', false];
-  stub = createDesk();
+  stub = createStubHost();
   asked = [];
   haproxy = createServer({ allowHalfOpen: true }, (connection) =>
     connection.once('data', (said) => {

@@ -94,7 +94,13 @@ test('R-ROUTE-1: matches servers to nodes by address if no name matches', async 
 test('R-ROUTE-1: reports unknown names and missing socket permissions', () => {
   const cluster = clusterOf('localhost:1', 'localhost:2', 'x:3');
   const found = (settings: object, servers: readonly NodeServer[], denied: readonly string[] = []) =>
-    haproxyObstacles('HAProxy', HaproxySettings.parse({ kind: 'haproxy', ...settings }), cluster, servers, denied);
+    haproxyObstacles(
+      'HAProxy',
+      HaproxySettings.parse({ kind: 'haproxy', ...settings }),
+      cluster,
+      servers,
+      denied,
+    );
   const servers = parseServers(answer).map((s) => ({ ...s, node: s.name }));
   expect(found({}, servers, ['Permission denied'])).toMatchObject([
     { code: 'ROUTER_RIGHTS', message: /Permission denied$/ },

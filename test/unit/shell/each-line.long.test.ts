@@ -16,7 +16,7 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { hostScriptTests } from '../../../lab/tests/parts.js';
 import { runVitest } from '../../support/vitest.js';
-import { marked } from '../../support/machines/marked.js';
+import { instrumentScript } from '../../support/machines/marked.js';
 import { scriptDirectories, sourceDirectories } from '../../../lab/source-directories.js';
 
 test('the unit tests execute every line of the host scripts', async () => {
@@ -46,7 +46,7 @@ test('the unit tests execute every line of the host scripts', async () => {
         .map((path) => `${directory}/${path}`),
     );
     const lines = programs.flatMap((name) => {
-      const program = marked(readFileSync(join(copy, name), 'utf8'), name, log);
+      const program = instrumentScript(readFileSync(join(copy, name), 'utf8'), name, log);
       writeFileSync(join(copy, name), program.text);
       return program.lines.map((line) => `${name}:${line}`);
     });

@@ -3,12 +3,12 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { createScripts } from '../../../shell/scripts.js';
-import { createDesk, type Desk } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/desk.js';
 
 const functions = loadScript(import.meta.url, '../../../shell/flush.sh');
-let stub: Desk;
+let stub: StubHost;
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.write('data/a file', 'x');
 });
 afterEach(() => stub.remove());

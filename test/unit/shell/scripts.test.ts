@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { armWatchdog } from '../../../shell/watchdog.js';
 import { createScripts } from '../../../shell/scripts.js';
-import { createDesk, type Desk } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/desk.js';
 
 const ctx = { signal: new AbortController().signal };
-let stub: Desk;
+let stub: StubHost;
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
 });
 afterEach(() => stub.remove());
 

@@ -7,7 +7,11 @@ const odd = ['', ' ', "it's", '"', '$HOME', '`id`', '\\', 'a\nb', '*', '; exit 3
 const options = { timeoutMs: 10_000, signal: new AbortController().signal };
 
 test('R-HOST-1: passes arguments unchanged through ssh and the login shell', () => {
-  const { program, args } = buildInvocation({ kind: 'ssh', destination: 'db-1' }, ['printf', '%s\\0', ...odd]);
+  const { program, args } = buildInvocation({ kind: 'ssh', destination: 'db-1' }, [
+    'printf',
+    '%s\\0',
+    ...odd,
+  ]);
   expect(program).toBe('ssh');
   expect(args.at(-2)).toBe('db-1');
   // Run the command line as sshd would.

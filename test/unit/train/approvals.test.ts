@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { cluster, day, documentsOf, hour, numbered, trainOf } from './desk.js';
+import { cluster, day, documentsOf, hour, numbered, createTrain } from './desk.js';
 
 const written = { waves: [{ name: 'rest', clusters: 'others', approval: true }] };
 const asking = (clusters = ['a', 'b']) => {
-  const train = trainOf(written, clusters);
+  const train = createTrain(written, clusters);
   train.settle();
   return train;
 };
 
 describe('wave approval', () => {
   it('R-TRAIN-3, R-TRAIN-4: is requested after planning, lists versions and risks, and is never automatic', () => {
-    const train = trainOf(written, numbered(25));
+    const train = createTrain(written, numbered(25));
     train.plans = (name) => (name === 'db-0' ? { plan: 'done' } : { risks: ['asynchronous-replication'] });
     expect(train.decide()).toHaveLength(10);
     expect(train.ask('approve')).toMatch(/no wave/);
@@ -104,7 +104,7 @@ describe('wave approval', () => {
   });
 
   it('R-TRAIN-1, failure 15: discards a plan whose cluster spec has been replaced', () => {
-    const train = trainOf(written, ['a']);
+    const train = createTrain(written, ['a']);
     train.decide();
     train.update({}, [cluster('a', { settings: { database: 'other' } })]);
     const answers = [{ plan: 'done' } as const];
@@ -125,7 +125,7 @@ describe('wave approval', () => {
   });
 
   it('R-TRAIN-3: a refused plan halts the train before any change', () => {
-    const train = trainOf(written, ['a', 'b']);
+    const train = createTrain(written, ['a', 'b']);
     train.plans = (name) => (name === 'b' ? { plan: 'refused', why: 'NO_QUORUM' } : {});
     train.settle();
     train.approve();
@@ -142,7 +142,7 @@ describe('an update', () => {
   ];
   const all = ['a', 'b', 'c', 'd'];
   const inSecondWave = () => {
-    const train = trainOf({ waves: [one, two, three] }, all);
+    const train = createTrain({ waves: [one, two, three] }, all);
     train.settle();
     train.finish('a');
     return train;

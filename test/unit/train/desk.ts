@@ -71,7 +71,7 @@ export type Ended = Partial<Extract<RunObservation, { kind: 'ended' }>>;
 type Planned = Partial<Extract<ActionOutcome, { kind: 'planned' }>>;
 
 /** Creates a simulated train. Every action succeeds unless the test overrides its outcome. */
-export function trainOf(spec: object, given: Clusters) {
+export function createTrain(spec: object, given: Clusters) {
   const iso = (): string => new Date(train.now).toISOString();
   const defaultOutcome = (action: TrainAction): ActionOutcome => {
     if (action.kind === 'notify') train.told.push(action.message);
@@ -184,4 +184,4 @@ export function trainOf(spec: object, given: Clusters) {
   };
   return train;
 }
-export type Desk = ReturnType<typeof trainOf>;
+export type TrainSimulator = ReturnType<typeof createTrain>;

@@ -5,14 +5,14 @@ import { fleetProblems } from '../../../core/train/fleet.js';
 import { unpack } from '../../../temporal/train-payload.js';
 import {
   cluster,
-  type Desk,
+  type TrainSimulator,
   documentsOf,
   type Ended,
   minute,
   numbered,
   officeHours,
   specOf,
-  trainOf,
+  createTrain,
 } from './desk.js';
 
 const given = [
@@ -140,8 +140,8 @@ describe('a thousand clusters', () => {
    * Returns the peak state size for one approved wave with 100 concurrent runs. All ten notification
    * receivers are down, and an operator resumes after every halt.
    */
-  function peakBytes(endOf: (i: number) => Ended, answer: Desk['answer'] = () => undefined) {
-    const train = trainOf(
+  function peakBytes(endOf: (i: number) => Ended, answer: TrainSimulator['answer'] = () => undefined) {
+    const train = createTrain(
       {
         waves: [{ name: 'production', clusters: 'others', atOnce: 100, apart: ['product'], approval: true }],
         windows: officeHours,

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { clustersOf, clusterStatusLine, sumProbeResults } from '../../../core/train/view.js';
-import { day, hour, minute, numbered, trainOf } from './desk.js';
+import { day, hour, minute, numbered, createTrain } from './desk.js';
 
 const three = { waves: [{ clusters: 'others', atOnce: 3 }] };
 const failed = { outcome: 'failed', why: 'a node is gone' } as const;
 
 describe('run outcomes', () => {
   it('R-TRAIN-3: stores reasons for the first failures and points to rollgate status for the rest', () => {
-    const train = trainOf(
+    const train = createTrain(
       { waves: [{ clusters: 'others', atOnce: 40 }], halt: { failed: 100 } },
       numbered(40),
     );
@@ -31,7 +31,7 @@ describe('run outcomes', () => {
   it('R-TRAIN-4: unavailable receivers share a bounded outbox, and completion is the last event', () => {
     const notify = ['a', 'b', 'up'].map((name) => ({ webhook: `https://ops.example/${name}` }));
     const waves = numbered(15).map((name) => ({ clusters: [name] }));
-    const train = trainOf({ waves, notify }, numbered(15));
+    const train = createTrain({ waves, notify }, numbered(15));
     train.answer = (action) =>
       action.kind === 'notify' && action.to.webhook !== notify[2]?.webhook
         ? { kind: 'unknown', why: 'down' }
@@ -44,7 +44,7 @@ describe('run outcomes', () => {
   });
 
   it('R-TRAIN-3, failure 7: a lost write pauses active runs, starts none and notifies once', () => {
-    const train = trainOf(
+    const train = createTrain(
       { waves: [{ clusters: 'others', atOnce: 4 }], halt: { failed: 50 }, onHalt: 'finish' },
       numbered(6),
     );
@@ -62,7 +62,7 @@ describe('run outcomes', () => {
   });
 
   it('R-TRAIN-3: a completed run that lost writes counts as failed, and a retry keeps the count', () => {
-    const train = trainOf({}, ['a']);
+    const train = createTrain({}, ['a']);
     train.settle();
     train.finish('a', { lost: 2 });
     expect([train.statusOf('a'), train.status()]).toEqual(['failed', 'halted']);
@@ -81,14 +81,14 @@ describe('run outcomes', () => {
     ['11%', 3],
     ['1%', 1],
   ])('R-TRAIN-3: with failed: %s, twenty clusters halt at failure %i', (limit, count) => {
-    const train = trainOf({ halt: { failed: limit } }, numbered(20));
+    const train = createTrain({ halt: { failed: limit } }, numbered(20));
     train.settle();
     const statuses = numbered(count).map((name) => (train.finish(name, failed), train.status()));
     expect(statuses).toEqual([...Array<string>(count - 1).fill('running'), 'halted']);
   });
 
   it('R-TRAIN-3: halts again only for a new failure, and ignores skipped clusters', () => {
-    const train = trainOf({ halt: { failed: 2 } }, numbered(6));
+    const train = createTrain({ halt: { failed: 2 } }, numbered(6));
     train.settle();
     train.finish('db-0', failed);
     train.ask('skip', { cluster: 'db-0' });
@@ -101,7 +101,7 @@ describe('run outcomes', () => {
   });
 
   it('R-TRAIN-3: failures below the limit still block the next wave', () => {
-    const train = trainOf({ waves: [{ clusters: ['a'] }, { clusters: ['b'] }], halt: { failed: 5 } }, [
+    const train = createTrain({ waves: [{ clusters: ['a'] }, { clusters: ['b'] }], halt: { failed: 5 } }, [
       'a',
       'b',
     ]);
@@ -120,7 +120,7 @@ describe('run outcomes', () => {
   });
 
   it('R-TRAIN-3: a long write gap halts the train, and onHalt: finish lets active runs continue', () => {
-    const train = trainOf({ ...three, halt: { writeGap: '5s' }, onHalt: 'finish' }, numbered(5));
+    const train = createTrain({ ...three, halt: { writeGap: '5s' }, onHalt: 'finish' }, numbered(5));
     train.settle();
     expect(train.finish('db-0', { gapMs: 5000 })).toEqual(['start db-3']);
     expect(train.finish('db-1', { gapMs: 5001 })).toEqual([]);
@@ -128,7 +128,7 @@ describe('run outcomes', () => {
   });
 
   it('R-TRAIN-3, failure 8: a terminated or deleted run counts as failed', () => {
-    const train = trainOf(three, numbered(4));
+    const train = createTrain(three, numbered(4));
     train.settle();
     train.end('db-0', { outcome: 'cut-off', plan: undefined });
     train.runs.delete('db-1');
@@ -141,7 +141,7 @@ describe('run outcomes', () => {
   });
 
   it('R-TRAIN-3, failure 8: halts once each time a run becomes blocked', () => {
-    const train = trainOf({}, ['a', 'b']);
+    const train = createTrain({}, ['a', 'b']);
     train.settle();
     train.waits('a', 'blocked');
     expect(train.settle()).toEqual(['hold a']);
@@ -157,7 +157,7 @@ describe('run outcomes', () => {
   });
 
   it('R-TRAIN-3: resends an unconfirmed pause, but not one that an operator lifted', () => {
-    const train = trainOf({}, ['a']);
+    const train = createTrain({}, ['a']);
     train.settle();
     train.ask('pause');
     let failures = 1;
@@ -170,7 +170,7 @@ describe('run outcomes', () => {
   });
 
   it("R-TRAIN-3, R-TRAIN-4: starts nothing and raises no alert while a resumed run's status is unknown", () => {
-    const train = trainOf(three, numbered(4));
+    const train = createTrain(three, numbered(4));
     train.settle();
     train.ask('pause');
     train.waits('db-0', 'paused');
@@ -188,7 +188,7 @@ describe('metrics', () => {
     const metrics = [
       { name: 'burn', prometheus: 'http://prometheus.example', query: 'up', above: 2, for: '5m' },
     ];
-    const train = trainOf({ halt: { metrics } }, ['a', 'b']);
+    const train = createTrain({ halt: { metrics } }, ['a', 'b']);
     const says = (verdict: 'fine' | 'bad' | 'unknown', afterMs = 0): string[] => {
       train.metrics = {
         burn: { verdict, observed: verdict === 'unknown' ? 'no series' : `${train.now}, above 2` },
@@ -235,7 +235,7 @@ describe('metrics', () => {
 describe('notifications', () => {
   it('R-TRAIN-4, failure 14: a receiver outage blocks nothing, and retries keep their order and IDs', () => {
     const notify = [{ webhook: 'https://ops.example/hook' }, { slack: 'env:SLACK' }];
-    const train = trainOf(
+    const train = createTrain(
       { notify, waves: [{ clusters: ['a'] }, { clusters: ['b'] }, { clusters: ['c'] }] },
       ['a', 'b', 'c'],
     );
@@ -257,7 +257,7 @@ describe('notifications', () => {
   });
 
   it('R-TRAIN-4, failure 14: a train closes even if its last notification is undeliverable', () => {
-    const train = trainOf({}, ['a']);
+    const train = createTrain({}, ['a']);
     train.answer = (action) => (action.kind === 'notify' ? { kind: 'unknown', why: '503' } : undefined);
     train.settle();
     train.finish('a');
@@ -268,7 +268,7 @@ describe('notifications', () => {
 
   it('R-TRAIN-4, failure 14: 300 clusters send two notifications on success, or one per hour on failure', () => {
     const count = (how: object): number => {
-      const train = trainOf(
+      const train = createTrain(
         { waves: [{ clusters: 'others', atOnce: 10 }], halt: { failed: 1000 } },
         numbered(300),
       );

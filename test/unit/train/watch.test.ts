@@ -5,7 +5,7 @@ import { createTrainActivities } from '../../../activities/train.js';
 import type { TrainPorts } from '../../../core/ports/train.js';
 import type { TrainDecision } from '../../../core/train/state.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
-import { numbered, trainOf } from './desk.js';
+import { numbered, createTrain } from './desk.js';
 
 const { watchTrain } = createTrainActivities(modelDependencies(new Model()), {
   runs: { look: () => Promise.resolve({ kind: 'none' }) },
@@ -14,7 +14,7 @@ const { watchTrain } = createTrainActivities(modelDependencies(new Model()), {
 it('R-TRAIN-1: an idle watch heartbeats in time, but less than twice per timeout', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'Date'] });
   onTestFinished(() => void vi.useRealTimers());
-  const train = trainOf({}, ['a']);
+  const train = createTrain({}, ['a']);
   train.ask('pause');
   train.settle();
   vi.setSystemTime(train.now);
@@ -31,7 +31,7 @@ it('R-TRAIN-1: an idle watch heartbeats in time, but less than twice per timeout
 });
 
 it("R-TRAIN-1: refreshes the memo's cluster count after an update", async () => {
-  const train = trainOf({}, ['db-0']);
+  const train = createTrain({}, ['db-0']);
   train.settle();
   train.update({}, numbered(3));
   const decision: TrainDecision | undefined = await new MockActivityEnvironment().run(watchTrain, {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { cluster, day, hour, minute, numbered, officeHours, trainOf } from './desk.js';
+import { cluster, day, hour, minute, numbered, officeHours, createTrain } from './desk.js';
 
 const twoWaves = { waves: [{ clusters: ['canary'], soak: '24h' }, { clusters: 'others' }] };
 const ofProduct = (name: string, product: string) => cluster(name, { labels: { product } });
 
 describe('waves', () => {
   it('R-TRAIN-1: starts each wave after the previous soak, and completes after the last', () => {
-    const train = trainOf(twoWaves, ['a', 'canary', 'b']);
+    const train = createTrain(twoWaves, ['a', 'canary', 'b']);
     expect(train.settle()).toEqual(['start canary']);
     expect(train.settle(2 * day)).toEqual([]);
     expect(train.finish('canary')).toEqual([]);
@@ -20,7 +20,7 @@ describe('waves', () => {
   });
 
   it('R-TRAIN-1: decides nothing if nothing changed, and never mutates its input', () => {
-    const train = trainOf({ ...twoWaves, windows: officeHours }, ['canary', 'a']);
+    const train = createTrain({ ...twoWaves, windows: officeHours }, ['canary', 'a']);
     train.settle();
     train.now += minute;
     expect(train.decide()).toBeUndefined();
@@ -32,7 +32,10 @@ describe('waves', () => {
   });
 
   it('R-TRAIN-1: enforces the concurrency limit, counting blocked runs', () => {
-    const train = trainOf({ waves: [{ clusters: 'others', atOnce: 2 }], halt: { failed: 3 } }, numbered(4));
+    const train = createTrain(
+      { waves: [{ clusters: 'others', atOnce: 2 }], halt: { failed: 3 } },
+      numbered(4),
+    );
     expect(train.settle()).toEqual(['start db-0', 'start db-1']);
     train.waits('db-0', 'blocked');
     expect(train.settle(2 * day)).toEqual([]);
@@ -41,7 +44,7 @@ describe('waves', () => {
 
   it('R-TRAIN-1: apart serializes clusters with the same label without delaying others', () => {
     const clusters = [ofProduct('a', 'shop'), ofProduct('b', 'shop'), ofProduct('c', 'mail')];
-    const train = trainOf({ waves: [{ clusters: 'others', atOnce: 3, apart: ['product'] }] }, clusters);
+    const train = createTrain({ waves: [{ clusters: 'others', atOnce: 3, apart: ['product'] }] }, clusters);
     expect(train.settle()).toEqual(['start a', 'start c']);
     expect(train.waitsFor()).toEqual([expect.stringMatching(/^apart: .* b .* product /)]);
     expect(train.finish('c')).toEqual([]);
@@ -50,7 +53,7 @@ describe('waves', () => {
 
   it('R-TRAIN-1: an external run counts for apart, but not for the concurrency limit', () => {
     const clusters = [ofProduct('a', 'shop'), ofProduct('b', 'shop'), ofProduct('c', 'mail')];
-    const train = trainOf({ waves: [{ clusters: 'others', apart: ['product'] }] }, clusters);
+    const train = createTrain({ waves: [{ clusters: 'others', apart: ['product'] }] }, clusters);
     train.runs.set('a', { kind: 'busy' });
     expect(train.settle()).toEqual(['start c']);
   });
@@ -60,7 +63,7 @@ describe('waves', () => {
       { clusters: ['a'], atOnce: 5, soak: '1h' },
       { clusters: 'others', apart: ['product'] },
     ];
-    const train = trainOf({ waves }, [
+    const train = createTrain({ waves }, [
       ofProduct('a', 'shop'),
       ofProduct('b', 'shop'),
       ofProduct('c', 'mail'),
@@ -77,7 +80,7 @@ describe('waves', () => {
 
   it('R-TRAIN-1: a cluster, a wave and a metric may be called constructor', () => {
     const metrics = [{ name: 'constructor', prometheus: 'http://prometheus.example', query: 'up', above: 1 }];
-    const train = trainOf(
+    const train = createTrain(
       { waves: [{ name: 'constructor', clusters: 'others', approval: true }], halt: { metrics } },
       ['constructor'],
     );
@@ -97,7 +100,7 @@ describe('waves', () => {
   });
 
   it('R-TRAIN-1: after an abort, starts nothing and ends when the active runs finish', () => {
-    const train = trainOf({}, ['a', 'b']);
+    const train = createTrain({}, ['a', 'b']);
     train.settle();
     train.ask('abort');
     train.waits('a', 'waiting-for-window');
@@ -112,7 +115,7 @@ describe('waves', () => {
 
 describe('external runs', () => {
   it('R-TRAIN-1, failure 2: waits for a run that won the race to start, then starts its own', () => {
-    const train = trainOf({}, ['a', 'b']);
+    const train = createTrain({}, ['a', 'b']);
     train.decide();
     train.runs.set('a', { kind: 'busy' });
     expect(train.settle()).toEqual(['start b']);
@@ -125,7 +128,7 @@ describe('external runs', () => {
   });
 
   it('R-TRAIN-4: notifies once if an external run lasts a day', () => {
-    const train = trainOf({ notify: [{ slack: 'env:SLACK' }] }, ['a']);
+    const train = createTrain({ notify: [{ slack: 'env:SLACK' }] }, ['a']);
     train.runs.set('a', { kind: 'busy' });
     train.settle();
     train.settle(day - 60_000);
@@ -137,7 +140,7 @@ describe('external runs', () => {
   });
 
   it('R-TRAIN-1, failure 15: a cluster already past the target is refused and can be skipped', () => {
-    const train = trainOf({}, ['a', 'b']);
+    const train = createTrain({}, ['a', 'b']);
     train.runs.set('a', { kind: 'busy' });
     train.settle();
     train.runs.delete('a');
@@ -154,7 +157,7 @@ describe('external runs', () => {
 
 describe('a start with an unknown outcome', () => {
   const failing = () => {
-    const train = trainOf({}, ['a', 'b']);
+    const train = createTrain({}, ['a', 'b']);
     train.answer = (action) =>
       action.kind === 'start' ? { kind: 'unknown', why: 'no such namespace' } : undefined;
     train.settle();
@@ -184,7 +187,7 @@ describe('maintenance windows', () => {
       windows: [{ days: ['wed'], from: '22:00', to: '05:00', timezone: 'America/New_York' }],
     });
     const freezes = [{ from: '2027-01-12', to: '2027-03-29', reason: 'audit' }];
-    const train = trainOf({ windows: officeHours, freezes }, [own, 'b']);
+    const train = createTrain({ windows: officeHours, freezes }, [own, 'b']);
     expect(train.settle()).toEqual([]);
     expect(train.state.progress.waits).toMatchObject([
       {
@@ -200,7 +203,7 @@ describe('maintenance windows', () => {
   });
 
   it('R-TRAIN-2, failure 4: a start expires when a freeze begins', () => {
-    const train = trainOf(
+    const train = createTrain(
       { windows: officeHours, freezes: [{ from: '2027-01-12 11:00:20', to: '2027-01-12' }] },
       ['a'],
     );
@@ -209,7 +212,7 @@ describe('maintenance windows', () => {
 
   it('R-TRAIN-2, failure 4: notifies operators if the train and cluster windows never overlap', () => {
     const never = cluster('a', { windows: [{ days: ['sun'], from: '10:00', to: '12:00', timezone: 'UTC' }] });
-    const train = trainOf({ windows: officeHours }, [never]);
+    const train = createTrain({ windows: officeHours }, [never]);
     expect(train.settle()).toEqual([]);
     expect(train.waitsFor()).toEqual([expect.stringMatching(/^person: .*window opens for a /)]);
     expect(train.toldOf('needs-person')).toMatchObject([]);
@@ -221,7 +224,7 @@ describe('maintenance windows', () => {
 
   it("R-TRAIN-2: starts a run that may outlast the window only in the window's first half", () => {
     const after = (tookMs: number) => {
-      const train = trainOf({ windows: officeHours }, ['a', 'b']);
+      const train = createTrain({ windows: officeHours }, ['a', 'b']);
       train.settle();
       train.now += tookMs;
       return { train, begun: train.finish('a') };
@@ -234,7 +237,7 @@ describe('maintenance windows', () => {
   });
 
   it('R-TRAIN-2: delivers new windows to a paused run, with retries, before resuming it', () => {
-    const train = trainOf({}, ['a']);
+    const train = createTrain({}, ['a']);
     train.settle();
     train.ask('pause');
     expect(train.settle()).toEqual(['hold a']);
@@ -246,7 +249,7 @@ describe('maintenance windows', () => {
   });
 
   it('R-TRAIN-1, failure 10: respects windows and concurrency after a three-day worker outage', () => {
-    const train = trainOf({ ...twoWaves, windows: officeHours }, ['canary', ...numbered(5)]);
+    const train = createTrain({ ...twoWaves, windows: officeHours }, ['canary', ...numbered(5)]);
     train.settle();
     train.finish('canary');
     expect(train.settle(3 * day)).toEqual([]);
@@ -255,7 +258,7 @@ describe('maintenance windows', () => {
   });
 
   it('R-TRAIN-1, failure 10: reevaluates a start that expired in the task queue', () => {
-    const train = trainOf({ windows: officeHours }, ['a', 'b']);
+    const train = createTrain({ windows: officeHours }, ['a', 'b']);
     train.decide();
     train.answer = () => ({ kind: 'late' });
     expect(train.settle(3 * day)).toEqual([]);
@@ -269,7 +272,7 @@ describe('the deadline', () => {
 
   it('R-TRAIN-4: the forecast accounts for windows and uses measured durations when available', () => {
     // Each run is estimated at two hours, so two fit today and three in each later window.
-    const train = trainOf({ ...written, windows: [{ ...officeHours[0], to: '16:30' }] }, numbered(9));
+    const train = createTrain({ ...written, windows: [{ ...officeHours[0], to: '16:30' }] }, numbered(9));
     train.settle();
     expect(train.state.progress.forecast?.text).toContain('Tue 2027-01-19 12:00 Europe/Berlin');
     train.now += 10 * minute;
@@ -278,7 +281,7 @@ describe('the deadline', () => {
   });
 
   it('R-TRAIN-4: warns once about clusters that will miss it, but forces no start', () => {
-    const train = trainOf({ ...written, deadline: '2027-01-12' }, ['a', 'b', 'c']);
+    const train = createTrain({ ...written, deadline: '2027-01-12' }, ['a', 'b', 'c']);
     train.settle();
     expect(train.toldOf('late')).toMatchObject([{ text: /1 cluster .* 2027-01-12 deadline \(c\)$/ }]);
     train.now += 3 * day;

@@ -1,21 +1,21 @@
 import { expect, it } from 'vitest';
-import { day, type Desk, hour, trainOf } from './desk.js';
+import { day, type TrainSimulator, hour, createTrain } from './desk.js';
 
 const textKeys = ['text', 'why', 'title', 'observed', 'error', 'what', 'causes'];
 
 /** Simulates a state that was written by a release with different wording. */
-function rewordState(train: Desk): void {
+function rewordState(train: TrainSimulator): void {
   train.state = JSON.parse(JSON.stringify(train.state), (key, value: unknown) => {
     if (!textKeys.includes(key)) return value;
     return Array.isArray(value) ? value.map(() => 'other wording') : 'other wording';
-  }) as Desk['state'];
+  }) as TrainSimulator['state'];
 }
 
 /** Drives a train through every kind of notification. */
-function simulate(beforeDecision: (train: Desk) => void) {
+function simulate(beforeDecision: (train: TrainSimulator) => void) {
   const metrics = [{ name: 'burn', prometheus: 'http://prometheus.example', query: 'up', above: 1 }];
   const waves = [{ clusters: 'others', approval: true, soak: '1h' }];
-  const train = trainOf({ waves, halt: { metrics }, deadline: '2027-01-11' }, ['a', 'b']);
+  const train = createTrain({ waves, halt: { metrics }, deadline: '2027-01-11' }, ['a', 'b']);
   const steps = [
     () => (train.metrics = { burn: { verdict: 'unknown', observed: 'no data' } }),
     () => (train.metrics = { burn: { verdict: 'fine', observed: '0' } }),

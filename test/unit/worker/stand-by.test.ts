@@ -48,7 +48,9 @@ describe('R-SAGA-1: the attempt that a backup worker monitors', () => {
           describeWorkflowExecution: () => ({ pendingActivities: line, workflowExecutionInfo }),
         },
       };
-      return new MockActivityEnvironment({ activityId: '10' }).run(attemptStatusReader(connection as never, 'default'));
+      return new MockActivityEnvironment({ activityId: '10' }).run(
+        attemptStatusReader(connection as never, 'default'),
+      );
     };
     expect(await look({})).toMatchObject({ heardAt: 10_600 });
     expect(await look({ closeTime: at(11_000) })).toBe('over');

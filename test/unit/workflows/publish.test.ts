@@ -6,11 +6,11 @@ import { at } from '../report/fixture.js';
 import {
   betweenStages,
   completedPipeline,
-  pipelineGoingBack,
+  rollingBackPipeline,
   waitingPipeline,
 } from '../report/pipeline-fixture.js';
 import { copyingRun, differingRun, migratedRun, waitingRun } from '../report/migration-fixture.js';
-import { over, running } from '../../support/status.js';
+import { withOutcome, running } from '../../support/status.js';
 
 const row = (...cells: string[]): string => `| ${cells.join('\u2003 | ')}\u2003 |\n`;
 
@@ -24,7 +24,7 @@ it('R-SAGA-6: the Temporal UI shows the phase, step, nodes, gates, approval and 
 });
 
 it("R-SAGA-6: shows a finished run's outcome and offers no rollback", () => {
-  const text = page(over(rolling(), 'completed'));
+  const text = page(withOutcome(rolling(), 'completed'));
   expect(text).toContain('**Outcome: completed');
   expect(text).not.toContain('Rollback:');
 });
@@ -48,7 +48,7 @@ it("R-SAGA-6: shows both clusters' nodes, validations and cutovers", () => {
   expect(text).toContain('writes paused for 39 ms');
   expect(text).not.toMatch(/chunks|pending|undefined/);
   expect(page(differingRun())).toContain('3 MISMATCHED');
-  expect(page(over(copyingRun(), 'failed'))).not.toContain('chunks');
+  expect(page(withOutcome(copyingRun(), 'failed'))).not.toContain('chunks');
 });
 
 it('R-SAGA-6: explains a major upgrade approval and its rollback', () => {
@@ -78,7 +78,7 @@ it("R-SAGA-6, R-SWITCH-5: shows a pipeline's stage and the scope of a rollback",
   expect(text).toMatch(/step cutover .*\nApproving /);
   expect(text.split(undo)).toHaveLength(2);
   expect(page(waitingPipeline('stay'))).toMatch(/orders-17\.10.*onFailure: stay/);
-  expect(page(pipelineGoingBack())).toContain('being rolled back. The pipeline then ends.');
+  expect(page(rollingBackPipeline())).toContain('being rolled back. The pipeline then ends.');
 });
 
 it('R-SWITCH-5: distinguishes stage and pipeline outcomes', () => {

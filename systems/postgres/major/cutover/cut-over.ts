@@ -26,7 +26,14 @@ import { restoreForcedRls, suspendForcedRls } from '../row-security.js';
 import { streamPrimaries } from '../servers.js';
 import { unmute } from '../stream/muting.js';
 import type { ClientRoles } from './clients.js';
-import { readClientRoles, rolesToEnable, loginRoles, sessionsWithoutLogin, setLogIn, standbyRoles } from './clients.js';
+import {
+  readClientRoles,
+  rolesToEnable,
+  loginRoles,
+  sessionsWithoutLogin,
+  setLogIn,
+  standbyRoles,
+} from './clients.js';
 import {
   endReadOnlySessions,
   fenceRepairSql,
@@ -309,7 +316,10 @@ const fenceVoidError = (reason: string): RollgateError =>
  * Reports whether each cluster accepts clients, based on the recorded state and the actual roles. A cluster
  * without the bookkeeping schema accepts clients if its database is not fenced and a client role can log in.
  */
-export async function observeOpenSides(sessions: Sessions, pair: Pair): Promise<Record<Side, Observed<boolean>>> {
+export async function observeOpenSides(
+  sessions: Sessions,
+  pair: Pair,
+): Promise<Record<Side, Observed<boolean>>> {
   const [source, destination] = await Promise.all([
     observeOpen(sessions, pair, 'source'),
     observeOpen(sessions, pair, 'destination'),

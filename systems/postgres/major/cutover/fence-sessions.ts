@@ -23,7 +23,14 @@ import {
 } from './database-fence.js';
 import { createFenceTriggers } from './fence-triggers.js';
 import { unmuteSender } from './mute-sender.js';
-import { type FenceFact, fenceFact, type ClusterIdentity, permitFact, readClusterIdentity, readSideState } from './side-state.js';
+import {
+  type FenceFact,
+  fenceFact,
+  type ClusterIdentity,
+  permitFact,
+  readClusterIdentity,
+  readSideState,
+} from './side-state.js';
 
 /*
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the

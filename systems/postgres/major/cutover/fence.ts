@@ -8,7 +8,14 @@ import { scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { factTable, legacyMarkerTable, writeFact } from '../bookkeeping.js';
 import { hasFailedOver } from '../stream/subscription.js';
-import { endEarlierClients, graceMs, blockWriters, loginRoles, setLogIn, waitForOldWriters } from './clients.js';
+import {
+  endEarlierClients,
+  graceMs,
+  blockWriters,
+  loginRoles,
+  setLogIn,
+  waitForOldWriters,
+} from './clients.js';
 import { fenceDatabase } from './database-fence.js';
 import { openFenceSessions, type FenceSessions, requireHeld } from './fence-sessions.js';
 import { shortestWritePauseMs } from './fence-time.js';

@@ -108,7 +108,11 @@ async function countUnsentChanges(
  */
 export async function requireAllSent(client: ClientBase, node: string, direction: Direction): Promise<void> {
   if (await isMutedWhileOpen(client, direction)) {
-    throw new RollgateError('GATE_HELD', mutedWhileOpenMessage(node, direction), lostChangesRemedy(direction));
+    throw new RollgateError(
+      'GATE_HELD',
+      mutedWhileOpenMessage(node, direction),
+      lostChangesRemedy(direction),
+    );
   }
   const unsent = await readFact<UnsentChanges>(client, unsentFact(direction));
   if (unsent === undefined) return;

@@ -30,7 +30,11 @@ import { liftFence } from './unfence.js';
  * @throws SYSTEM_REFUSED if a target node is reachable, because a regular failback loses no data
  * @throws SYSTEM_UNREACHABLE
  */
-export async function openSurvivor(sessions: Sessions, pair: Pair, ctx: EffectContext): Promise<SourceRecovery> {
+export async function openSurvivor(
+  sessions: Sessions,
+  pair: Pair,
+  ctx: EffectContext,
+): Promise<SourceRecovery> {
   await requireLost(
     sessions,
     pair.destination,

@@ -23,7 +23,8 @@ export async function waitForStandbyFlush(
   const query = `SELECT name FROM unnest($1::text[]) AS name LEFT JOIN pg_stat_replication r ON r.application_name = name
     WHERE CASE WHEN r.pid IS NULL THEN $3 ELSE r.flush_lsn IS NULL OR r.flush_lsn < $2::pg_lsn END`;
   const standbys = cluster.nodes.map((n) => n.id).filter((id) => id !== node);
-  const lagging = (): Promise<string[]> => queryValues(client, query, [standbys, lsn, direction === 'forward']);
+  const lagging = (): Promise<string[]> =>
+    queryValues(client, query, [standbys, lsn, direction === 'forward']);
   const names = await pollUntilEmpty(lagging, { timeoutMs, pollMs: 1 }, ctx);
   if (names.length === 0) return undefined;
   return `${names.join(', ')} did not receive the latest WAL from ${node} within ${Math.round(timeoutMs)} ms`;

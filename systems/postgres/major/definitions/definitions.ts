@@ -47,7 +47,10 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
     const unshared = [...sourceWords, ...targetWords].filter(
       (word) => sourceWords.includes(word) !== targetWords.includes(word),
     );
-    const [a, b] = [unquoteKeywords(await read(source), unshared), unquoteKeywords(await read(destination), unshared)];
+    const [a, b] = [
+      unquoteKeywords(await read(source), unshared),
+      unquoteKeywords(await read(destination), unshared),
+    ];
     return diffDefinitions(await alignSpelling(destination, a, b, unshared, ctx), b, ignoredRoles);
   };
 }

@@ -1,7 +1,15 @@
 import { type ClusterSpec, listed, RollgateError } from '../../../../core/index.js';
 import type { Sessions } from '../../server/sessions.js';
 import { isUserSchema, relationName, userTables } from '../bookkeeping.js';
-import { type Inspected, majorOf, nameCheck, serverLabel, type UpgradeCheck, rowCheck, inspectPrimary } from './look.js';
+import {
+  type Inspected,
+  majorOf,
+  nameCheck,
+  serverLabel,
+  type UpgradeCheck,
+  rowCheck,
+  inspectPrimary,
+} from './look.js';
 import { triggerCheck } from './objects.js';
 
 /*

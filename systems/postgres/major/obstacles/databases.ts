@@ -5,7 +5,14 @@ import { queryValues, yieldsRows, queryRow, queryRows } from '../../server/query
 import { inDatabase, type Sessions, settingsOf } from '../../server/sessions.js';
 import { isUserSchema } from '../bookkeeping.js';
 import { findNonUtf8Objects } from '../definitions/definitions.js';
-import { type Inspected, majorOf, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './look.js';
+import {
+  type Inspected,
+  majorOf,
+  obstacleOn,
+  obstaclesFrom,
+  serverLabel,
+  type UpgradeCheck,
+} from './look.js';
 
 /*
  * Database-level preflight checks for a major upgrade: a missing database, other databases that would not be
@@ -119,7 +126,9 @@ const findsIn = (
   database: string,
   statement: string,
 ): Promise<boolean> =>
-  sessions.on(inDatabase(cluster, database), node, (client) => yieldsRows(client, statement), { fresh: true });
+  sessions.on(inDatabase(cluster, database), node, (client) => yieldsRows(client, statement), {
+    fresh: true,
+  });
 
 /** Returns the checks that both clusters encode and sort text identically. */
 export function localeChecks(source: Inspected, destination: Inspected): UpgradeCheck[] {

@@ -28,7 +28,9 @@ async function checkTablespaces(source: Inspected, destination: Inspected): Prom
     `SELECT spcname FROM pg_tablespace
       WHERE oid IN (SELECT reltablespace FROM pg_class) AND spcname !~ '^pg_' ORDER BY 1`,
   );
-  const existing = new Set(await queryValues<string>(destination.client, 'SELECT spcname FROM pg_tablespace'));
+  const existing = new Set(
+    await queryValues<string>(destination.client, 'SELECT spcname FROM pg_tablespace'),
+  );
   const missing = used.filter((name) => !existing.has(name));
   return obstaclesFrom(destination, missing, (first) => ({
     code: 'PG_TABLESPACES',

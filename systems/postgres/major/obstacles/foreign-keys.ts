@@ -48,7 +48,11 @@ const totalTimeoutMs = 60_000;
  * `requireTrustedCode` has passed.
  * @throws SYSTEM_REFUSED
  */
-export const requireNoOrphans = (sessions: Sessions, source: ClusterSpec, ctx: EffectContext): Promise<void> =>
+export const requireNoOrphans = (
+  sessions: Sessions,
+  source: ClusterSpec,
+  ctx: EffectContext,
+): Promise<void> =>
   inspectPrimary(sessions, 'source', source, async (server) => {
     const deadline = Date.now() + totalTimeoutMs;
     for (const key of await queryRows<ForeignKey>(server.client, foreignKeys)) {

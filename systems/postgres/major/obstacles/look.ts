@@ -66,7 +66,8 @@ export const nameCheck = (
   statement: string,
   obstacle: ObstacleBuilder<string>,
   values?: readonly unknown[],
-): UpgradeCheck => checkFrom(server, what, () => queryValues<string>(server.client, statement, values), obstacle);
+): UpgradeCheck =>
+  checkFrom(server, what, () => queryValues<string>(server.client, statement, values), obstacle);
 
 /** Returns one blocker for all `rows`, or none if there are no rows. */
 export function obstaclesFrom<T>(
@@ -143,7 +144,9 @@ export async function inspectPrimary<T>(
   );
 }
 
-const readServerInfo = (client: ClientBase): Promise<Pick<Inspected, 'version' | 'versionNumber' | 'superuser'>> =>
+const readServerInfo = (
+  client: ClientBase,
+): Promise<Pick<Inspected, 'version' | 'versionNumber' | 'superuser'>> =>
   queryRow(
     client,
     `SELECT split_part(current_setting('server_version'), ' ', 1) AS version,

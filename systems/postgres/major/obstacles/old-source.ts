@@ -30,7 +30,8 @@ export const fixedInVersions = (source: Inspected): Record<string, string> => ({
   PG_SOURCE_MINOR: minimumRelease(source),
 });
 
-const minimumRelease = (server: Inspected): string => `${majorOf(server)}.${minimumMinor[majorOf(server)] ?? 0}`;
+const minimumRelease = (server: Inspected): string =>
+  `${majorOf(server)}.${minimumMinor[majorOf(server)] ?? 0}`;
 
 const minorCheck = (server: Inspected): UpgradeCheck =>
   checkFrom(

@@ -16,7 +16,11 @@ export const probeLoginObstacle = (node: string, message: string, hbaLocation: s
  * Checks that `pg_hba.conf` admits the write probe, the client with which rollgate detects lost writes. Its
  * role does not exist yet, but the server reports a missing rule before it looks up the role.
  */
-export const probeLoginCheck = (sessions: Sessions, source: ClusterSpec, server: Inspected): UpgradeCheck => ({
+export const probeLoginCheck = (
+  sessions: Sessions,
+  source: ClusterSpec,
+  server: Inspected,
+): UpgradeCheck => ({
   what: 'access for the write probe',
   async run() {
     const { cluster, node } = server;

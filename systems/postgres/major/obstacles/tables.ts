@@ -45,7 +45,10 @@ const columnsOfTypes = (types: string): string => `${typeParts}
  * Returns the preflight checks for tables that logical replication cannot migrate correctly. Replication runs
  * in both directions, so the restrictions of both versions apply.
  */
-export function tableChecks(server: Inspected, destination: Pick<Inspected, 'versionNumber'>): UpgradeCheck[] {
+export function tableChecks(
+  server: Inspected,
+  destination: Pick<Inspected, 'versionNumber'>,
+): UpgradeCheck[] {
   const label = serverLabel(server);
   return [
     // https://www.postgresql.org/docs/18/logical-replication-publication.html#LOGICAL-REPLICATION-PUBLICATION-REPLICA-IDENTITY

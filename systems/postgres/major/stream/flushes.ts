@@ -66,7 +66,11 @@ async function readAutoConf(client: ClientBase): Promise<Record<string, string |
 /**
  * Reverts {@link tuneWalWriter}. An unreachable replica keeps the settings, which is harmless. Idempotent.
  */
-export async function restoreWalWriter(sessions: Sessions, receiver: Server, ctx: EffectContext): Promise<void> {
+export async function restoreWalWriter(
+  sessions: Sessions,
+  receiver: Server,
+  ctx: EffectContext,
+): Promise<void> {
   const originals = await receiver.on((client) => readFact<Originals>(client, originalsFact));
   if (originals === undefined) return;
   for (const { id } of receiver.cluster.nodes) {

@@ -76,7 +76,8 @@ export async function endTransactions(client: ClientBase): Promise<void> {
  * publication and still arrive, so no other check would notice.
  */
 export async function isMutedWhileOpen(client: ClientBase, direction: Direction): Promise<boolean> {
-  const isMuted = (): Promise<boolean> => yieldsRows(client, `SELECT ${lacksOperations}`, [streamName(direction)]);
+  const isMuted = (): Promise<boolean> =>
+    yieldsRows(client, `SELECT ${lacksOperations}`, [streamName(direction)]);
   // Check again, because a cutover may have unmuted and activated the cluster between the first two queries.
   return (await isMuted()) && (await readSideState(client, senderOf(direction))).open && isMuted();
 }

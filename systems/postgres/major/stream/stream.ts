@@ -215,7 +215,9 @@ const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): 
     const publications = publicationsOf(direction).filter(
       (name) => !keepsAudit || name !== auditPublication(direction),
     );
-    await client.query(`BEGIN; ${bypassDdlGuard}; DROP PUBLICATION IF EXISTS ${publications.join(', ')}; COMMIT`);
+    await client.query(
+      `BEGIN; ${bypassDdlGuard}; DROP PUBLICATION IF EXISTS ${publications.join(', ')}; COMMIT`,
+    );
   });
 
 /**

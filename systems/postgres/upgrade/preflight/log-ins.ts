@@ -74,7 +74,9 @@ async function testLogin(psql: Psql, login: LoginTest): Promise<LoginFailure | U
   const result = first.kind === 'ended' && first.code !== 0 ? await psql(conninfo, statements) : first;
   if (result.kind === 'untried') return result;
   if (result.code === 0) return detectWrongServer(result, login.candidate);
-  return ignoredErrors?.test(result.message) === true ? undefined : { kind: 'failed', message: result.message };
+  return ignoredErrors?.test(result.message) === true
+    ? undefined
+    : { kind: 'failed', message: result.message };
 }
 
 /**

@@ -24,7 +24,10 @@ export interface UntestedLogin {
 }
 
 /** Runs statements on a replication connection that is opened as the node's server would open it. */
-export type Psql = (conninfo: Conninfo, statements: readonly string[]) => Promise<LoginResult | UntestedLogin>;
+export type Psql = (
+  conninfo: Conninfo,
+  statements: readonly string[],
+) => Promise<LoginResult | UntestedLogin>;
 
 const connectTimeoutSeconds = 5;
 const timeoutMs = 20_000;

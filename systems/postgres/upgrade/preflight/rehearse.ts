@@ -22,7 +22,10 @@ export async function checkSwitchover(
   staying: readonly string[] = [],
 ): Promise<readonly Obstacle[]> {
   const { nodes, unreachable } = await readPreflightNodes(deps.sessions, cluster);
-  const connection = (follower: PreflightNode, candidate: PreflightNode): Promise<LoginTest['connection']> => {
+  const connection = (
+    follower: PreflightNode,
+    candidate: PreflightNode,
+  ): Promise<LoginTest['connection']> => {
     const options = follower.conninfo || candidate.conninfo;
     const conninfo = parseConninfo(connectionTo(cluster, follower.id, candidate.id, options));
     // Test only the first host of a list, because a fallback to another host would hide a failure.
@@ -45,7 +48,10 @@ export async function checkSwitchover(
  * Pairs each candidate with every other node of its group, including the primary, unless that node already
  * streams from it.
  */
-export const replicationPairs = (nodes: readonly PreflightNode[], candidates: readonly string[]): ReplicationPair[] =>
+export const replicationPairs = (
+  nodes: readonly PreflightNode[],
+  candidates: readonly string[],
+): ReplicationPair[] =>
   nodes
     .filter((candidate) => candidates.includes(candidate.id))
     .flatMap((candidate) =>

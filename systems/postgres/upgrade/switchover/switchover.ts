@@ -3,7 +3,14 @@ import { serverOf } from '../../server/primary.js';
 import { limitSlots } from '../../server/slot-limit.js';
 import { registerTopology } from '../repmgr/metadata.js';
 import { pauseRequests } from '../repmgr/pause.js';
-import { awaitSlotSync, ensureSlot, primarySlotName, slotOf, listExternalSlots, cleanUpSlots } from '../carry-slots.js';
+import {
+  awaitSlotSync,
+  ensureSlot,
+  primarySlotName,
+  slotOf,
+  listExternalSlots,
+  cleanUpSlots,
+} from '../carry-slots.js';
 import { checkSwitchover } from '../preflight/rehearse.js';
 
 import { bypassVirtualIp, restoreVirtualIp } from '../virtual-ip.js';
@@ -59,7 +66,9 @@ async function prepare(
   ctx: EffectContext,
   staying: readonly NodeId[] = [],
 ): Promise<void> {
-  await Promise.all(candidates.map((candidate) => awaitSlotSync(sessions, cluster, { from, candidate }, ctx)));
+  await Promise.all(
+    candidates.map((candidate) => awaitSlotSync(sessions, cluster, { from, candidate }, ctx)),
+  );
   await bypassVirtualIp(sessions, cluster, from, ctx);
   const externalSlots = await listExternalSlots(sessions, cluster, from);
   const { group } = cluster.nodes.find((n) => n.id === from) ?? {};

@@ -14,12 +14,12 @@ import { createEtcdClient } from '../../../../systems/etcd/client.js';
 import { createGrowth } from '../../../../systems/etcd/growth/growth.js';
 import { launch } from '../../../../systems/etcd/launch.js';
 import { makeCertificates, type Tls } from '../../../support/etcd/tls.js';
-import { createDesk } from '../../../support/machines/desk.js';
+import { createStubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { codeOf, ctx, noSecrets } from './fixture.js';
 
 // These tests run real members with configuration files and peer TLS under a fake `systemctl`.
-const sandbox = createDesk();
+const sandbox = createStubHost();
 const host = createInstalledHost();
 const client = createEtcdClient(noSecrets);
 const growth = createGrowth({ client, host });

@@ -106,7 +106,12 @@ test('R-PROOF-2: reports write outcomes correctly during repeated leadership tra
     const { term } = await sample.status(from);
     const candidates = followersOf(sample, from);
     const options = { candidates, group: 'default', epoch: term, timeoutMs: 10_000, pollMs: 20 };
-    const promotion = await requireSwitchover('transfer', system).transfer(sample.cluster, from, options, ctx);
+    const promotion = await requireSwitchover('transfer', system).transfer(
+      sample.cluster,
+      from,
+      options,
+      ctx,
+    );
     expect(promotion.epoch).toBeGreaterThan(term);
   }
   over = true;

@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { requireFacet } from '../../../../activities/effect.js';
-import { createStage, ctx } from './standby/stage.js';
-import { changing, pair } from './storage/changing.js';
+import { createStandbyFixture, ctx } from './standby/stage.js';
+import { storageSteps, startTwoNodes } from './storage/changing.js';
 
 // Each operation that clones a server runs once here. The long tests of each operation cover its failures.
 
 test('R-FORM-5: growth rebuilds a replica from a clone of the primary', async () => {
-  const { real, data } = await pair({ synchronous: null });
+  const { real, data } = await startTwoNodes({ synchronous: null });
   const growth = requireFacet(real.system, 'growth');
   const wanted = { members: ['pg-1'], add: [], rebuild: ['pg-2'], begun: [], version: '' };
   const { before, obstacles } = await growth.inspect(real.cluster, wanted, real.ctx);
@@ -21,8 +21,8 @@ test('R-FORM-5: growth rebuilds a replica from a clone of the primary', async ()
 });
 
 test('R-MIG-6: a storage change switches a replica to a clone and back', async () => {
-  const { real, ask, order, data } = await pair();
-  const change = changing(real, { checksums: true });
+  const { real, ask, order, data } = await startTwoNodes();
+  const change = storageSteps(real, { checksums: true });
   await change.forward();
   expect(await ask('SHOW data_checksums')).toBe('on');
   await order(3);
@@ -34,7 +34,7 @@ test('R-MIG-6: a storage change switches a replica to a clone and back', async (
 });
 
 test('R-MIG-8: a standby start upgrades a clone of the source', async () => {
-  const stage = await createStage({ version: '14.23' }, 1);
+  const stage = await createStandbyFixture({ version: '14.23' }, 1);
   onTestFinished(() => stage.dispose());
   await stage.ask('pg-1', 'CREATE TABLE orders (id int PRIMARY KEY)');
   await stage.standby.prepare(stage.pair, ctx);

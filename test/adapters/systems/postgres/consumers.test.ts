@@ -4,9 +4,9 @@ import { createSessions } from '../../../../systems/postgres/server/sessions.js'
 import { createConsumers } from '../../../../systems/postgres/upgrade/promotion/consumers.js';
 import { backlogObstacles } from '../../../../systems/postgres/upgrade/promotion/unarchived.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { type Real, realCluster } from './fixture.js';
+import { type RealCluster, realCluster } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster({ nodes: 1, synchronous: null, logical: true });
 });

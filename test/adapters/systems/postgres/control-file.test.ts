@@ -6,10 +6,10 @@ import {
   parseControlFile,
 } from '../../../../systems/postgres/upgrade/switchover/control-file.js';
 import { crc32c } from '../../../support/postgres/crc32c.js';
-import { type Real, realCluster, until } from './fixture.js';
+import { type RealCluster, realCluster, until } from './fixture.js';
 import { fillTo, insertPosition, pageSize, segmentSize } from './wal-position.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster({ nodes: 2, synchronous: null });
   await real.sql('pg-1', "ALTER SYSTEM SET autovacuum = 'off'");

@@ -7,9 +7,9 @@ import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { discoverPostgres } from '../../../../systems/postgres/discover.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { type Real, realCluster, until } from './fixture.js';
+import { type RealCluster, realCluster, until } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
 });

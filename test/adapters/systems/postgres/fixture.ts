@@ -22,7 +22,7 @@ import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 
 /** A running PostgreSQL sample cluster, the adapter under test, and helpers to query and disrupt nodes. */
-export interface Real {
+export interface RealCluster {
   readonly sample: SampleCluster;
   readonly cluster: ClusterSpec;
   readonly system: DataSystem;
@@ -48,7 +48,7 @@ export interface Real {
 export async function realCluster(
   options: SampleClusterOptions = {},
   spare?: readonly string[],
-): Promise<Real> {
+): Promise<RealCluster> {
   const made = await createSampleCluster(options);
   const sample = spare ? await withSpareNodes(made, spare) : made;
   const { cluster } = sample;
@@ -61,7 +61,7 @@ export async function realCluster(
     runId: 'run-under-test',
   };
 
-  const sql: Real['sql'] = async <T extends object>(
+  const sql: RealCluster['sql'] = async <T extends object>(
     node: string,
     statement: string,
     values: readonly unknown[] = [],
@@ -75,10 +75,10 @@ export async function realCluster(
       await client.end();
     }
   };
-  const status: Real['status'] = (node) =>
+  const status: RealCluster['status'] = (node) =>
     host(nodeSpec(cluster, node)).lifecycle.status(system.launch(cluster, node), ctx);
 
-  const real: Real = {
+  const real: RealCluster = {
     sample,
     cluster,
     system,
@@ -124,8 +124,8 @@ export async function realCluster(
  * Starts a node outside rollgate, as `pg_ctl start` or a service manager would. Retries until the node
  * responds, because the previous postmaster may still be exiting.
  */
-export async function startByOthers(
-  real: Real,
+export async function startExternally(
+  real: RealCluster,
   node: string,
   extraArgs: readonly string[] = [],
 ): Promise<void> {

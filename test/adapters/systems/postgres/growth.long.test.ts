@@ -19,9 +19,9 @@ import type { GrowthFacet, GrowthRequest } from '../../../../core/ports/growth.j
 import { invalidateSlot } from '../../../../lab/postgres/lose-log.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { omitNodes } from '../../../../systems/postgres/clone/members.js';
-import { codesOf, type Real, realCluster, until } from './fixture.js';
+import { codesOf, type RealCluster, realCluster, until } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 afterEach(() => real.dispose());
 
 function facet(): GrowthFacet {
@@ -196,7 +196,10 @@ it('R-FORM-5: a running base backup survives its worker, never acts as a replica
 it('R-FORM-5: preflight rejects conditions that would break the base backup or the new node', async () => {
   real = await realCluster({ nodes: 1, synchronous: null }, ['pg-2']);
   const { cluster } = real;
-  const refusals = async (of = cluster, wanted: Partial<GrowthRequest> = { add: ['pg-2'] }): Promise<string> =>
+  const refusals = async (
+    of = cluster,
+    wanted: Partial<GrowthRequest> = { add: ['pg-2'] },
+  ): Promise<string> =>
     (await inspect(wanted, of)).obstacles.map((o) => `${o.code}: ${o.message} ${o.remedy}`).join('\n');
   expect(await refusals({ ...cluster, artifacts: {} })).toMatch(/^PG_JOINER_SOFTWARE: .* pg_basebackup/);
   const ownRole = { ...cluster, settings: { ...cluster.settings, replication: undefined } };

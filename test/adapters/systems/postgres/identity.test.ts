@@ -3,9 +3,9 @@ import { identityKey } from '../../../../core/identity.js';
 import { nodeSpec } from '../../../../core/index.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { type Real, realCluster } from './fixture.js';
+import { type RealCluster, realCluster } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
 });

@@ -3,9 +3,9 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ClusterView, findNode, nodesOf, type NodeView, valueOf } from '../../../../core/index.js';
 import { parseLsn } from '../../../../systems/postgres/server/primary.js';
-import { type Real, realCluster, until } from './fixture.js';
+import { type RealCluster, realCluster, until } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
   await real.sql('pg-1', "ALTER SYSTEM SET autovacuum = 'off'");

@@ -9,9 +9,9 @@ import { createIcuUse, collationObstacles } from '../../../../systems/postgres/u
 import { type NodeReport, readFacts } from '../../../../systems/postgres/upgrade/facts.js';
 import { clusterObstacles } from '../../../../systems/postgres/upgrade/obstacles.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { codesOf, type Real, realCluster, startByOthers, until } from './fixture.js';
+import { codesOf, type RealCluster, realCluster, startExternally, until } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
 });
@@ -259,7 +259,7 @@ describe('R-PLAN-2: detects each blocker on real servers, without false positive
 
   it('PG_COMMAND_LINE: a command-line setting would be lost when rollgate restarts the node', async () => {
     await real.stop('pg-3');
-    await startByOthers(real, 'pg-3', ['-c', 'work_mem=8MB']);
+    await startExternally(real, 'pg-3', ['-c', 'work_mem=8MB']);
     try {
       await real.streaming('pg-1', ['pg-2', 'pg-3']);
       expect(await found()).toEqual([{ code: 'PG_COMMAND_LINE', node: 'pg-3', acceptAs: undefined }]);

@@ -6,9 +6,9 @@ import { unloggedObstacles } from '../../../../systems/postgres/upgrade/promotio
 import { pendingRestarts } from '../../../../systems/postgres/upgrade/preflight/pending-restart.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { type Real, realCluster } from './fixture.js';
+import { type RealCluster, realCluster } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
 });

@@ -19,9 +19,9 @@ import { createNoRouter } from '../../../../routers/none.js';
 import { findPassword } from '../../../../systems/postgres/patroni/rehearse.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { type Real, realCluster, startByOthers } from './fixture.js';
+import { type RealCluster, realCluster, startExternally } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
 });
@@ -193,7 +193,7 @@ describe('R-PLAN-2: preflight tests a replication login from each node to each c
     await setting('pg-1', `SET primary_conninfo = '${row?.was ?? ''}'`);
     process.env['PGSERVICEFILE'] = service;
     await real.stop('pg-3');
-    await startByOthers(real, 'pg-3');
+    await startExternally(real, 'pg-3');
     delete process.env['PGSERVICEFILE'];
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
 

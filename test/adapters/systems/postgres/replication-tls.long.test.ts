@@ -10,7 +10,7 @@ import { resolveOwner } from '../../../../hosts/local/run-as.js';
 import { settingsOf } from '../../../../systems/postgres/server/sessions.js';
 import { makeCertificates } from '../../../support/etcd/tls.js';
 import { realCluster } from './fixture.js';
-import { createStage, ctx } from './standby/stage.js';
+import { createStandbyFixture, ctx } from './standby/stage.js';
 
 /** Enables TLS on pg-1. Returns the cluster with verification enabled, and an unrelated CA. */
 async function enableTls(
@@ -68,7 +68,7 @@ it('the first replica verifies the primary, and the plan reports a CA file that 
 });
 
 it('the standby of a major upgrade verifies the source', async () => {
-  const stage = await createStage({ version: '17.10' }, 1);
+  const stage = await createStandbyFixture({ version: '17.10' }, 1);
   onTestFinished(() => stage.dispose());
   const { verified } = await enableTls(stage.source, (statement) => stage.ask('pg-1', statement));
   const pair = { ...stage.pair, source: verified };

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { afterAll, assert, beforeAll, expect, it } from 'vitest';
 import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
-import { type Real, realCluster } from './fixture.js';
+import { type RealCluster, realCluster } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
 });

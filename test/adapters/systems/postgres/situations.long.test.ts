@@ -11,14 +11,14 @@ import { loseNode } from '../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createNoRouter } from '../../../../routers/none.js';
 import { type Conninfo, parseConninfo } from '../../../../systems/postgres/server/conninfo.js';
-import { type Real, realCluster, startByOthers, until } from './fixture.js';
+import { type RealCluster, realCluster, startExternally, until } from './fixture.js';
 
 /*
  * These tests inject faults around a switchover on real servers under write load. Afterward, one node must be
  * the primary, the others must stream from it, and no acknowledged write may be lost.
  */
 
-let real: Real;
+let real: RealCluster;
 afterEach(() => real.dispose());
 
 const settings = { stopMs: 3000, startMs: 20_000, pollMs: 5 };
@@ -399,7 +399,7 @@ describe('R-ROLL-7, R-SAFE-4: handling a stopped primary', () => {
   it('does not restart a primary that was last stopped outside rollgate', async () => {
     real = await realCluster();
     await real.stop('pg-1');
-    await startByOthers(real, 'pg-1');
+    await startExternally(real, 'pg-1');
     await real.streaming('pg-1', ['pg-2', 'pg-3']);
     await real.kill('pg-1', 'SIGINT');
     const settling = reconcile();

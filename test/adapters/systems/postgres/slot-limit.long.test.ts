@@ -4,11 +4,11 @@ import { nodeSpec } from '../../../../core/index.js';
 import { encodeBaseline } from '../../../../systems/postgres/growth/before.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
-import { type Real, realCluster } from './fixture.js';
-import { changing, pair } from './storage/changing.js';
+import { type RealCluster, realCluster } from './fixture.js';
+import { storageSteps, startTwoNodes } from './storage/changing.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
 
-const limitOf = async (real: Real, node: string): Promise<string | undefined> =>
+const limitOf = async (real: RealCluster, node: string): Promise<string | undefined> =>
   (await real.sql<{ value: string }>(node, "SELECT current_setting('max_slot_wal_keep_size') AS value"))[0]
     ?.value;
 
@@ -46,7 +46,7 @@ it('the slot of a node that never starts is invalidated at the limit, which last
 });
 
 it("a candidate's slots are limited until they are dropped, and an operator's limit is kept", async () => {
-  const { real, set } = await pair();
+  const { real, set } = await startTwoNodes();
   const prepare = () => real.switchover.prepare(real.cluster, 'pg-1', ['pg-2'], real.ctx);
   const tidy = () => real.switchover.tidy(real.cluster, 'pg-2', real.ctx);
   await prepare();
@@ -61,8 +61,8 @@ it("a candidate's slots are limited until they are dropped, and an operator's li
 });
 
 it('the slot of a storage change stays limited across the cutover, until the old storage is dropped', async () => {
-  const { real } = await pair();
-  const change = changing(real, { checksums: true });
+  const { real } = await startTwoNodes();
+  const change = storageSteps(real, { checksums: true });
   await change.forward();
   await real.switchover.tidy(real.cluster, 'pg-2', real.ctx);
   expect(await limitOf(real, 'pg-2')).not.toBe('-1');

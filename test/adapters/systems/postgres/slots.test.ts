@@ -8,9 +8,9 @@ import { settlePrimary } from '../../../../activities/settle-primary.js';
 import { nodeSpec } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createNoRouter } from '../../../../routers/none.js';
-import { codesOf, type Real, realCluster, until } from './fixture.js';
+import { codesOf, type RealCluster, realCluster, until } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster({ logical: true });
   for (const { id } of real.cluster.nodes) {

@@ -2,10 +2,10 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findNode, type StopSafety } from '../../../../core/index.js';
 import { matchingStandbys, parseStandbyNames } from '../../../../systems/postgres/server/standby-names.js';
-import { type Real, realCluster, until } from './fixture.js';
+import { type RealCluster, realCluster, until } from './fixture.js';
 
 const replicas = ['pg-2', 'pg-3'];
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
   await real.sql('pg-1', 'CREATE TABLE t (n int)');

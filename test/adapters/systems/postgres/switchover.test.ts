@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Fence, fenceFrom, nodeSpec, type NodeState, type Promotion } from '../../../../core/index.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { parseLsn } from '../../../../systems/postgres/server/primary.js';
-import { type Real, realCluster, startByOthers, until } from './fixture.js';
+import { type RealCluster, realCluster, startExternally, until } from './fixture.js';
 
-let real: Real;
+let real: RealCluster;
 beforeAll(async () => {
   real = await realCluster();
   await real.sql('pg-1', 'CREATE TABLE t (n int)');
@@ -148,7 +148,7 @@ describe('R-ROLL-7, R-SAGA-1: fencing and rollback', () => {
 
   it('a fenced primary started externally is read-only, voids the fence, and can be resumed', async () => {
     const held = await fence('pg-1', 1);
-    await startByOthers(real, 'pg-1');
+    await startExternally(real, 'pg-1');
     expect(await isReplica('pg-1')).toBe(true);
     await expect(real.sql('pg-1', 'INSERT INTO t VALUES (2)')).rejects.toMatchObject({ code: '25006' });
     await waitForReplay('pg-2', held.position.text);
@@ -159,7 +159,7 @@ describe('R-ROLL-7, R-SAGA-1: fencing and rollback', () => {
     await expect(promote('pg-2', held)).rejects.toMatchObject({ code: 'FENCE_VOID' });
     expect(await isReplica('pg-2')).toBe(true);
 
-    await startByOthers(real, 'pg-1');
+    await startExternally(real, 'pg-1');
     await resume('pg-1');
     expect(await isReplica('pg-1')).toBe(false);
     expect(await timeline('pg-1')).toBe(1);
@@ -269,7 +269,7 @@ describe('R-ROLL-7, R-ROLL-8: promotion', () => {
   it('PRIMARY_MOVED: the old primary is not resumed, and is read-only if started externally', async () => {
     await expect(resume('pg-1')).rejects.toMatchObject({ code: 'PRIMARY_MOVED' });
     expect(await readState('pg-1')).toMatchObject({ kind: 'closed', ours: true });
-    await startByOthers(real, 'pg-1');
+    await startExternally(real, 'pg-1');
     expect(await isReplica('pg-1')).toBe(true);
     await expect(real.sql('pg-1', 'INSERT INTO t VALUES (6)')).rejects.toMatchObject({ code: '25006' });
     const view = await real.observe();

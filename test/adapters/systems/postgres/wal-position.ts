@@ -1,4 +1,4 @@
-import type { Real } from './fixture.js';
+import type { RealCluster } from './fixture.js';
 
 /* Helpers that advance a server's WAL to an exact offset, for tests at page and segment boundaries. */
 
@@ -22,7 +22,7 @@ function recordBytesBefore(offset: number): number {
   return segment * perSegment + first;
 }
 
-export async function insertPosition(real: Real, node: string): Promise<number> {
+export async function insertPosition(real: RealCluster, node: string): Promise<number> {
   const [row] = await real.sql<{ at: string }>(
     node,
     "SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint::text AS at",
@@ -37,7 +37,7 @@ export async function insertPosition(real: Real, node: string): Promise<number> 
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
  * @returns false if the gap is too small or another process wrote WAL in the meantime
  */
-export async function fillTo(real: Real, node: string, target: number): Promise<boolean> {
+export async function fillTo(real: RealCluster, node: string, target: number): Promise<boolean> {
   const gap = recordBytesBefore(target) - recordBytesBefore(await insertPosition(real, node));
   const length = gap <= 280 ? gap - 51 : gap - 54;
   if (length < 0) return false;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { explainApproval } from '../../../../core/kinds/major-upgrade/undo.js';
 import { describeUndo } from '../../../../core/run/undo.js';
-import { asking } from '../../../support/status.js';
+import { awaitingApproval } from '../../../support/status.js';
 import { at } from '../../report/fixture.js';
 import { copyingRun, waitingRun } from '../../report/migration-fixture.js';
 
@@ -34,7 +34,7 @@ describe('R-SAGA-6: approval and rollback descriptions', () => {
   it('describes nothing for other steps or if no approval is pending', () => {
     const run = waitingRun('cutover');
     const start = { step: 'prepare', title: 'Prepare', since: at(1), expiresAt: at(2) };
-    expect(explainApproval({ ...run, status: asking(start) })).toBeUndefined();
+    expect(explainApproval({ ...run, status: awaitingApproval(start) })).toBeUndefined();
     expect(explainApproval(copyingRun())).toBeUndefined();
   });
 

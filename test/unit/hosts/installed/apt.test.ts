@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
 import { installRepack, repackCommands } from '../../../../hosts/installed/access.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { permitOnly } from '../../../support/machines/permit-only.js';
 
@@ -30,11 +30,11 @@ case $3 in
   *) echo "installed $version" ;;
 esac`;
 
-let stub: Desk;
+let stub: StubHost;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.write('version', '17.5-1.pgdg12+1');
   stub.stand('dpkg-query', dpkgQuery);
   stub.stand('systemctl', 'echo 0');

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, HostLookup, LaunchSpec, ModeRecord, NodeSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx = (token = 5): EffectContext => ({
@@ -21,7 +21,7 @@ const preparing: ModeRecord = {
   resumeHint: 'go on',
 };
 
-let stub: Desk;
+let stub: StubHost;
 let host: HostLookup;
 let node: NodeSpec;
 const at = (path: string): string => join(stub.directory, path);
@@ -32,7 +32,7 @@ const fill = (path: string): void => {
 const aside = (token?: number) => host(node).data.moveAside('old', launch, ctx(token));
 
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.stand('systemctl', 'echo 0');
   host = createInstalledHost();
   node = installedNode(stub, 'data', 'db');

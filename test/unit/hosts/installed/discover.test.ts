@@ -8,20 +8,20 @@ import type { EffectContext } from '../../../../core/index.js';
 import { discoverHost } from '../../../../hosts/installed/discover.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
 import { createRandom } from '../../core/random.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
   heartbeat: () => undefined,
   runId: 'r-1',
 };
-let stub: Desk;
+let stub: StubHost;
 let server: ChildProcess;
 const data = (): string => join(stub.directory, 'data');
 
 /** Starts a fake server that appears to belong to a systemd unit and holds a data file open. */
 beforeEach(async () => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.write('data/server.lock', '');
   const script = 'exec 5<"$1"; echo begun; exec cat';
   server = spawn('/bin/sh', ['-c', script, 'sh', join(data(), 'server.lock')], {

@@ -5,7 +5,7 @@ import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../..
 import { sudoers } from '../../../../hosts/installed/access.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { permitOnly } from '../../../support/machines/permit-only.js';
 
@@ -42,11 +42,11 @@ case "$*" in
   *) [ ! -e "$desk/kept" ] || echo kept.rpm ;;
 esac`;
 
-let stub: Desk;
+let stub: StubHost;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.write('versions', '17.5-1PGDG.rhel9\n');
   stub.write('locks', '# Added lock on Thu Dec 24 11:08:50 2026\npostgresql17-0:17.5-1PGDG.rhel9.*\n');
   stub.stand('rpm', rpm);

@@ -7,7 +7,7 @@ import type { DirectoryArtifact, EffectContext, LaunchSpec, NodeSpec } from '../
 import { sudoers } from '../../../../hosts/installed/access.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { permitOnly } from '../../../support/machines/permit-only.js';
 
@@ -19,7 +19,7 @@ const ctx: EffectContext = {
 };
 const launch: LaunchSpec = { executable: 'thing', args: [], env: {}, stopSignal: 'SIGTERM' };
 
-let stub: Desk;
+let stub: StubHost;
 let node: NodeSpec;
 const host = createInstalledHost();
 /** Writes a fake binary that prints its version. */
@@ -36,7 +36,7 @@ const stateOf = async (version: string, artifact?: DirectoryArtifact) =>
 const inPlace = (): string[] => readdirSync(join(stub.directory, 'local'));
 
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.stand('systemctl', 'echo 0');
   for (const name of ['thing', 'thingctl', 'other', 'thing.old']) put(`local/${name}`, '1.2.3');
   for (const name of ['thing', 'thingctl', 'thingutl']) put(`thing-1.2.4/${name}`, '1.2.4');

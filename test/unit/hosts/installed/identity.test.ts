@@ -5,14 +5,14 @@ import { floatingObstacles } from '../../../../hosts/installed/floating.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createNodeBinder } from '../../../../hosts/installed/machine.js';
 import { pacemakerObstacles } from '../../../../hosts/installed/pacemaker.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };
-let stub: Desk;
+let stub: StubHost;
 let node: NodeSpec;
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   node = installedNode(stub, 'data', 'db');
 });
 afterEach(() => stub.remove());

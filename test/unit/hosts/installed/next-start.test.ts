@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, NextStart } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = {
@@ -11,9 +11,9 @@ const ctx: EffectContext = {
   runId: 'r-1',
 };
 
-let stub: Desk;
+let stub: StubHost;
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.write('data/member', '');
 });
 afterEach(() => stub.remove());

@@ -5,7 +5,7 @@ import type { EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { routeRule, sudoers } from '../../../../hosts/installed/access.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = {
@@ -16,11 +16,11 @@ const ctx: EffectContext = {
 const launch: LaunchSpec = { executable: 'postgres', args: [], env: {}, stopSignal: 'SIGINT' };
 const artifacts = { '17.10': { packages: { 'postgresql-17': '1:17.10-1.pgdg12+1' } } };
 
-let stub: Desk;
+let stub: StubHost;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.stand('systemctl', 'echo 0');
   const installed = installedNode(stub, 'home', 'db');
   node = { ...installed, host: { ...installed.host, user: 'postgres' } };

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = {
@@ -14,9 +14,9 @@ const ctx: EffectContext = {
 const usual = '10.0.0.0/24 dev eth0 proto kernel scope link src 10.0.0.1';
 const running = readFileSync('/proc/self/comm', 'utf8').trim();
 
-let stub: Desk;
+let stub: StubHost;
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.login('rollgate', 1000);
   stub.write('route', `${usual} \n`);
   // Simulate a host with one route. Like the kernel, the fake omits settings whose value is 0.

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext, LaunchSpec, NodeSpec } from '../../../../core/index.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx = (token?: number): EffectContext => ({
@@ -42,11 +42,11 @@ case "$*" in
   list-units*) printf '%s.service loaded active running\\n' postgresql@17-main postgresql@17-other ;;
 esac`;
 
-let stub: Desk;
+let stub: StubHost;
 let node: NodeSpec;
 const host = createInstalledHost();
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.stand('systemctl', systemctl);
   stub.write('active', 'apt-daily.timer\n');
   stub.write('data/PG_VERSION', '17\n');

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { digestDirectory } from '../../../../hosts/artifact-digest.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createDesk } from '../../../support/machines/desk.js';
+import { createStubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { type ServerFixture, serverFixture } from './server-fixture.js';
 
@@ -66,7 +66,7 @@ test.each(Object.entries(programs))(
     await chmod(join(path, 'bin', 'server'), mode);
     const artifact = { path, sha256: await digestDirectory(path) };
     const launch = { ...f.launch(), versionArgs: ['--version'] };
-    const stub = createDesk();
+    const stub = createStubHost();
     try {
       const installed = installedNode(stub, 'home', 'db');
       const linked = {

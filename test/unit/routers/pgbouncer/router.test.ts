@@ -8,7 +8,7 @@ import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createScripts } from '../../../../shell/scripts.js';
 import { createPgbouncer } from '../../../../routers/pgbouncer/router.js';
 import { PgbouncerSettings } from '../../../../routers/pgbouncer/settings.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -22,9 +22,9 @@ const cluster = ClusterSpec.parse({
 });
 const psql = readFileSync(inCheckout('test/support/machines/pgbouncer.sh'), 'utf8');
 
-let stub: Desk;
+let stub: StubHost;
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.stand('psql', psql);
   stub.stand('sleep', 'case $1 in 10) exec /bin/sleep 10 ;; *) exec /bin/sleep 0.05 ;; esac');
   for (const process of ['p1', 'p2'])

@@ -5,7 +5,7 @@ import type { EffectContext, HostLookup, NextStart } from '../../../../core/inde
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { initialSyncOn } from '../../../../systems/etcd/growth/first-start.js';
 import { settingOf, readUnitConfig } from '../../../../systems/etcd/growth/unit-settings.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
 
@@ -21,7 +21,7 @@ const unit = {
   env: { ETCD_INITIAL_CLUSTER_STATE: 'new', ETCD_DISCOVERY_SRV: 'example.org', ETCD_SNAPSHOT_COUNT: '5' },
 };
 
-let stub: Desk;
+let stub: StubHost;
 let host: HostLookup;
 const first = (token = 5) => initialSyncOn(host(installedNode(stub, 'data', 'etcd')), ctx(token));
 const at = (path: string): string => join(stub.directory, 'data', path);
@@ -31,7 +31,7 @@ const begun = async (): Promise<void> => {
 };
 
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   host = createInstalledHost();
   stub.write('data/proxy', '');
   stub.stand('etcd', 'env | grep ^ETCD_; mkdir -p "${2#*=}/member"; exec sleep 120');

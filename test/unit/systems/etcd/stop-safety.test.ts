@@ -22,7 +22,11 @@ const status = (id: string, change: Partial<MemberStatus> = {}): MemberStatus =>
   ...change,
 });
 
-function answer(id: string, change: Partial<MemberStatus> = {}, more: Partial<MemberReport> = {}): MemberReport {
+function answer(
+  id: string,
+  change: Partial<MemberStatus> = {},
+  more: Partial<MemberReport> = {},
+): MemberReport {
   const said = status(id, change);
   return {
     spec: { id: `etcd-${id}`, group: 'default', address: `h:${id}`, host: { kind: 'local' } },

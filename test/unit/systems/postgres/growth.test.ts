@@ -19,7 +19,7 @@ import {
 import { type HostContext, createHostContext } from '../../../../systems/postgres/clone/machine.js';
 import type { Member } from '../../../../systems/postgres/clone/members.js';
 import { cloneDirectoryObstacles } from '../../../../systems/postgres/clone/prerequisites.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };
@@ -30,12 +30,12 @@ const launch: LaunchSpec = {
   stopSignal: 'SIGINT',
   pidFile: 'postmaster.pid',
 };
-let stub: Desk;
+let stub: StubHost;
 let machine: HostContext;
 const at = (path: string): string => join(stub.directory, path);
 
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   machine = createHostContext(createInstalledHost()(installedNode(stub, 'data', 'unit')), ctx);
   stub.stand('systemctl', 'echo 0');
   stub.stand(
@@ -73,7 +73,9 @@ it("R-FORM-5: a rebuild preserves the node's configuration, disk layout and old 
   symlinkSync(at('space'), at('data/pg_tblspc/7'));
   for (let attempt = 0; attempt < 2; attempt++) {
     await saveConfigFiles(machine);
-    expect(await moveDirectoriesAside(() => machine.host, machine, 'was', launch)).toEqual({ kept: at('data.was') });
+    expect(await moveDirectoriesAside(() => machine.host, machine, 'was', launch)).toEqual({
+      kept: at('data.was'),
+    });
     await copy();
   }
   expect(stub.calls('pg_basebackup')).toHaveLength(1);

@@ -6,7 +6,7 @@ import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { inspectProcess } from '../../../../hosts/local/process-facts.js';
 import { endJob, type Job, runJob } from '../../../../systems/postgres/server/job.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const attempt = (token: number, signal = new AbortController().signal): EffectContext => ({
@@ -18,11 +18,11 @@ const attempt = (token: number, signal = new AbortController().signal): EffectCo
 
 describe.each(['local', 'installed'])('R-SAGA-1: a job on a host of kind %s', (kind) => {
   const host = kind === 'local' ? createLocalHost() : createInstalledHost();
-  let stub: Desk;
+  let stub: StubHost;
   let node: NodeSpec;
   let job: Job;
   beforeEach(() => {
-    stub = createDesk();
+    stub = createStubHost();
     const { directory } = stub;
     mkdirSync(join(directory, 'data'));
     node = installedNode(stub, 'data', 'unit');

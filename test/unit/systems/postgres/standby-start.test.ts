@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadScript } from '../../../../shell/load-script.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 
-let stub: Desk;
+let stub: StubHost;
 const at = (path: string): string => join(stub.directory, path);
 const work = (path: string): string => `data.rollgate-major/${path}`;
 
@@ -53,7 +53,7 @@ describe.runIf(process.platform === 'linux')(
   'R-MIG-8: the scripts for a major upgrade from a standby',
   () => {
     beforeEach(() => {
-      stub = createDesk();
+      stub = createStubHost();
       stub.write(
         'source/global/pg_control',
         'Database system identifier: 1\nDatabase cluster state: in production\n',

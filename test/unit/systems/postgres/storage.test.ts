@@ -11,9 +11,9 @@ import {
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadScript } from '../../../../shell/load-script.js';
-import { createDesk, type Desk } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
 
-let stub: Desk;
+let stub: StubHost;
 const at = (path: string): string => join(stub.directory, path);
 
 /** Runs a storage script. Returns its stdout, or `failed: ` and its stderr. */
@@ -49,7 +49,7 @@ function buildStorage(): void {
 
 describe.runIf(process.platform === 'linux')('R-MIG-6: the storage change scripts', () => {
   beforeEach(() => {
-    stub = createDesk();
+    stub = createStubHost();
     for (const name of ['base', 'pg_tblspc', 'pg_replslot', 'pg_wal/archive_status', 'pg_logical/mappings'])
       mkdirSync(at(`data/${name}`), { recursive: true });
     stub.write('data/standby.signal', '');

@@ -5,13 +5,13 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Side } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
-import { twoSides, type TwoSides } from './cutover/two-sides.js';
+import { createCutoverPair, type CutoverPair } from './cutover/two-sides.js';
 
 /* The tests share one pair of clusters and run in order. */
 
-let two: TwoSides;
+let two: CutoverPair;
 beforeAll(async () => {
-  two = await twoSides({ version: '14.23' });
+  two = await createCutoverPair({ version: '14.23' });
 });
 afterAll(() => two.destroy());
 

@@ -7,7 +7,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterSpec, EffectContext } from '../../../../../core/index.js';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../../lab/postgres/sample-cluster.js';
-import { findHeldSnapshot, holdSnapshot, releaseSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
+import {
+  findHeldSnapshot,
+  holdSnapshot,
+  releaseSnapshot,
+} from '../../../../../systems/postgres/major/held-snapshot.js';
 import { serverOf } from '../../../../../systems/postgres/server/primary.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';

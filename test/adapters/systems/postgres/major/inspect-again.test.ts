@@ -5,9 +5,9 @@ import type { Direction, Obstacle, Side } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
 import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
-import { twoSides, type TwoSides } from './cutover/two-sides.js';
+import { createCutoverPair, type CutoverPair } from './cutover/two-sides.js';
 
-let two: TwoSides;
+let two: CutoverPair;
 const nodes: Record<Side, string> = { source: 'pg-1', destination: 'new-1' };
 
 const findBlockers = (direction: Direction): Promise<readonly Obstacle[]> =>
@@ -33,7 +33,7 @@ async function withPreparedTransactions(side: Side): Promise<void> {
 }
 
 beforeAll(async () => {
-  two = await twoSides();
+  two = await createCutoverPair();
   for (const side of ['source', 'destination'] as const) await withPreparedTransactions(side);
   await two.exported();
   for (const direction of ['forward', 'back'] as const) {

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { sourceChecks } from '../../../../../systems/postgres/major/inspect.js';
 import { type Inspected, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/look.js';
-import { twoSides, type TwoSides } from './cutover/two-sides.js';
+import { createCutoverPair, type CutoverPair } from './cutover/two-sides.js';
 
 const tables = 3000;
-let two: TwoSides;
+let two: CutoverPair;
 
 beforeAll(async () => {
-  two = await twoSides();
+  two = await createCutoverPair();
   for (let first = 0; first < tables; first += 100) {
     const batch = Array.from(
       { length: 100 },

@@ -15,7 +15,10 @@ import { createInspect } from '../../../../../systems/postgres/major/inspect.js'
 import { requireNoOrphans } from '../../../../../systems/postgres/major/obstacles/foreign-keys.js';
 import { runChecks, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/look.js';
 import { oldSourceChecks } from '../../../../../systems/postgres/major/obstacles/old-source.js';
-import { checkVersions, checkSourceWalSpace } from '../../../../../systems/postgres/major/obstacles/server.js';
+import {
+  checkVersions,
+  checkSourceWalSpace,
+} from '../../../../../systems/postgres/major/obstacles/server.js';
 import { locatePrimary } from '../../../../../systems/postgres/server/primary.js';
 import { createSessions } from '../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
@@ -947,7 +950,11 @@ describe('R-MIG-4: inspection reports each migration blocker with its objects an
     expect(found.obstacles).toMatchObject([
       { code: 'PG_WAL_ROOM', message: expect.stringContaining('× 256.0 MiB') as string },
     ]);
-    const { obstacles, routineNotes } = await checkSourceWalSpace(source, withFree(2 * 1024 ** 3), sampleContext);
+    const { obstacles, routineNotes } = await checkSourceWalSpace(
+      source,
+      withFree(2 * 1024 ** 3),
+      sampleContext,
+    );
     expect([obstacles, routineNotes]).toEqual([[], [expect.stringContaining('up to 1.0 GiB')]]);
   });
 

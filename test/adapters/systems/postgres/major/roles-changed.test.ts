@@ -3,12 +3,12 @@ import type { Direction } from '../../../../../core/index.js';
 import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
 import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
-import { logIns, twoSides, type TwoSides, validated } from './cutover/two-sides.js';
+import { readLogins, createCutoverPair, type CutoverPair, validated } from './cutover/two-sides.js';
 
 describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the export', () => {
-  let two: TwoSides;
+  let two: CutoverPair;
   beforeAll(async () => {
-    two = await twoSides();
+    two = await createCutoverPair();
     await two.exported();
     await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
   });
@@ -47,7 +47,7 @@ describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the e
     await two.sql('source', 'ALTER ROLE app NOLOGIN');
     await two.sql('source', 'ALTER ROLE locked LOGIN');
     await move('forward', 'back');
-    expect(await logIns(two, 'destination')).toEqual({
+    expect(await readLogins(two, 'destination')).toEqual({
       app: false,
       locked: true,
       late: true,
@@ -61,7 +61,7 @@ describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the e
     await two.sql('destination', 'ALTER ROLE owner NOLOGIN');
     await two.sql('destination', 'ALTER ROLE app LOGIN');
     await move('back', 'forward');
-    expect(await logIns(two, 'source')).toEqual({
+    expect(await readLogins(two, 'source')).toEqual({
       app: true,
       locked: true,
       late: true,

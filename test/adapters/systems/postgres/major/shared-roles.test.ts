@@ -3,14 +3,14 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Direction, opposite, type Side } from '../../../../../core/index.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
 import { copyRoles } from '../../../../../systems/postgres/major/roles.js';
-import { twoSides, type TwoSides, validated } from './cutover/two-sides.js';
+import { createCutoverPair, type CutoverPair, validated } from './cutover/two-sides.js';
 
 /* The tests share one pair of clusters and run in order. */
 
-let two: TwoSides;
+let two: CutoverPair;
 let provisioned: unknown;
 beforeAll(async () => {
-  two = await twoSides();
+  two = await createCutoverPair();
   await two.sql(
     'source',
     `ALTER ROLE rollgate SET timezone = 'Asia/Tokyo'; ALTER ROLE root IN DATABASE postgres SET search_path = shop, public;

@@ -5,12 +5,12 @@ import { nodeSpec } from '../../../../../core/index.js';
 import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
-import { createStage, ctx, type Stage } from './stage.js';
+import { createStandbyFixture, ctx, type StandbyFixture } from './stage.js';
 
-let stage: Stage;
+let stage: StandbyFixture;
 beforeAll(async () => {
   // With checksums, reading a page can write a WAL record between the slot's LSN and the commit.
-  stage = await createStage({ version: '14.23', checksums: false }, 2);
+  stage = await createStandbyFixture({ version: '14.23', checksums: false }, 2);
   await stage.ask('pg-1', 'ALTER SYSTEM SET autovacuum = off');
   // PostgreSQL 15 removed this setting.
   await stage.ask('pg-1', "ALTER SYSTEM SET stats_temp_directory = 'pg_stat_tmp'");

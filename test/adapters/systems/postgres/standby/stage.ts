@@ -22,7 +22,7 @@ export const ctx: EffectContext = {
  * The fixture for a standby start, in which a major upgrade clones the source as a physical standby and runs
  * `pg_upgrade` on it. Has a running single-node source, `pg-1`, and empty target nodes.
  */
-export interface Stage {
+export interface StandbyFixture {
   readonly pair: Pair;
   readonly source: SampleCluster;
   readonly destination: SampleCluster;
@@ -43,7 +43,10 @@ export interface Stage {
   dispose(): Promise<void>;
 }
 
-export async function createStage(options: SampleClusterOptions, nodes: number): Promise<Stage> {
+export async function createStandbyFixture(
+  options: SampleClusterOptions,
+  nodes: number,
+): Promise<StandbyFixture> {
   const source = await createSampleCluster({
     nodes: 1,
     synchronous: null,
@@ -55,7 +58,10 @@ export async function createStage(options: SampleClusterOptions, nodes: number):
   const pair = { source: source.cluster, destination: destination.cluster };
   const host = createLocalHost({ startGraceMs: 20 });
   const systemOn = (on: HostLookup) => createPostgresSystem({ host: on, secrets: createSecretResolver() });
-  const [standby, migration] = [requireFacet(systemOn(host), 'standbyStart'), requireFacet(systemOn(host), 'migration')];
+  const [standby, migration] = [
+    requireFacet(systemOn(host), 'standbyStart'),
+    requireFacet(systemOn(host), 'migration'),
+  ];
   await systemOn(host).scratch.create(pair.source, ctx);
   const clients: Client[] = [];
   const connect = async (node: string, database?: string): Promise<Client> => {

@@ -13,14 +13,14 @@ import { type ClusterSpec, nodeSpec } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
 import { query } from '../../../../random/client.js';
-import { createStage, ctx, type Stage } from './stage.js';
+import { createStandbyFixture, ctx, type StandbyFixture } from './stage.js';
 
 /** A Unicode 16 emoji. The ICU in the lab's 17.5 build sorts it last, and the ICU in 18 before letters. */
 const face = "U&'\\+01FAE9'";
 
-let stage: Stage;
+let stage: StandbyFixture;
 beforeAll(async () => {
-  stage = await createStage({ version: '17.5' }, 3);
+  stage = await createStandbyFixture({ version: '17.5' }, 3);
   const { dataDir } = layoutOf(nodeSpec(stage.pair.source, 'pg-1'));
   appendFileSync(`${dataDir}/postgresql.conf`, "work_mem = 5MB\narchive_command = 'true'\n");
   await stage.ask('pg-1', "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (a, b)'");

@@ -4,7 +4,7 @@ import type { WhichStorage } from '../../../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../../../core/spec.js';
 import type { SampleClusterOptions } from '../../../../../lab/postgres/cluster.js';
 import { dataOf, newDisk } from '../../../../../lab/postgres/storage.js';
-import { type Real, realCluster, until } from '../fixture.js';
+import { type RealCluster, realCluster, until } from '../fixture.js';
 
 /*
  * Fixtures for storage change tests, which move the replica pg-2 to another directory or enable checksums on
@@ -14,7 +14,7 @@ import { type Real, realCluster, until } from '../fixture.js';
 export const node = 'pg-2';
 
 /** Starts two nodes with sample data for the current test. By default, pg-2 is a synchronous replica. */
-export async function pair(options: SampleClusterOptions = {}) {
+export async function startTwoNodes(options: SampleClusterOptions = {}) {
   const real = await realCluster({ nodes: 2, artifacts: [], checksums: false, ...options });
   onTestFinished(() => real.dispose());
   await real.sql(
@@ -35,7 +35,7 @@ export async function pair(options: SampleClusterOptions = {}) {
 }
 
 /** Returns the storage operations, bound to pg-2 and the requested storage. */
-export function changing(real: Real, to: WantedStorage) {
+export function storageSteps(real: RealCluster, to: WantedStorage) {
   const { cluster, ctx, system } = real;
   const { storage } = system;
   if (!storage) throw new Error('PostgreSQL changes no storage');

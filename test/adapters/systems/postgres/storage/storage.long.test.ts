@@ -16,14 +16,14 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkPages, findStorageLeftovers } from '../../../../../lab/postgres/storage.js';
 import { codesOf, until } from '../fixture.js';
-import { changing, node, pair } from './changing.js';
+import { storageSteps, node, startTwoNodes } from './changing.js';
 
 test('R-MIG-6: reports corruption in the new copy, and the node keeps its storage', async () => {
-  const { real, ask, disk, data } = await pair();
+  const { real, ask, disk, data } = await startTwoNodes();
   // The checkpoint keeps these tables' pages out of the WAL that the copy replays.
   await real.sql('pg-1', 'CHECKPOINT');
   await real.sql('pg-1', 'SET synchronous_commit = remote_apply; INSERT INTO orders DEFAULT VALUES');
-  const change = changing(real, { directory: join(disk, node) });
+  const change = storageSteps(real, { directory: join(disk, node) });
   const at = await change.make();
   expect(await change.compare(at)).toMatchObject({ verdict: 'pass', position: at });
   for (const table of ['notes', 'pg_largeobject']) {
@@ -41,8 +41,8 @@ test('R-MIG-6: reports corruption in the new copy, and the node keeps its storag
 });
 
 test('R-MIG-6: keeps all acknowledged commits across a cutover and a rollback from broken storage', async () => {
-  const { real, ask, set, order, disk, data } = await pair();
-  const change = changing(real, { directory: join(disk, node), checksums: true });
+  const { real, ask, set, order, disk, data } = await startTwoNodes();
+  const change = storageSteps(real, { directory: join(disk, node), checksums: true });
   const [wire, options] = [await change.wire(), await readFile(join(data, 'postmaster.opts'), 'utf8')];
   const has = (count: number) =>
     until(`${count} orders are there`, async () => (await ask('SELECT count(*)::int FROM orders')) === count);
@@ -98,8 +98,8 @@ test('R-MIG-6: keeps all acknowledged commits across a cutover and a rollback fr
 });
 
 test('R-MIG-6: detects partially deleted old storage and finishes deleting it', async () => {
-  const { real, data } = await pair();
-  const change = changing(real, { checksums: true });
+  const { real, data } = await startTwoNodes();
+  const change = storageSteps(real, { checksums: true });
   await change.forward();
   expect(await change.look()).not.toHaveProperty('isOldPartial');
   const closed = `${data}.rollgate-other/closed`;
@@ -118,9 +118,9 @@ test('R-MIG-6: detects partially deleted old storage and finishes deleting it', 
 });
 
 test('R-MIG-6: reports each condition that would make a storage change fail', async () => {
-  const { real, set, disk, data } = await pair();
-  const refused = async (to: Parameters<typeof changing>[1]) =>
-    (await changing(real, to).obstacles()).join('\n');
+  const { real, set, disk, data } = await startTwoNodes();
+  const refused = async (to: Parameters<typeof storageSteps>[1]) =>
+    (await storageSteps(real, to).obstacles()).join('\n');
   expect(await refused({ checksums: true })).toBe('');
   expect(await refused({ engine: 'bolt' })).toMatch(/^PG_STORAGE_WANTED/);
   expect(await refused({ directory: join(data, 'new') })).toMatch(

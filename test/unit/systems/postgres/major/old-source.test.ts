@@ -26,8 +26,6 @@ it.each([
   [150_018, undefined, []],
   [160_014, {}, []],
 ])('R-MIG-4: source version %i with target TLS settings %j reports %j', async (version, tls, codes) => {
-  const found = await Promise.all(
-    oldSourceChecks(server(version), server(180_004, tls)).map((q) => q.run()),
-  );
+  const found = await Promise.all(oldSourceChecks(server(version), server(180_004, tls)).map((q) => q.run()));
   expect(found.flat().map((o) => o.code)).toEqual(codes);
 });

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { checkAccess } from '../../../../../systems/postgres/patroni/access.js';
 import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { DynamicConfig } from '../../../../../systems/postgres/patroni/status.js';
-import { answersOf } from './answers.js';
+import { sampleFacts } from './answers.js';
 import { type RestApi, restApi } from './rest-api.js';
 import { fakeHost } from '../../../../support/hosts/overrides.js';
 
@@ -17,7 +17,7 @@ async function blockers(options: {
   readonly settings?: object;
   readonly says?: readonly [number, string];
   readonly tool?: { readonly code?: number; readonly stdout?: string; readonly stderr?: string };
-  readonly state?: Parameters<typeof answersOf>[0];
+  readonly state?: Parameters<typeof sampleFacts>[0];
 }) {
   const wanted = `Basic ${Buffer.from('user:env:SECRET').toString('base64')}`;
   api = await restApi({
@@ -33,7 +33,7 @@ async function blockers(options: {
     exec: { run: () => Promise.resolve({ code: 0, stdout: '', stderr: '', ...options.tool }) },
   }));
   const deps = { client, host } as unknown as Parameters<typeof checkAccess>[0];
-  return checkAccess(deps, api.cluster, answersOf(options.state ?? {}), ctx);
+  return checkAccess(deps, api.cluster, sampleFacts(options.state ?? {}), ctx);
 }
 const login = (user: string) => ({ login: { user, password: 'env:SECRET' } });
 

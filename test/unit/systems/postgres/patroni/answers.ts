@@ -96,7 +96,7 @@ const settings = {
  * Returns the recorded state with overrides. `p2` changes that node's status, or replaces it with an error
  * message. `member` changes its entry in the member list.
  */
-export function answersOf(change: {
+export function sampleFacts(change: {
   readonly p2?: object | string;
   readonly member?: object;
   readonly cluster?: object;

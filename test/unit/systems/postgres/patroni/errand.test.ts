@@ -7,16 +7,16 @@ import { loadScript } from '../../../../../shell/load-script.js';
 import { createScripts } from '../../../../../shell/scripts.js';
 import { maintenanceWatchdog } from '../../../../../systems/postgres/patroni/watchdog.js';
 import { checkPatronictlScript } from '../../../../../systems/postgres/patroni/tool.js';
-import { createDesk, type Desk } from '../../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../../support/machines/desk.js';
 
 const onLinux = test.runIf(process.platform === 'linux');
 const ctx = { signal: new AbortController().signal };
-let stub: Desk;
+let stub: StubHost;
 let running: ChildProcess | undefined;
 const at = (path: string): string => join(stub.directory, path);
 
 beforeEach(() => {
-  stub = createDesk();
+  stub = createStubHost();
   stub.stand('patroni', 'echo begun; read -r end');
   // The fake responds from files named after its subcommands. `list` consumes one line per call and then
   // repeats the last line.

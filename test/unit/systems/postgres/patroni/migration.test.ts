@@ -5,7 +5,7 @@ import { ClusterSpec } from '../../../../../core/spec.js';
 import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { migrationUnderPatroni } from '../../../../../systems/postgres/patroni/migration.js';
 import type { Sessions } from '../../../../../systems/postgres/server/sessions.js';
-import { answersOf } from './answers.js';
+import { sampleFacts } from './answers.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,
@@ -34,7 +34,7 @@ function underPatroni({ settings = {}, patroniIs = 'postgres', left = [] as stri
   const shared: Record<string, unknown> = { ...settings };
   const client: PatroniClient = {
     get: (_cluster, node, path, schema) => {
-      const { nodes, shared: all } = answersOf({ settings: { synchronous_mode: false, ...shared } });
+      const { nodes, shared: all } = sampleFacts({ settings: { synchronous_mode: false, ...shared } });
       if (typeof all === 'string') throw new Error(all);
       const answers: Record<string, unknown> = {
         '/patroni': nodes.find((n) => n.id === node)?.status,

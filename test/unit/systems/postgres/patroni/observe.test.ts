@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterSpec, type ClusterView, findNode, known, unknown } from '../../../../../core/index.js';
 import { viewUnderPatroni } from '../../../../../systems/postgres/patroni/observe.js';
-import { answersOf } from './answers.js';
+import { sampleFacts } from './answers.js';
 
 const cluster = ClusterSpec.parse({
   name: 'demo',
@@ -54,8 +54,9 @@ const view: ClusterView = {
   })),
 };
 
-const seen = (change: Parameters<typeof answersOf>[0]) => viewUnderPatroni(cluster, view, answersOf(change));
-const stopOf = (id: string, change: Parameters<typeof answersOf>[0]) => findNode(seen(change), id)?.stop;
+const seen = (change: Parameters<typeof sampleFacts>[0]) =>
+  viewUnderPatroni(cluster, view, sampleFacts(change));
+const stopOf = (id: string, change: Parameters<typeof sampleFacts>[0]) => findNode(seen(change), id)?.stop;
 
 describe('R-ROLL-3: stop safety under Patroni', () => {
   it('allows stopping the synchronous standby if another replica can replace it', () => {
@@ -87,7 +88,8 @@ describe('R-ROLL-3: stop safety under Patroni', () => {
   it('does not report a permanent slot as lost in a switchover', () => {
     const found = (slots: object) => {
       const obstacles = [{ code: 'PG_ARCHIVE_SLOT', subject: 'barman', message: '', remedy: '' }];
-      return viewUnderPatroni(cluster, { ...view, obstacles }, answersOf({ settings: { slots } })).obstacles;
+      return viewUnderPatroni(cluster, { ...view, obstacles }, sampleFacts({ settings: { slots } }))
+        .obstacles;
     };
     expect(found({ barman: { type: 'physical' } })).toEqual([]);
     expect(found({ bar: { type: 'physical' } })[0]?.remedy).toContain('patronictl edit-config');
@@ -123,7 +125,7 @@ describe('R-ROLL-3: stop safety under Patroni', () => {
       viewUnderPatroni(
         { ...cluster, settings },
         view,
-        answersOf({ settings: { synchronous_mode: mode } }),
+        sampleFacts({ settings: { synchronous_mode: mode } }),
       ).obstacles.map((o) => o.acceptAs);
     expect(codesOf(true)).toEqual([]);
     expect(codesOf(false)).toEqual(['asynchronous-replication', 'switchover-by-patroni']);

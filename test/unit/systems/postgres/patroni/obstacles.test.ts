@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { patroniObstacles } from '../../../../../systems/postgres/patroni/obstacles.js';
-import { answersOf } from './answers.js';
+import { sampleFacts } from './answers.js';
 
-type Change = Parameters<typeof answersOf>[0];
+type Change = Parameters<typeof sampleFacts>[0];
 
 describe("R-PLAN-2: blockers in Patroni's status", () => {
   it('a healthy cluster has none', () => {
-    expect(patroniObstacles(answersOf({}))).toEqual([]);
+    expect(patroniObstacles(sampleFacts({}))).toEqual([]);
   });
 
   it.each<[string, Change]>([
@@ -34,18 +34,18 @@ describe("R-PLAN-2: blockers in Patroni's status", () => {
     ['PATRONI_WATCHDOG', { p2: { watchdog_failed: true } }],
     ['PATRONI_FAILSAFE', { p2: { failsafe_mode_is_active: true } }],
   ])('%s', (code, change) => {
-    const found = patroniObstacles(answersOf(change));
+    const found = patroniObstacles(sampleFacts(change));
     expect(found.map((o) => o.code)).toEqual([code]);
     expect(found[0]?.remedy).toMatch(/\w+/);
   });
 
   it('asynchronous replication can be acknowledged', () => {
-    const [found] = patroniObstacles(answersOf({ settings: { synchronous_mode: false } }));
+    const [found] = patroniObstacles(sampleFacts({ settings: { synchronous_mode: false } }));
     expect(found?.acceptAs).toBe('asynchronous-replication');
   });
 
   it('a pending restart can be acknowledged', () => {
-    const [found] = patroniObstacles(answersOf({ member: { pending_restart: true } }));
+    const [found] = patroniObstacles(sampleFacts({ member: { pending_restart: true } }));
     expect(found).toMatchObject({
       acceptAs: 'pending-restart',
       remedy: expect.stringMatching(/patronictl restart/) as string,
@@ -54,7 +54,7 @@ describe("R-PLAN-2: blockers in Patroni's status", () => {
 
   it('names the run that enabled maintenance mode', () => {
     const pause = { pause: true, rollgate: { run: 'upgrade-7' } };
-    const [found] = patroniObstacles(answersOf({ settings: pause }));
+    const [found] = patroniObstacles(sampleFacts({ settings: pause }));
     expect(found?.message).toContain('upgrade-7');
   });
 });

@@ -1,13 +1,13 @@
 import type { Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import type { TwoSides } from './two-sides.js';
+import type { CutoverPair } from './two-sides.js';
 
 /**
  * Simulates a worker crash at the given step. The call hangs there forever, and its database sessions are
  * terminated, except those that already hold a snapshot.
  */
-export async function brokenOff<Step>(
-  clusters: TwoSides,
+export async function crashAtStep<Step>(
+  clusters: CutoverPair,
   crashStep: Step,
   call: (onStep: (step: Step) => Promise<void>) => Promise<unknown>,
 ): Promise<void> {

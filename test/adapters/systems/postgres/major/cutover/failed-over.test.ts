@@ -1,11 +1,11 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { loseNode, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { twoSides, type TwoSides } from './two-sides.js';
+import { createCutoverPair, type CutoverPair } from './two-sides.js';
 
-let two: TwoSides;
+let two: CutoverPair;
 beforeAll(async () => {
-  two = await twoSides({ destinationNodes: 2, destinationSynchronous: null });
+  two = await createCutoverPair({ destinationNodes: 2, destinationSynchronous: null });
 });
 afterAll(() => two.destroy());
 

@@ -11,15 +11,21 @@ import { createMigration } from '../../../../../../systems/postgres/major/migrat
 import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../registry/secrets.js';
-import { brokenOff } from './broken-off.js';
-import { logIns, muteOn, twoSides, type TwoSides, validated } from './two-sides.js';
+import { crashAtStep } from './broken-off.js';
+import {
+  readLogins,
+  mutedPublications,
+  createCutoverPair,
+  type CutoverPair,
+  validated,
+} from './two-sides.js';
 
-let two: TwoSides;
+let two: CutoverPair;
 let before: Record<string, boolean>;
 beforeAll(async () => {
-  two = await twoSides();
+  two = await createCutoverPair();
   await two.exported();
-  before = await logIns(two, 'source');
+  before = await readLogins(two, 'source');
   await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
 });
 afterAll(() => two.destroy());
@@ -39,7 +45,7 @@ const held = async (side: Side): Promise<boolean> =>
 
 /** Asserts that the source accepts writes and that no fence state remains. */
 async function expectAsBefore(): Promise<void> {
-  expect(await logIns(two, 'source')).toEqual(before);
+  expect(await readLogins(two, 'source')).toEqual(before);
   expect(await open('source')).toEqual({ kind: 'known', value: true });
   expect(await open('destination')).toEqual({ kind: 'known', value: false });
   expect([await held('source'), await held('destination')]).toEqual([false, false]);
@@ -52,7 +58,7 @@ async function expectAsBefore(): Promise<void> {
   expect(await two.sql('source', 'SELECT slot_name FROM pg_replication_slots')).toEqual([
     { slot_name: 'rollgate_forward' },
   ]);
-  expect(await muteOn(two, 'source')).toEqual([]);
+  expect(await mutedPublications(two, 'source')).toEqual([]);
   const app = await two.login('source', 'app');
   await app.query("INSERT INTO notes VALUES ((random() * 1e9)::int, 'as before')");
   await app.end();
@@ -202,7 +208,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     async (at) => {
       const onStep = (step: FenceStep): Promise<void> =>
         step === at
-          ? until('it is open', async () => (await logIns(two, 'source')).app === true)
+          ? until('it is open', async () => (await readLogins(two, 'source')).app === true)
           : Promise.resolve();
       await expect(
         fence(two.sessions, two.pair, 'forward', { maxWritePauseMs: 300, timeoutMs: 5000, onStep }, two.ctx),
@@ -234,7 +240,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
   it.each(['locked', 'closed', 'gone', 'applied', 'permitted'] satisfies FenceStep[])(
     'R-SAGA-1: can be retried and undone after a crash at step "%s"',
     async (at) => {
-      await brokenOff(two, at, (onStep) =>
+      await crashAtStep(two, at, (onStep) =>
         fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
       );
       const proof = await fenceSource();
@@ -347,12 +353,14 @@ describe('R-MIG-2: a fence blocks all writes', () => {
   it('FENCE_LATE: takes no locks after the deadline, even if they are available', async () => {
     const client = await two.login('source', 'owner');
     const over = { pauseMs: 300, deadline: Date.now() - 1 };
-    await expect(blockWriters(client, ['notes'], over, two.ctx)).rejects.toMatchObject({ code: 'FENCE_LATE' });
+    await expect(blockWriters(client, ['notes'], over, two.ctx)).rejects.toMatchObject({
+      code: 'FENCE_LATE',
+    });
     await client.end();
   });
 
   it('R-SAGA-1: undoes a fence that a crash left incomplete', async () => {
-    await brokenOff(two, 'closed', (onStep) =>
+    await crashAtStep(two, 'closed', (onStep) =>
       fence(two.sessions, two.pair, 'forward', { ...limits, onStep }, two.ctx),
     );
     expect(await open('source')).toEqual({ kind: 'known', value: false });
@@ -460,7 +468,7 @@ describe('R-SAFE-4: cutover with an invalid fence', () => {
 
   it('R-SAGA-1: a crashed cutover fails with FENCE_VOID if retried after unfencing', async () => {
     const proof = await fenceSource();
-    await brokenOff(two, 'verified', (onStep) =>
+    await crashAtStep(two, 'verified', (onStep) =>
       cutOver(two.sessions, two.pair, 'forward', proof, passed, two.ctx, { onStep }),
     );
     await unfence();
@@ -494,10 +502,10 @@ describe('R-MIG-4: a cutover migrates sequences and unfences the target once', (
     const proof = await fenceSource();
     // An internal transaction, such as that of ANALYZE, does not count as a write.
     await two.sql('source', 'SELECT pg_current_xact_id()');
-    await brokenOff(two, 'verified', (onStep) =>
+    await crashAtStep(two, 'verified', (onStep) =>
       cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, { onStep }),
     );
-    await brokenOff(two, 'opened', (onStep) =>
+    await crashAtStep(two, 'opened', (onStep) =>
       cutOver(two.sessions, two.pair, 'forward', proof, validated('forward'), two.ctx, { onStep }),
     );
     const opening = await two.change.cutOver(two.pair, 'forward', proof, validated('forward'), two.ctx);
@@ -512,7 +520,7 @@ describe('R-MIG-4: a cutover migrates sequences and unfences the target once', (
     expect(await next('downwards')).toBe(String(40 - 32 - 1));
     expect(await next('nearly_out')).toBe('10');
     expect(await next('"Never Used"')).toBe('7');
-    expect(await logIns(two, 'destination')).toEqual(before);
+    expect(await readLogins(two, 'destination')).toEqual(before);
   });
 
   it('PRIMARY_MOVED: the source cannot be fenced or unfenced after the cutover', async () => {

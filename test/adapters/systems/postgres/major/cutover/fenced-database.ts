@@ -13,8 +13,8 @@ import {
 import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
 import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
 import { createProbe } from '../../../../../../systems/postgres/server/probe.js';
-import { twoSides, type TwoSides, validated } from './two-sides.js';
-import { drained } from './under-load.js';
+import { createCutoverPair, type CutoverPair, validated } from './two-sides.js';
+import { waitForDrain } from './under-load.js';
 
 /**
  * Registers the tests of one database fence method and its audit for a source version. The tests share one
@@ -22,10 +22,10 @@ import { drained } from './under-load.js';
  */
 export const describeFencedDatabase = (version: string, method: FenceMethod) =>
   describe(`R-MIG-2: the ${method} fence and its audit, from ${version}`, () => {
-    let two: TwoSides;
+    let two: CutoverPair;
     let earlyClient: Client;
     beforeAll(async () => {
-      two = await twoSides({ version: version as SourceVersion });
+      two = await createCutoverPair({ version: version as SourceVersion });
       if (method === 'triggers')
         await two.sql('source', "ALTER ROLE locked SET local_preload_libraries = 'own'");
       await two.sql('source', "ALTER DATABASE postgres SET work_mem = '5MB'");
@@ -87,7 +87,7 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
       await expectFenced('destination');
       await expectFenced('destination', { user: 'root', password: 'of-the-test' });
       await two.sql('source', "TRUNCATE events; INSERT INTO notes VALUES (1, 'before')");
-      await drained(two, 'forward');
+      await waitForDrain(two, 'forward');
       expect(await audit('destination')).toMatchObject({ kind: 'intact' });
       expect((await facet().compareDefinitions(two.pair, two.ctx)).join()).not.toMatch(/fence|settings/);
     });
@@ -169,7 +169,7 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
         'destination',
         "TRUNCATE events, orders RESTART IDENTITY; INSERT INTO notes VALUES (2, 'after')",
       );
-      await drained(two, 'back');
+      await waitForDrain(two, 'back');
       await two.sql('source', 'VACUUM ANALYZE');
       const [before] = await two.sql<{ lsn: string }>('source', 'SELECT pg_current_wal_lsn() AS lsn');
       expect(await audit('source')).toMatchObject({ kind: 'intact' });
@@ -246,7 +246,7 @@ export const describeFencedDatabase = (version: string, method: FenceMethod) =>
       expect(await readResidue(two.sessions, two.pair.source)).not.toContain('slot rollgate_look');
       await (await application('source')).query("INSERT INTO events VALUES ('writable by default')");
       await expectFenced('destination');
-      await drained(two, 'forward');
+      await waitForDrain(two, 'forward');
       expect(await audit('destination')).toMatchObject({ kind: 'intact' });
       await two.sql('destination', "INSERT INTO events VALUES ('kept')");
       expect(await audit('destination')).toMatchObject({ kind: 'bypassed', tables: ['public.events'] });

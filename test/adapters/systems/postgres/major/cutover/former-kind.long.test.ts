@@ -8,10 +8,10 @@ import { unfenceDatabase } from '../../../../../../systems/postgres/major/cutove
 import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
 import type { createSessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../registry/secrets.js';
-import { muteOn, twoSides, type TwoSides, validated } from './two-sides.js';
-import { drained, switchUnderLoad } from './under-load.js';
+import { mutedPublications, createCutoverPair, type CutoverPair, validated } from './two-sides.js';
+import { waitForDrain, switchUnderLoad } from './under-load.js';
 
-let two: TwoSides;
+let two: CutoverPair;
 let released: MigrationFacet;
 let releasedBookkeeping: { makeBookkeeping: typeof createBookkeeping };
 let current: MigrationFacet;
@@ -25,7 +25,7 @@ beforeAll(async () => {
   const server = (await importReleased('sessions.js')) as { createSessions: typeof createSessions };
   released = migration.createMigration(server.createSessions(createSecretResolver()));
   releasedBookkeeping = (await importReleased('migration/bookkeeping.js')) as typeof releasedBookkeeping;
-  two = await twoSides();
+  two = await createCutoverPair();
   current = createMigration(two.sessions);
 });
 afterAll(() => two.destroy());
@@ -79,9 +79,12 @@ describe('R-KEEP-2: a migration started by release 4537821 keeps origin filterin
     const { pair, ctx } = two;
     const proof = await released.fence(pair, 'forward', limits, ctx);
     await current.cutOver(pair, 'forward', proof, validated('forward'), ctx);
-    expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([[], []]);
+    expect([await mutedPublications(two, 'source'), await mutedPublications(two, 'destination')]).toEqual([
+      [],
+      [],
+    ]);
     await two.sql('destination', "INSERT INTO events VALUES ('back')");
-    for (const direction of ['back', 'forward'] as const) await drained(two, direction);
+    for (const direction of ['back', 'forward'] as const) await waitForDrain(two, direction);
     for (const side of ['source', 'destination'] as const) {
       expect(await two.sql(side, 'SELECT word FROM events ORDER BY 1')).toEqual([
         { word: 'back' },

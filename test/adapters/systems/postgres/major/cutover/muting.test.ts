@@ -10,20 +10,27 @@ import { openLockSession } from '../../../../../../systems/postgres/major/valida
 import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
 import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
 import type { Sessions } from '../../../../../../systems/postgres/server/sessions.js';
-import { brokenOff } from './broken-off.js';
-import { logIns, muteOn, twoSides, type TwoSides, unmuteByHand, validated } from './two-sides.js';
-import { drained, switchUnderLoad } from './under-load.js';
+import { crashAtStep } from './broken-off.js';
+import {
+  readLogins,
+  mutedPublications,
+  createCutoverPair,
+  type CutoverPair,
+  unmuteManually,
+  validated,
+} from './two-sides.js';
+import { waitForDrain, switchUnderLoad } from './under-load.js';
 
 /*
  * The source runs PostgreSQL 13, which has no origin filter. Only muting the receiving cluster's publication
  * (`publish = ''`) prevents a replication loop. The tests share state and run in order.
  */
 
-let two: TwoSides;
+let two: CutoverPair;
 /** The fence used by the successful cutover. */
 let cutoverFence: SideFence;
 beforeAll(async () => {
-  two = await twoSides({ version: '13.23', nodes: 2 });
+  two = await createCutoverPair({ version: '13.23', nodes: 2 });
   await two.sql('source', "ALTER SYSTEM SET synchronous_standby_names = ''");
   await two.sql('source', 'SELECT pg_reload_conf()');
   await two.exported();
@@ -76,7 +83,7 @@ async function expectSending(word: string): Promise<void> {
     destination: { value: false },
   });
   await add('source', word);
-  await drained(two, 'forward');
+  await waitForDrain(two, 'forward');
   expect(await copies('destination', word)).toBe(1);
 }
 
@@ -92,9 +99,12 @@ async function expectBlockedAndRepair(word: string): Promise<void> {
 
 describe('R-MIG-2: bidirectional subscriptions', () => {
   it('the receiving cluster is muted and sends nothing back', async () => {
-    expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([[], ['rollgate_back']]);
+    expect([await mutedPublications(two, 'source'), await mutedPublications(two, 'destination')]).toEqual([
+      [],
+      ['rollgate_back'],
+    ]);
     await expectSending('there');
-    await drained(two, 'back');
+    await waitForDrain(two, 'back');
     expect(await copies('source', 'there')).toBe(1);
   });
 
@@ -104,7 +114,7 @@ describe('R-MIG-2: bidirectional subscriptions', () => {
     await mark('source', 'marker_forward');
     await mark('destination', 'marker_back');
     // A marker that looped back would stop replication with a duplicate key error.
-    for (const direction of ['forward', 'back', 'forward'] as const) await drained(two, direction);
+    for (const direction of ['forward', 'back', 'forward'] as const) await waitForDrain(two, direction);
     const both = `SELECT name FROM rollgate_migration.marker_forward UNION ALL SELECT name FROM rollgate_migration.marker_back`;
     for (const side of ['source', 'destination'] as const) expect(await two.sql(side, both)).toHaveLength(2);
   });
@@ -125,7 +135,7 @@ describe('R-MIG-2: bidirectional subscriptions', () => {
       error: expect.stringContaining('was altered') as string,
     });
     await expect(fenceSender()).rejects.toMatchObject(refused('GATE_HELD', 'was altered'));
-    await unmuteByHand(two, 'forward');
+    await unmuteManually(two, 'forward');
   });
 });
 
@@ -135,7 +145,7 @@ describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () =
     await expect(runCutover(await fenceSender(), at('verified', lost))).rejects.toMatchObject(
       refused('FENCE_VOID', 'missing the last write'),
     );
-    expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([
+    expect([await mutedPublications(two, 'source'), await mutedPublications(two, 'destination')]).toEqual([
       ['rollgate_forward'],
       ['rollgate_back'],
     ]);
@@ -146,9 +156,9 @@ describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () =
   it('FENCE_VOID: a write before muting is replicated, and detected even if acknowledged', async () => {
     const proof = await fenceSender();
     await add('source', 'before the muting');
-    await drained(two, 'forward');
+    await waitForDrain(two, 'forward');
     await expect(runCutover(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
-    expect(await muteOn(two, 'source')).toEqual([]);
+    expect(await mutedPublications(two, 'source')).toEqual([]);
     await unfence();
     expect(await copies('destination', 'before the muting')).toBe(1);
   });
@@ -156,7 +166,7 @@ describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () =
   it('FENCE_VOID, GATE_HELD: a write hidden by muting blocks fencing until it is repaired', async () => {
     const hidden = async () => {
       await add('source', 'hidden');
-      await drained(two, 'forward');
+      await waitForDrain(two, 'forward');
     };
     await expect(runCutover(await fenceSender(), at('muted', hidden))).rejects.toMatchObject(
       refused('FENCE_VOID', '1 change bypassed'),
@@ -168,7 +178,7 @@ describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () =
 
   it('R-SAGA-1: a retried cutover or fence detects a write made while no worker was running', async () => {
     const proof = await fenceSender();
-    await brokenOff(two, 'verified', (onStep) => runCutover(proof, { onStep }));
+    await crashAtStep(two, 'verified', (onStep) => runCutover(proof, { onStep }));
     await two.sql('source', "SET synchronous_commit = off; INSERT INTO events VALUES ('unwatched')");
     await expect(runCutover(proof)).rejects.toMatchObject(refused('FENCE_VOID', '1 change bypassed'));
     await expectBlockedAndRepair('unwatched');
@@ -207,10 +217,10 @@ describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () =
 
   it('R-SAGA-1: a muted source that is fenced again resumes replication when the fence expires', async () => {
     const proof = await fenceSender();
-    await brokenOff(two, 'verified', (onStep) => runCutover(proof, { onStep }));
+    await crashAtStep(two, 'verified', (onStep) => runCutover(proof, { onStep }));
     const onStep = async (step: string): Promise<void> => {
       if (step !== 'closed') return;
-      await until('it is open', async () => (await logIns(two, 'source')).app === true);
+      await until('it is open', async () => (await readLogins(two, 'source')).app === true);
       await expectSending('opened by itself');
     };
     await expect(
@@ -246,20 +256,20 @@ describe('R-SAFE-4: the source keeps replicating after an aborted cutover', () =
 
 describe('R-MIG-2: while the target accepts writes', () => {
   it('the source is muted, and the cutover is idempotent', async () => {
-    expect([await muteOn(two, 'source'), await muteOn(two, 'destination')]).toEqual([
+    expect([await mutedPublications(two, 'source'), await mutedPublications(two, 'destination')]).toEqual([
       ['rollgate_forward'],
       [],
     ]);
     await start('back');
     await add('destination', 'back');
-    for (const direction of ['back', 'forward'] as const) await drained(two, direction);
+    for (const direction of ['back', 'forward'] as const) await waitForDrain(two, direction);
     expect([await copies('source', 'back'), await copies('destination', 'back')]).toEqual([1, 1]);
     // Changes applied by reverse replication do not count as bypassing the fence.
     expect(await runCutover(cutoverFence)).toMatchObject({ direction: 'forward', node: 'new-1' });
   });
 
   it('control: a row loops forever if neither cluster is muted', async () => {
-    await unmuteByHand(two, 'forward');
+    await unmuteManually(two, 'forward');
     await add('destination', 'round');
     await until('there are ten of it', async () => (await copies('destination', 'round')) >= 10);
     await two.stream.stopStream(two.pair, 'forward', two.ctx);
@@ -279,7 +289,7 @@ describe('R-MIG-2: while the target accepts writes', () => {
     await two.sql('source', 'DELETE FROM notes WHERE id = 1');
     await two.sql('source', "ALTER SYSTEM SET wal_retrieve_retry_interval = '50ms'");
     await two.sql('source', 'SELECT pg_reload_conf()');
-    await drained(two, 'back');
+    await waitForDrain(two, 'back');
     expect(await view()).not.toHaveProperty('error');
   });
 
@@ -320,15 +330,15 @@ describe('R-MIG-2: cutover from PostgreSQL 13 and failback to it', () => {
       ...two.sessions,
       async on(cluster, node, body, options) {
         const answer = await two.sessions.on(cluster, node, body, options);
-        if (node === 'pg-1' && (await logIns(two, 'source')).app)
-          muteWhileOpen.push(...(await muteOn(two, 'source')));
+        if (node === 'pg-1' && (await readLogins(two, 'source')).app)
+          muteWhileOpen.push(...(await mutedPublications(two, 'source')));
         return answer;
       },
     };
-    expect(await muteOn(two, 'source')).toEqual(['rollgate_forward']);
+    expect(await mutedPublications(two, 'source')).toEqual(['rollgate_forward']);
     await openSurvivor(watched, two.pair, two.ctx);
     expect(muteWhileOpen).toEqual([]);
     expect(await two.sql('source', 'SELECT pubname FROM pg_publication')).toEqual([]);
-    expect(await logIns(two, 'source')).toMatchObject({ app: true });
+    expect(await readLogins(two, 'source')).toMatchObject({ app: true });
   });
 });

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { withReverseStandby } from '../../../../../../systems/postgres/major/cutover/side-state.js';
-import { logIns, twoSides, type TwoSides, validated } from './two-sides.js';
+import { readLogins, createCutoverPair, type CutoverPair, validated } from './two-sides.js';
 import { switchUnderLoad } from './under-load.js';
 
-let two: TwoSides;
+let two: CutoverPair;
 beforeAll(async () => {
-  two = await twoSides();
+  two = await createCutoverPair();
 });
 afterAll(() => two.destroy());
 
@@ -15,10 +15,10 @@ const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
 describe('R-MIG-2: cutover and failback under load', () => {
   it('six switches lose no rows, repeat no rows or sequence values, and preserve logins', async () => {
     await two.exported();
-    const before = await logIns(two, 'source');
+    const before = await readLogins(two, 'source');
     await two.stream.startStream(two.pair, 'forward', { synchronous: false }, two.ctx);
     await switchUnderLoad(two, ['forward', 'back', 'forward', 'back', 'forward', 'back']);
-    expect(await logIns(two, 'source')).toEqual(before);
+    expect(await readLogins(two, 'source')).toEqual(before);
   });
 
   it('does not cut over if a large object was created after planning', async () => {

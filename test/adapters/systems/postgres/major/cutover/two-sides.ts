@@ -22,7 +22,7 @@ import { createSecretResolver } from '../../../../../../registry/secrets.js';
  * Running source and target clusters for cutover tests. Both have the same empty tables and sequences. Only
  * the source has the application's roles, and replication has not started.
  */
-export interface TwoSides {
+export interface CutoverPair {
   readonly sample: SamplePair;
   readonly pair: Pair;
   readonly sessions: Sessions;
@@ -56,7 +56,9 @@ const ownershipAndGrants = `
 
 const rolePassword = 'of-the-test';
 
-export async function twoSides(options: Parameters<typeof createSamplePair>[0] = {}): Promise<TwoSides> {
+export async function createCutoverPair(
+  options: Parameters<typeof createSamplePair>[0] = {},
+): Promise<CutoverPair> {
   const sample = await createSamplePair(options);
   const { pair } = sample;
   const sessions = createSessions(createSecretResolver());
@@ -67,7 +69,7 @@ export async function twoSides(options: Parameters<typeof createSamplePair>[0] =
   };
   const connection = (side: Side): ReturnType<SamplePair['source']['connection']> =>
     sample[side].connection(pair[side].nodes[0]?.id ?? '');
-  const sql: TwoSides['sql'] = async <T extends object>(
+  const sql: CutoverPair['sql'] = async <T extends object>(
     side: Side,
     statement: string,
     values: readonly unknown[] = [],
@@ -145,7 +147,7 @@ export function validated(direction: Direction): PassedValidation {
 }
 
 /** Returns whether each application role has `LOGIN`, by role name. */
-export const logIns = async (clusters: TwoSides, side: Side): Promise<Record<string, boolean>> =>
+export const readLogins = async (clusters: CutoverPair, side: Side): Promise<Record<string, boolean>> =>
   Object.fromEntries(
     (
       await clusters.sql<{ name: string; login: boolean }>(
@@ -156,7 +158,7 @@ export const logIns = async (clusters: TwoSides, side: Side): Promise<Record<str
   );
 
 /** Returns the cluster's muted publications, which publish no operations. */
-export const muteOn = async (clusters: TwoSides, side: Side): Promise<string[]> =>
+export const mutedPublications = async (clusters: CutoverPair, side: Side): Promise<string[]> =>
   (
     await clusters.sql<{ name: string }>(
       side,
@@ -165,7 +167,7 @@ export const muteOn = async (clusters: TwoSides, side: Side): Promise<string[]> 
   ).map((row) => row.name);
 
 /** Makes a direction's publication publish all operations. Normally only unfencing the publisher does so. */
-export const unmuteByHand = (clusters: TwoSides, direction: Direction): Promise<unknown> =>
+export const unmuteManually = (clusters: CutoverPair, direction: Direction): Promise<unknown> =>
   clusters.sql(
     senderOf(direction),
     `SET rollgate.migration = 'on';

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import { type Direction, opposite, receiverOf, senderOf, type Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { type TwoSides, validated } from './two-sides.js';
+import { type CutoverPair, validated } from './two-sides.js';
 import { startWriters } from './writers.js';
 
 /* Helpers that run cutovers and failbacks between real clusters while clients write. */
@@ -9,7 +9,7 @@ import { startWriters } from './writers.js';
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
 
 /** Waits until the subscriber has acknowledged everything committed before the call. */
-export async function drained(clusters: TwoSides, direction: Direction): Promise<void> {
+export async function waitForDrain(clusters: CutoverPair, direction: Direction): Promise<void> {
   const sender = senderOf(direction);
   const [now] = await clusters.sql<{ at: string }>(
     sender,
@@ -29,7 +29,7 @@ export async function drained(clusters: TwoSides, direction: Direction): Promise
  * @returns the write gap of each cutover, in milliseconds
  */
 export async function switchUnderLoad(
-  clusters: TwoSides,
+  clusters: CutoverPair,
   directions: readonly Direction[],
 ): Promise<number[]> {
   const { stream, change, pair, ctx } = clusters;
@@ -52,14 +52,14 @@ export async function switchUnderLoad(
         ),
       );
       // A row that looped back would stop replication with a duplicate key error.
-      await drained(clusters, opposite(direction));
-      await drained(clusters, direction);
+      await waitForDrain(clusters, opposite(direction));
+      await waitForDrain(clusters, direction);
       await stream.stopStream(pair, direction, ctx);
     }
   } finally {
     await writers.stop();
   }
-  await drained(clusters, opposite(directions.at(-1) ?? 'forward'));
+  await waitForDrain(clusters, opposite(directions.at(-1) ?? 'forward'));
   const rowsOn = (side: Side) =>
     clusters.sql<{ writer: number; seq: number }>(side, 'SELECT * FROM orders ORDER BY id');
   const rows = await rowsOn('source');

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from 'pg';
 import type { Side } from '../../../../../../core/index.js';
-import type { TwoSides } from './two-sides.js';
+import type { CutoverPair } from './two-sides.js';
 
 interface Write {
   readonly writer: number;
@@ -26,7 +26,7 @@ const order: readonly Side[] = ['source', 'destination'];
  * Starts simulated application clients for cutover tests. Each one connects to whichever cluster accepts its
  * login and records its acknowledged writes.
  */
-export function startWriters(clusters: TwoSides, count: number): Writers {
+export function startWriters(clusters: CutoverPair, count: number): Writers {
   const acknowledged: Write[] = [];
   const refused: string[] = [];
   let ended = false;
@@ -65,7 +65,7 @@ export function startWriters(clusters: TwoSides, count: number): Writers {
   };
 }
 
-async function connectToActive(clusters: TwoSides): Promise<{ client: Client; side: Side }> {
+async function connectToActive(clusters: CutoverPair): Promise<{ client: Client; side: Side }> {
   const failures: unknown[] = [];
   for (const side of order) {
     try {

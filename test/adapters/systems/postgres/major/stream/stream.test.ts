@@ -10,11 +10,11 @@ import { readResidue } from '../../../../../../systems/postgres/major/closing-do
 import { limitRetainedWal } from '../../../../../../systems/postgres/major/stream/kept-wal.js';
 import { bypassDdlGuard } from '../../../../../../systems/postgres/server/objects.js';
 import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
-import { twoSides, type TwoSides, unmuteByHand } from '../cutover/two-sides.js';
+import { createCutoverPair, type CutoverPair, unmuteManually } from '../cutover/two-sides.js';
 
-let two: TwoSides;
+let two: CutoverPair;
 beforeAll(async () => {
-  two = await twoSides();
+  two = await createCutoverPair();
   await two.exported();
 });
 afterAll(() => two.destroy());
@@ -68,7 +68,7 @@ describe('R-MIG-1: logical replication starts at the export', () => {
     expect(await subscriptions('source')).toMatchObject([{ name: 'rollgate_back', level: 'off' }]);
     expect(await walWriter()).toEqual(['1ms', '0']);
     // Neither cluster is muted now. From PostgreSQL 16 on, origin filtering is a second safeguard.
-    await unmuteByHand(two, 'back');
+    await unmuteManually(two, 'back');
     await add('source', 'there');
     await arrives('destination', 'there');
     // Once this row arrives, the source has applied everything that the target sent earlier.

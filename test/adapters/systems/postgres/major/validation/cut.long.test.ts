@@ -9,15 +9,15 @@ import {
   releaseSnapshot,
 } from '../../../../../../systems/postgres/major/held-snapshot.js';
 import { parseLsn, serverOf } from '../../../../../../systems/postgres/server/primary.js';
-import { firstNode, flowingPair, type FlowingPair } from './flowing-pair.js';
+import { firstNode, createReplicatingPair, type ReplicatingPair } from './flowing-pair.js';
 import { startLoad, tables } from './load.js';
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
 
 describe('R-MIG-3: a cut holds snapshots of both clusters at the same logical point', () => {
-  let real: FlowingPair;
+  let real: ReplicatingPair;
   beforeAll(async () => {
-    real = await flowingPair();
+    real = await createReplicatingPair();
     await real.both(tables);
     await real.sql('source', "ALTER SYSTEM SET logical_decoding_work_mem = '64kB'");
     // Dead rows from the workload would otherwise make each scan slower than the last.

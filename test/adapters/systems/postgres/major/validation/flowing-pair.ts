@@ -25,7 +25,7 @@ import { createSecretResolver } from '../../../../../../registry/secrets.js';
  * Running source and target clusters for validation tests, with the operations under test and SQL helpers. A
  * cut is a pair of snapshots, one per cluster, taken at the same logical point.
  */
-export interface FlowingPair {
+export interface ReplicatingPair {
   readonly pair: Pair;
   readonly sessions: Sessions;
   readonly ctx: EffectContext;
@@ -54,7 +54,7 @@ export interface FlowingPair {
 
 export const firstNode: Readonly<Record<Side, string>> = { source: 'pg-1', destination: 'new-1' };
 
-export async function flowingPair(options: SamplePairOptions = {}): Promise<FlowingPair> {
+export async function createReplicatingPair(options: SamplePairOptions = {}): Promise<ReplicatingPair> {
   const sample = await createSamplePair(options);
   const { pair } = sample;
   const sessions = createSessions(createSecretResolver());
@@ -70,13 +70,13 @@ export async function flowingPair(options: SamplePairOptions = {}): Promise<Flow
     locate: createLocate({ sessions }),
   };
 
-  const connect: FlowingPair['connect'] = async (side) => {
+  const connect: ReplicatingPair['connect'] = async (side) => {
     const client = new Client(cluster(side).connection(firstNode[side]));
     client.on('error', () => undefined);
     await client.connect();
     return client;
   };
-  const sql: FlowingPair['sql'] = async <T extends object>(
+  const sql: ReplicatingPair['sql'] = async <T extends object>(
     side: Side,
     statement: string,
     values?: readonly unknown[],
@@ -93,7 +93,7 @@ export async function flowingPair(options: SamplePairOptions = {}): Promise<Flow
   };
   for (const side of ['source', 'destination'] as const) await createBookkeeping(sessions, pair[side]);
 
-  const tables: FlowingPair['tables'] = async (side) => {
+  const tables: ReplicatingPair['tables'] = async (side) => {
     const client = await connect(side);
     try {
       return await replicatedTables(client);
@@ -102,7 +102,7 @@ export async function flowingPair(options: SamplePairOptions = {}): Promise<Flow
     }
   };
 
-  const hash: FlowingPair['hash'] = async (cut, side, table, pages = 64) => {
+  const hash: ReplicatingPair['hash'] = async (cut, side, table, pages = 64) => {
     const size = (await tables(side)).find((t) => t.table === table);
     let rows = 0;
     let sum = 0n;

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Side } from '../../../../../../core/index.js';
-import type { FlowingPair } from './flowing-pair.js';
+import type { ReplicatingPair } from './flowing-pair.js';
 
 /* The schema and write workload for the tests that compare clusters during logical replication. */
 
@@ -53,7 +53,7 @@ const transactions: readonly string[] = [
 ];
 
 /** Starts writers that cycle through all the transactions until they are stopped. */
-export async function startLoad(real: FlowingPair, side: Side, writers = 4): Promise<Load> {
+export async function startLoad(real: ReplicatingPair, side: Side, writers = 4): Promise<Load> {
   let stopping = false;
   let done = 0;
   const clients = await Promise.all(Array.from({ length: writers }, () => real.connect(side)));

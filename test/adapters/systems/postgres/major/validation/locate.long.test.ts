@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Cut, Mismatch } from '../../../../../../core/index.js';
-import { flowingPair, type FlowingPair } from './flowing-pair.js';
+import { createReplicatingPair, type ReplicatingPair } from './flowing-pair.js';
 import { tables } from './load.js';
 
 const orders = '"public"."orders"';
@@ -8,11 +8,11 @@ const journal = '"public"."journal"';
 const weird = '"Odd one"."we""ird"';
 
 describe('R-MIG-3: locating differences by row and column', () => {
-  let real: FlowingPair;
+  let real: ReplicatingPair;
   let number = 0;
 
   beforeAll(async () => {
-    real = await flowingPair();
+    real = await createReplicatingPair();
     await real.both(tables);
     await real.both(`CREATE TABLE priced (price numeric PRIMARY KEY, what text);
       CREATE TABLE stated (state state, "when" timestamptz, PRIMARY KEY (state, "when"));

@@ -7,7 +7,7 @@ import {
   rowHash,
 } from '../../../../../../systems/postgres/major/validation/row-hash.js';
 import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
-import { firstNode, flowingPair, type FlowingPair } from './flowing-pair.js';
+import { firstNode, createReplicatingPair, type ReplicatingPair } from './flowing-pair.js';
 
 /** Distinct values for each type. Some of them compare as equal or print identically. */
 const values: Readonly<Record<string, readonly string[]>> = {
@@ -92,11 +92,11 @@ const types = `
   CREATE CAST (public.pair AS text) WITH FUNCTION public.vague(public.pair);`;
 
 describe('R-MIG-3: the row hash', () => {
-  let real: FlowingPair;
+  let real: ReplicatingPair;
   const snapshots: Record<Side, string> = { source: '', destination: '' };
 
   beforeAll(async () => {
-    real = await flowingPair();
+    real = await createReplicatingPair();
     // Give the target different type OIDs and different output settings.
     await real.sql(
       'destination',
