@@ -1,5 +1,5 @@
 import { allPass, evaluateGates, sameVerdicts } from '../core/gates/evaluate.js';
-import type { Observation } from '../core/gates/facts.js';
+import type { Observation } from '../core/gates/checks.js';
 import { type Soak, updateSoak } from '../core/gates/soak.js';
 import {
   type ClusterSpec,
@@ -15,7 +15,7 @@ import {
   type StreamView,
   unknown,
 } from '../core/index.js';
-import { nextPollDelay } from '../core/soon.js';
+import { nextPollDelay } from '../core/poll-delay.js';
 import { type ActivityDependencies, requireFacet, sleep } from './effect.js';
 import { observed } from './observed.js';
 

@@ -1,4 +1,4 @@
-import { whyUnreachable } from '../core/gates/facts.js';
+import { whyUnreachable } from '../core/gates/checks.js';
 import { whyLevelUnsupported } from '../core/gates/levels.js';
 import type { ChangingActivities, CommandedSwitch, DataSystem, EffectContext } from '../core/index.js';
 import { nodesOf, RollgateError, valueOf } from '../core/index.js';

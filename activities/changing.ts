@@ -1,13 +1,13 @@
 import { Context } from '@temporalio/activity';
-import { whyUnreachable, whyUnhealthy, notKnown } from '../core/gates/facts.js';
+import { whyUnreachable, whyUnhealthy, notKnown } from '../core/gates/checks.js';
 import type { ClusterSpec, ClusterView, DrainResult, EffectContext, NodeId } from '../core/index.js';
 import { findNode, nodeSpec, otherServer, RollgateError, valueOf } from '../core/index.js';
 import { changeLevel } from './change-level.js';
 import { lockData, unlockData } from './data-lock.js';
 import type { ActivityDependencies } from './effect.js';
 import { changing, requireFacet, pollInActivity, requireSwitchover, requireVersionSwitch } from './effect.js';
-import { verifyStartup } from './outlive-start.js';
-import { requirePreflight } from './rehearsals.js';
+import { verifyStartup } from './verify-startup.js';
+import { requirePreflight } from './preflight.js';
 import { settlePrimary } from './settle-primary.js';
 
 /** The default time for a node to transfer its leaderships to other nodes. */

@@ -13,12 +13,12 @@ import {
   valueOf,
 } from '../core/index.js';
 import { planFormation } from '../core/kinds/cluster-formation/plan.js';
-import { withCalendars } from '../core/schedule/in-plans.js';
+import { withCalendars } from '../core/schedule/plan-schedule.js';
 import { type ActivityDependencies, changing, reading, requireFacet, pollInActivity } from './effect.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { observed } from './observed.js';
 import { checkEmpty, observeMembers, sha256 } from './plan-facts.js';
-import { checkHost } from './rehearsals.js';
+import { checkHost } from './preflight.js';
 import { systemForPlan } from './required-ports.js';
 
 /*

@@ -1,5 +1,5 @@
 import { planGrowth } from '../core/kinds/cluster-growth/plan.js';
-import { classifyGrowthNodes } from '../core/kinds/cluster-growth/standing.js';
+import { classifyGrowthNodes } from '../core/kinds/cluster-growth/classify-nodes.js';
 import type { Plan } from '../core/plan/plan.js';
 import { versionOfPrimary } from '../core/plan/same-software.js';
 import type { EffectContext } from '../core/ports/context.js';
@@ -12,7 +12,7 @@ import type { ActivityDependencies } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
 import { checkEmpty, gatherFacts, inspectHosts, inspectServices } from './plan-facts.js';
-import { checkHost } from './rehearsals.js';
+import { checkHost } from './preflight.js';
 import { checkRouting, withLoginsAt } from './routing-obstacles.js';
 import { systemForPlan } from './required-ports.js';
 

@@ -7,14 +7,14 @@ import {
 } from '../core/kinds/cluster-growth/checkpoints.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { JoiningNode, RunTarget } from '../core/run/node-activities.js';
-import { withCalendars } from '../core/schedule/in-plans.js';
+import { withCalendars } from '../core/schedule/plan-schedule.js';
 import { nodeSpec } from '../core/spec.js';
 import { valueOf } from '../core/view.js';
 import { withOnly } from '../core/with-only.js';
 import { type ActivityDependencies, changing, reading, requireFacet } from './effect.js';
 import { makeGrowthPlan, readModes } from './growth-plan.js';
-import { verifyStartup } from './outlive-start.js';
-import { requireNoBlockers } from './rehearsals.js';
+import { verifyStartup } from './verify-startup.js';
+import { requireNoBlockers } from './preflight.js';
 
 /**
  * Creates the activities that add or rebuild nodes. A joining node is cleared, filled with data, started,

@@ -12,13 +12,13 @@ import {
 import { withoutAccepted } from '../core/kinds/major-upgrade/loss.js';
 import { planMigration } from '../core/kinds/major-upgrade/plan.js';
 import type { StandbyStart } from '../core/ports/standby-start.js';
-import { withCalendars } from '../core/schedule/in-plans.js';
+import { withCalendars } from '../core/schedule/plan-schedule.js';
 import { auditFence, watchFence } from './audit-fence.js';
 import { awaitStall } from './await-stall.js';
 import { type ActivityDependencies, changing, reading, requireFacet, toFailure } from './effect.js';
 import { inspectPair } from './plan-facts.js';
 import { checkRouting } from './routing-obstacles.js';
-import { combinedCluster, fenceSide, redirectClients } from './take-clients.js';
+import { combinedCluster, fenceSide, redirectClients } from './cutover-clients.js';
 
 /*
  * The activities of a major upgrade (a migration), which copies a source cluster to a target cluster

@@ -1,5 +1,5 @@
 import { Context } from '@temporalio/activity';
-import { whyUnreachable } from '../core/gates/facts.js';
+import { whyUnreachable } from '../core/gates/checks.js';
 import type { Activities, ClusterSpec, DataSystem, EffectContext, NotAfter, Router } from '../core/index.js';
 import { findNode, nodeSpec, RollgateError, valueOf } from '../core/index.js';
 import { senderOf } from '../core/kinds/major-upgrade/migration.js';

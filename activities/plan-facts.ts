@@ -32,9 +32,9 @@ import { lockConflict } from './data-lock.js';
 import { type ActivityDependencies, requireFacet, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 import { pinArtifacts } from './pin-artifacts.js';
-import { runPreflight, withoutRedundant } from './rehearsals.js';
+import { runPreflight, withoutRedundant } from './preflight.js';
 import { checkRouting } from './routing-obstacles.js';
-import { combinedCluster } from './take-clients.js';
+import { combinedCluster } from './cutover-clients.js';
 import { systemForPlan } from './required-ports.js';
 
 /* Read-only inspections of clusters and hosts that supply the planners in `core` with their input. */

@@ -1,12 +1,12 @@
 import { Context } from '@temporalio/activity';
 import { RollgateError } from '../core/errors.js';
 import { type ArtifactReport, documentOf, type GateVerdict, nodeSpec } from '../core/index.js';
-import { withCalendars, withStageCalendars } from '../core/schedule/in-plans.js';
+import { withCalendars, withStageCalendars } from '../core/schedule/plan-schedule.js';
 import { awaitGates } from './await-gates.js';
 import { type ActivityDependencies, reading, requireFacet } from './effect.js';
 import { identifyNodes } from './identify-nodes.js';
 import { makeDrainPlan, makePipelinePlan, makePlan, makeSwitchPlan } from './make-plan.js';
-import { runPreflight, requirePreflight, withoutRedundant } from './rehearsals.js';
+import { runPreflight, requirePreflight, withoutRedundant } from './preflight.js';
 import { watchWriters } from './watch-writers.js';
 
 const nodeActivities = ['drainNode', 'stopNode', 'installArtifact', 'startNode', 'restoreNode'] as const;

@@ -2,12 +2,12 @@ import { planStorageChange } from '../core/kinds/storage-change/plan.js';
 import { changingNodes, type StorageViews } from '../core/kinds/storage-change/run.js';
 import type { EffectContext } from '../core/ports/context.js';
 import type { ChangingNode, StorageFacet } from '../core/ports/storage.js';
-import { withCalendars } from '../core/schedule/in-plans.js';
+import { withCalendars } from '../core/schedule/plan-schedule.js';
 import { type ClusterSpec, nodeSpec } from '../core/spec.js';
 import { type ActivityDependencies, changing, reading, requireFacet } from './effect.js';
 import { observed } from './observed.js';
 import { gatherFacts } from './plan-facts.js';
-import { requireNoBlockers } from './rehearsals.js';
+import { requireNoBlockers } from './preflight.js';
 import { systemForPlan } from './required-ports.js';
 
 /**

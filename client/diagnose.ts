@@ -1,4 +1,4 @@
-import { whyUnreachable, whyUnhealthy } from '../core/gates/facts.js';
+import { whyUnreachable, whyUnhealthy } from '../core/gates/checks.js';
 import type { ClusterView, NodeView, Observed } from '../core/index.js';
 import { nodesOf, searchAttributes, valueOf } from '../core/index.js';
 import { orAccept } from '../core/plan/input.js';

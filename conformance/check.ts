@@ -1,4 +1,4 @@
-import type { Harness } from './trial.js';
+import type { Harness } from './harness.js';
 
 /*
  * Types and result constructors for the conformance checks. `rollgate adapter test` runs these checks against

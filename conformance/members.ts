@@ -1,7 +1,7 @@
 import { type EffectContext, findNode, type NodeId, RollgateError, valueOf } from '../core/index.js';
-import { whyLagExceeds } from '../core/gates/facts.js';
+import { whyLagExceeds } from '../core/gates/checks.js';
 import { type Check, fails, passes, unsupported } from './check.js';
-import type { Harness } from './trial.js';
+import type { Harness } from './harness.js';
 
 /**
  * How many times the member list is read after the removed node starts. A node that rejoins automatically

@@ -3,17 +3,17 @@ import { hostname } from 'node:os';
 import { type ClusterView, type EffectContext, RollgateError } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
 import { poll } from '../util/poll.js';
-import { restoredCheck, compareWithOriginal } from './as-before.js';
-import { deadNode, deadPrimary, frozenNode } from './broken-nodes.js';
+import { restoredCheck, compareWithOriginal } from './original-state.js';
+import { deadNode, deadPrimary, frozenNode } from './node-failures.js';
 import { type Check, CheckFailure, fails, type Finding, skipped } from './check.js';
 import { backup, copies } from './copies.js';
 import { drain } from './drain.js';
-import { level } from './level.js';
-import { requiredFields, oneCluster, sameProcess, stableObservations } from './looks.js';
+import { level } from './feature-level.js';
+import { requiredFields, oneCluster, sameProcess, stableObservations } from './observation.js';
 import { members } from './members.js';
 import { storage } from './storage.js';
 import { switchover } from './switchover.js';
-import { createHarness, type HarnessOptions, type Harness, PreconditionError } from './trial.js';
+import { createHarness, type HarnessOptions, type Harness, PreconditionError } from './harness.js';
 import { ledger, writes } from './writes.js';
 
 /**

@@ -2,7 +2,7 @@ import { type EffectContext, findNode, nodeSpec, type Position, valueOf } from '
 import type { ChangingNode, StorageComparison, StorageFacet, WhichStorage } from '../core/ports/storage.js';
 import { waitUntil } from '../util/poll.js';
 import { type Check, fails, type Finding, passes, unsupported } from './check.js';
-import { type Harness, PreconditionError } from './trial.js';
+import { type Harness, PreconditionError } from './harness.js';
 
 /**
  * The conformance check for storage changes. It exercises the system's storage facet (the optional interface

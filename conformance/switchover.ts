@@ -3,8 +3,8 @@ import { checkReplicasFollow } from '../core/gates/primary.js';
 import { type EffectContext, type GroupId, groupsIn, type NodeId, valueOf } from '../core/index.js';
 import { createNoRouter } from '../routers/none.js';
 import { type Check, CheckFailure, type Finding, passes, unsupported } from './check.js';
-import { whileWriting } from './fast-writers.js';
-import type { Harness, HealthyGroup } from './trial.js';
+import { whileWriting } from './write-load.js';
+import type { Harness, HealthyGroup } from './harness.js';
 
 /*
  * The conformance check for switchovers. For each replication group, it switches to a replica and back under

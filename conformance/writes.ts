@@ -1,7 +1,7 @@
 import { counted, plural } from '../core/format.js';
 import { groupsIn, type GroupView, messageOf, RollgateError, type WriteOutcome } from '../core/index.js';
 import { type Check, fails, type Finding, passes } from './check.js';
-import { type Harness, PreconditionError } from './trial.js';
+import { type Harness, PreconditionError } from './harness.js';
 
 /*
  * Conformance checks for the two kinds of test writes that a run relies on. `writes` covers canary writes,

@@ -1,6 +1,6 @@
 /* The domain types and interfaces that `rollgate/core` publishes for plugins and client applications. */
 
-export * from './aside.js';
+export * from './special-replicas.js';
 export * from './errors.js';
 export { listed } from './format.js';
 export * from './kinds/cluster-formation/state.js';

@@ -3,8 +3,8 @@ import { dirname, join, relative } from 'node:path';
 import { type Browser, launch, type LaunchOptions } from 'puppeteer-core';
 import { messageOf } from '../core/index.js';
 import { withCondaPackage } from './conda-forge.js';
-import { onPath } from './found-program.js';
-import { cacheArtifact } from './kept-artifact.js';
+import { onPath } from './find-binary.js';
+import { cacheArtifact } from './artifact-cache.js';
 
 /**
  * Starts a headless browser from the PATH, or Firefox from conda-forge. The caller must close it.

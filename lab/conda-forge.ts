@@ -4,7 +4,7 @@ import { chmod, mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf } from '../core/index.js';
-import { cacheDirectory, onPath, isRunnable } from './found-program.js';
+import { cacheDirectory, onPath, isRunnable } from './find-binary.js';
 
 /* Installs the third-party binaries for tests and demos from conda-forge, using micromamba. */
 

@@ -4,7 +4,7 @@ import { cp, mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { digestDirectory } from '../hosts/artifact-digest.js';
 import { withCondaPackage } from './conda-forge.js';
-import { cacheArtifact, type CachedArtifact } from './kept-artifact.js';
+import { cacheArtifact, type CachedArtifact } from './artifact-cache.js';
 
 /** A Go module whose dependencies are all pinned by its go.mod and go.sum. */
 export interface GoModule {

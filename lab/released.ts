@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { messageOf } from '../core/index.js';
 import { inCheckout } from './checkout.js';
-import { cacheArtifact } from './kept-artifact.js';
+import { cacheArtifact } from './artifact-cache.js';
 
 const run = promisify(execFile);
 

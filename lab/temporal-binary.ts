@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { messageOf } from '../core/index.js';
 import { inCheckout } from './checkout.js';
 import { installCondaBinary } from './conda-forge.js';
-import { cacheDirectory, onPath, isRunnable } from './found-program.js';
+import { cacheDirectory, onPath, isRunnable } from './find-binary.js';
 
 const run = promisify(execFile);
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from '@temporalio/client';
 import { messageOf } from '../core/index.js';
 import { errorCode } from '../util/errors.js';
-import { cacheDirectory } from './found-program.js';
+import { cacheDirectory } from './find-binary.js';
 import { freePort } from './free-port.js';
 import { findTemporal } from './temporal-binary.js';
 

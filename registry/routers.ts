@@ -6,9 +6,9 @@ import { adaptersByKind, type PluginKinds } from './by-kind.js';
 import { routingSettings } from './settings.js';
 import { createCommandRouter } from '../routers/command/router.js';
 import { createHaproxy } from '../routers/haproxy/router.js';
-import { chainRouters } from '../routers/in-a-row.js';
+import { chainRouters } from '../routers/chain.js';
 import { createNoRouter } from '../routers/none.js';
-import { checkUndeclaredRouters } from '../routers/unnamed.js';
+import { checkUndeclaredRouters } from '../routers/undeclared.js';
 
 /** Creates the router for one `routing` entry of a cluster file. */
 export type RouterFactory = (settings: unknown) => Router;

@@ -1,5 +1,5 @@
 import type { EffectContext, NodeId } from '../core/index.js';
-import { routerHost } from './ask-router.js';
+import { routerHost } from './router-host.js';
 import { loadScript } from '../shell/load-script.js';
 import { createScripts } from '../shell/scripts.js';
 import type { HostConnection } from '../shell/settings.js';

@@ -2,7 +2,7 @@ import { tracingChannel } from 'node:diagnostics_channel';
 import { setMaxListeners } from 'node:events';
 import type { EffectContext } from '../core/index.js';
 import { loadScript } from './load-script.js';
-import { quoted, buildInvocation } from './reach.js';
+import { quoted, buildInvocation } from './invocation.js';
 import type { HostConnection } from './settings.js';
 import { type ScriptResult, ConnectionLost, openShell, type Shell } from './shell.js';
 
@@ -54,7 +54,7 @@ const maxShells = 5;
 
 const become = loadScript(import.meta.url, './become.sh');
 const environment = loadScript(import.meta.url, './environment.sh');
-const sudoHelpers = loadScript(import.meta.url, './rights.sh');
+const sudoHelpers = loadScript(import.meta.url, './sudo.sh');
 
 interface IdleShell {
   readonly user: string;

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
 import { messageOf } from '../core/index.js';
-import { type Invocation, quoted } from './reach.js';
+import { type Invocation, quoted } from './invocation.js';
 
 export interface ScriptResult {
   readonly code: number;

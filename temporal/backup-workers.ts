@@ -1,7 +1,7 @@
 import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
 import proto from '@temporalio/proto';
-import type { AttemptStatus, ReadAttemptStatus } from '../activities/switchover/stand-by.js';
+import type { AttemptStatus, ReadAttemptStatus } from '../activities/switchover/backup-worker.js';
 import { workerIdentity, workerName } from './worker-identity.js';
 
 /*

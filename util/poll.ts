@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { nextPollDelay } from '../core/soon.js';
+import { nextPollDelay } from '../core/poll-delay.js';
 
 /*
  * Sleeping and polling with cancellation and heartbeats. These helpers use real timers, so workflow code

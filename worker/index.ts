@@ -4,7 +4,7 @@ import type { WorkerInterceptors } from '@temporalio/worker';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { type Logger, pino } from 'pino';
 import { createActivities } from '../activities/index.js';
-import { createBackupWorkerActivities } from '../activities/switchover/stand-by.js';
+import { createBackupWorkerActivities } from '../activities/switchover/backup-worker.js';
 import { createTrainActivities } from '../activities/train.js';
 import { defaultTaskQueue, messageOf, RollgateError, searchAttributes } from '../core/index.js';
 import { trainAttribute } from '../core/train/state.js';

@@ -1,6 +1,6 @@
 import { clusterFormation as form } from './cluster-formation/cluster-formation.js';
 import { clusterGrowth as grow } from './cluster-growth/cluster-growth.js';
-import { nonCancellable } from './engine/to-the-end.js';
+import { nonCancellable } from './engine/non-cancellable.js';
 import { nodeDrain as drain } from './node-drain/node-drain.js';
 import { pipeline as runStages } from './pipeline.js';
 import { releaseTrain as train } from './release-train/release-train.js';

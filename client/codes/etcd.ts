@@ -1,4 +1,4 @@
-import type { Codes } from './explained.js';
+import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of etcd upgrades and cluster formation. */
 export const etcdCodes: Codes = {

@@ -1,6 +1,6 @@
 import { etcdCodes } from './etcd.js';
-import type { Codes } from './explained.js';
-import { hostCodes } from './machines.js';
+import type { Codes } from './explanation.js';
+import { hostCodes } from './hosts.js';
 import { majorUpgradeCodes } from './migrations.js';
 import { patroniCodes } from './patroni.js';
 import { planCodes } from './plans.js';

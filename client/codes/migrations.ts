@@ -1,4 +1,4 @@
-import type { Codes } from './explained.js';
+import type { Codes } from './explanation.js';
 
 /** The `rollgate explain` entries for failed checks of PostgreSQL major upgrades. */
 export const majorUpgradeCodes: Codes = {

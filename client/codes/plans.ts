@@ -1,4 +1,4 @@
-import type { Codes } from './explained.js';
+import type { Codes } from './explanation.js';
 
 /**
  * The `rollgate explain` entries for plan checks that apply to every system. These checks precede any change.

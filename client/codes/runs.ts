@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../../core/index.js';
-import type { CodeExplanation } from './explained.js';
+import type { CodeExplanation } from './explanation.js';
 
 /**
  * The `rollgate explain` entries for errors that fail a command or a step, one for each code in

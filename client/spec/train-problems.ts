@@ -2,7 +2,7 @@ import type { ClusterSpec, ReleaseTrainSpec } from '../../core/index.js';
 import { opennessAt } from '../../core/schedule/openings.js';
 import { type FleetProblem, fleetProblems } from '../../core/train/fleet.js';
 import type { TrainDocuments } from '../../core/train/state.js';
-import { shortList } from '../../core/train/words.js';
+import { shortList } from '../../core/train/text.js';
 import { packTrain } from '../../temporal/train-payload.js';
 
 /** The input for a release train. Use {@link checkTrain} to build it from configuration files. */

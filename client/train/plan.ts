@@ -1,7 +1,7 @@
 import { type ClusterSpec, type Plan, RollgateError, type RollingUpgradeSpec } from '../../core/index.js';
 import { orAccept } from '../../core/plan/input.js';
 import { deadlineOf, forecast, estimateRunMs } from '../../core/train/decide/forecast.js';
-import { zoneOf } from '../../core/train/decide/turn.js';
+import { zoneOf } from '../../core/train/decide/draft.js';
 import type { TrainCluster } from '../../core/train/state.js';
 import { approvalTerms, buildUpgradeSpec } from '../../core/train/upgrade.js';
 import { hasCode } from '../../temporal/errors.js';

@@ -1,6 +1,6 @@
-import { type GateContext, notKnown, type Observation } from './facts.js';
+import { type GateContext, notKnown, type Observation } from './checks.js';
 import { type Gate, type GateVerdict, requirement } from './gate.js';
-import { checkGate } from './judge.js';
+import { checkGate } from './check-gate.js';
 
 /**
  * Evaluates gates (health conditions) against an observation and returns their verdicts in the same order.

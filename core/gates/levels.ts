@@ -1,5 +1,5 @@
 import { type GroupView, type NodeView, type Position, unknown, valueOf } from '../view.js';
-import { type Finding, notKnown, mergeObjections, pass, whyUnmet, whyUnreachable } from './facts.js';
+import { type Finding, notKnown, mergeObjections, pass, whyUnmet, whyUnreachable } from './checks.js';
 
 /*
  * Implements the gates on feature levels. A feature level is the cluster-wide version of behavior and

@@ -13,7 +13,7 @@ import {
   whyUnmet,
   whyUnreachable,
   whyWrongUpstream,
-} from './facts.js';
+} from './checks.js';
 
 /*
  * Implements the gates (health conditions) on the primary of a replication group and on draining a node.

@@ -1,5 +1,13 @@
 import type { ClusterView, GroupView, NodeId, NodeView } from '../view.js';
-import { type Finding, type GateContext, whyUnhealthy, hold, whyNotInSync, notKnown, pass } from './facts.js';
+import {
+  type Finding,
+  type GateContext,
+  whyUnhealthy,
+  hold,
+  whyNotInSync,
+  notKnown,
+  pass,
+} from './checks.js';
 import { solePrimary } from './primary.js';
 
 /**

@@ -4,7 +4,7 @@ import { planVersionSwitch } from '../kinds/version-switch/plan.js';
 import { hashOf } from '../plan/hash.js';
 import type { PlanFacts } from '../plan/input.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
-import { setsLevelByCommand } from '../plan/understands.js';
+import { setsLevelByCommand } from '../plan/supported-levels.js';
 import { compareVersions, series } from '../plan/version-path.js';
 import type { RollingUpgradeSpec, StorageMigrationSpec, VersionSwitchSpec } from '../spec.js';
 import { known, type NodeView, type Observed, unknown, valueOf } from '../view.js';

@@ -1,10 +1,10 @@
-import { whyUnreachable, whyRoleUnknown } from '../gates/facts.js';
+import { whyUnreachable, whyRoleUnknown } from '../gates/checks.js';
 import { describePrimaries } from '../gates/primary.js';
 import { type GroupView, valueOf } from '../view.js';
 import { unknownLabel, type PlanInput } from './input.js';
 import type { PlanNode, Refusal } from './plan.js';
 import { describeUnknowns } from './refusals.js';
-import { setsLevelByCommand } from './understands.js';
+import { setsLevelByCommand } from './supported-levels.js';
 import { versionPath } from './version-path.js';
 
 /**

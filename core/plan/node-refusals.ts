@@ -1,4 +1,4 @@
-import { whyUnreachable, whyUnhealthy, isNonNegative } from '../gates/facts.js';
+import { whyUnreachable, whyUnhealthy, isNonNegative } from '../gates/checks.js';
 import { solePrimary } from '../gates/primary.js';
 import { type GroupView, type NodeId, type NodeView, type Observed, valueOf } from '../view.js';
 import { reconcilesPrimary } from './capabilities.js';

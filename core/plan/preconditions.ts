@@ -9,7 +9,7 @@ import {
 } from './node-refusals.js';
 import type { PlanNode, PlanStep, Refusal } from './plan.js';
 import { obstacleRefusals, probeRefusals, unknownStepRefusals } from './refusals.js';
-import { unsupportedLevelRefusals } from './understands.js';
+import { unsupportedLevelRefusals } from './supported-levels.js';
 
 /**
  * Runs the plan checks of an upgrade or version switch and returns all that fail (the refusals). See R-PLAN 2

@@ -1,4 +1,4 @@
-import { gateNames, restartGates } from '../gates/of-step.js';
+import { gateNames, restartGates } from '../gates/step-gates.js';
 import { duration } from '../format.js';
 import { type GroupView, known, type NodeId, type NodeView } from '../view.js';
 import type { PlanInput } from './input.js';

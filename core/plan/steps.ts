@@ -1,4 +1,4 @@
-import { reportedVersion } from '../gates/facts.js';
+import { reportedVersion } from '../gates/checks.js';
 import type { GateName } from '../gates/gate.js';
 import { activeLevel } from '../gates/levels.js';
 import {
@@ -10,7 +10,7 @@ import {
   replaceGates,
   backupGates,
   switchGates,
-} from '../gates/of-step.js';
+} from '../gates/step-gates.js';
 import {
   replacementOrder,
   switchBefore,
@@ -23,7 +23,7 @@ import { type GroupView, type NodeId, valueOf } from '../view.js';
 import { comparesAtEnd, backupEffects } from './capabilities.js';
 import { acceptedStopRisk, usesExternalUpdater, unknownLabel, type PlanInput, routersOf } from './input.js';
 import type { Plan, PlanStep, SwitchKind } from './plan.js';
-import { supportedLevels } from './understands.js';
+import { supportedLevels } from './supported-levels.js';
 import { compareVersions, mayBeLaterSeries, series } from './version-path.js';
 
 /*

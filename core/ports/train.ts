@@ -2,7 +2,7 @@ import type { ControlInput } from '../run/control.js';
 import type { RunInput } from '../run/input.js';
 import type { ClusterSpec } from '../spec.js';
 import type { MetricVerdict } from '../train/decide/halt.js';
-import type { RunQuery } from '../train/decide/learn.js';
+import type { RunQuery } from '../train/decide/update-progress.js';
 import type { MetricCheck, NotifyTarget, ReleaseTrainSpec } from '../train/spec.js';
 import type {
   ActionOutcome,

@@ -1,4 +1,4 @@
-import type { SpecialReplicas } from '../aside.js';
+import type { SpecialReplicas } from '../special-replicas.js';
 import type { Gate, GateVerdict } from '../gates/gate.js';
 import type { Soak } from '../gates/soak.js';
 import type { Identities } from '../identity.js';

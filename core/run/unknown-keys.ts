@@ -1,5 +1,5 @@
 import { listed } from '../format.js';
-import { clipText } from '../train/words.js';
+import { clipText } from '../train/text.js';
 
 /**
  * Returns the reason that the payload of a Temporal Signal or Update is too ambiguous to act on, or

@@ -1,4 +1,4 @@
-import type { SpecialReplicas } from '../aside.js';
+import type { SpecialReplicas } from '../special-replicas.js';
 import type { NodeId, Position } from '../view.js';
 
 /*

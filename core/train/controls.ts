@@ -11,7 +11,7 @@ import {
   type TrainState,
 } from './state.js';
 import { counted } from '../format.js';
-import { clipText, clusterStatusLabels, shortList } from './words.js';
+import { clipText, clusterStatusLabels, shortList } from './text.js';
 
 /*
  * Validates and applies operator requests to a release train, which upgrades many clusters in waves. Requests

@@ -2,7 +2,7 @@ import { type Calendar, calendarOf, isAlwaysOpen } from '../schedule/calendar.js
 import type { ClusterSpec } from '../spec.js';
 import type { ReleaseTrainSpec, WaveSpec } from './spec.js';
 import { getOwn, clustersPerPack, type TrainCluster, type TrainDocuments } from './state.js';
-import { shortList } from './words.js';
+import { shortList } from './text.js';
 
 /*
  * Assigns Cluster documents to the waves of a release train, validates the assignment, and builds the compact

@@ -1,7 +1,7 @@
 import type { Ending, Phase } from '../run/status.js';
 import type { Calendar } from '../schedule/calendar.js';
 import type { NotifyTarget, ReleaseTrainSpec } from './spec.js';
-import { clipText } from './words.js';
+import { clipText } from './text.js';
 
 /*
  * The stored state of a release train, which upgrades many clusters in waves. Operator requests update

@@ -10,7 +10,7 @@ import type {
   TrainWait,
 } from './state.js';
 import { isFinished, isInProgress, getOwn, storedProgress, statusOf, attentionReason } from './state.js';
-import { clipText, clusterStatusLabels, shortList } from './words.js';
+import { clipText, clusterStatusLabels, shortList } from './text.js';
 
 /*
  * Converts the state of a release train to lines and tables for the command line, the Temporal UI and the

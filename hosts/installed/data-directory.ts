@@ -4,13 +4,13 @@ import { loadScript } from '../../shell/load-script.js';
 import { outputLines } from '../../shell/output.js';
 import { targetExistsError, requireSuffix } from '../paths.js';
 import { applyChange } from './data-files.js';
-import type { InstalledNode } from './machine.js';
+import type { InstalledNode } from './node.js';
 import { requireStopped } from './service/run.js';
-import { requireSuccess, unknownHost } from './unknown.js';
+import { requireSuccess, unknownHost } from './errors.js';
 
 /* Measures, creates and renames the data directory on an installed host (the `NodeData` port). */
 
-const planMoveScript = loadScript(import.meta.url, './aside-place.sh');
+const planMoveScript = loadScript(import.meta.url, './plan-move-aside.sh');
 const moveScript = loadScript(import.meta.url, './move-aside.sh');
 const measureScript = loadScript(import.meta.url, './data-facts.sh');
 const absentCode = 44;

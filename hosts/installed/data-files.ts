@@ -8,8 +8,8 @@ import { dataFileChange, type FileChange } from '../records/file-change.js';
 import { type CommonAction, formatJournalLine, type JournalEntry } from '../records/journal.js';
 import { recordPaths } from '../records/paths.js';
 import { contentDiffers, type LockFile } from '../records/run-lock.js';
-import type { InstalledNode } from './machine.js';
-import { requireSuccess, unknownHost } from './unknown.js';
+import type { InstalledNode } from './node.js';
+import { requireSuccess, unknownHost } from './errors.js';
 
 /*
  * Reads and changes a node's data files and rollgate's state files on an installed host. The scripts run as
@@ -47,12 +47,12 @@ const changePrelude = loadScript(import.meta.url, './change.sh');
 const removeFile = 'file=$1/$2; rm -f "$file" && flush "${file%/*}" && append_journal "$line"';
 const writeFile = loadScript(import.meta.url, './write-file.sh');
 const readFirstBytes = loadScript(import.meta.url, './read-head.sh');
-const swapScript = loadScript(import.meta.url, './swap-holder.sh');
+const swapScript = loadScript(import.meta.url, './swap-lock.sh');
 
 /**
  * A prelude that checks the fencing token in a script of the SSH user. It consumes {@link loginClaimArgs}.
  */
-export const loginClaimPrelude = loadScript(import.meta.url, './as-owner-claims.sh');
+export const loginClaimPrelude = loadScript(import.meta.url, './claim-as-owner.sh');
 
 const claimArguments = (host: InstalledNode): string[] => [statePaths(host).token, tokenArgument(host.ctx)];
 

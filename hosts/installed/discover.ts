@@ -5,11 +5,11 @@ import { loadScript } from '../../shell/load-script.js';
 import { taggedValues } from '../../shell/output.js';
 import type { HostConnection } from '../../shell/settings.js';
 import { digestEntries } from '../artifact-digest.js';
-import { createNodeBinder, type InstalledNode } from './machine.js';
+import { createNodeBinder, type InstalledNode } from './node.js';
 import { digestOnHost } from './package/directory.js';
 import { listBinaries } from './package/file.js';
 import { defaultReleaseDir } from './package/file-commands.js';
-import { extractVersion } from './package/package.js';
+import { extractVersion } from './package/installer.js';
 import type { InstalledHostSettings, PackageSettings } from './settings.js';
 
 /**

@@ -17,8 +17,8 @@
 # - Package: `package` (Debian) or `rpm`, `installed`, `available` and `bound` (packages tied to its
 #   version).
 # - Single binary: `file`, `arch`, and `kept` for each cached release.
-. ./package/bound-to.sh
-. ./package/belongs-to.sh
+. ./package/deb-dependents.sh
+. ./package/rpm-siblings.sh
 . ./package/offered.sh
 . ./package/fresh-lists.sh
 # Prints the server's command line, its unit's environment, and the readable files that they refer to.

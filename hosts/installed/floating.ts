@@ -3,7 +3,7 @@ import { loadScript } from '../../shell/load-script.js';
 import { createScripts } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';
 import { ConnectionLost } from '../../shell/shell.js';
-import type { InstalledNode } from './machine.js';
+import type { InstalledNode } from './node.js';
 
 /* Detects nodes that are addressed through a virtual (floating) IP, for preflight checks and discovery. */
 

@@ -20,21 +20,21 @@ import { inspectDataDirectory, makeDataDirectory, moveDataAside } from './data-d
 import { claimNode, lockFileOf, readDataFile, readHead, setDataFile } from './data-files.js';
 import { floatingObstacles } from './floating.js';
 import { printIdentity } from './identity.js';
-import { createNodeBinder, type InstalledNode } from './machine.js';
+import { createNodeBinder, type InstalledNode } from './node.js';
 import { changeMode, readMode } from './mode.js';
 import { pacemakerObstacles } from './pacemaker.js';
 import { installerOf } from './package/registry.js';
 import { stopUpgradeTimers, restoreUpgradeTimers, restartObstacles } from './restarts.js';
-import { packagePinObstacles } from './package/held.js';
-import { checkPermissions } from './rights.js';
+import { packagePinObstacles } from './package/pins.js';
+import { checkPermissions } from './permissions.js';
 import { enableQuickack } from './routes.js';
-import { serviceObstacles } from './runs-node.js';
+import { serviceObstacles } from './service-checks.js';
 import { fetchBinaries, scratchNode } from './scratch.js';
-import { stopService } from './service/end.js';
+import { stopService } from './service/stop-service.js';
 import { readNextStart } from './service/next-start.js';
 import { requireStopped, startNode, readStatus, stopNode } from './service/run.js';
 import { runTool, whyToolFails } from './tool.js';
-import { ShellUnavailable, unknownHost } from './unknown.js';
+import { ShellUnavailable, unknownHost } from './errors.js';
 
 interface InstalledHostDeps {
   /**

@@ -1,7 +1,7 @@
 import { identityKey } from '../../core/identity.js';
 import { type EffectContext, messageOf, type NodeSpec, RollgateError } from '../../core/index.js';
 import { loadScript } from '../../shell/load-script.js';
-import { quoted } from '../../shell/reach.js';
+import { quoted } from '../../shell/invocation.js';
 
 /*
  * A run records (pins) the identity of each host when it starts, and verifies it before every script. An

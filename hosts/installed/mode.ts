@@ -3,8 +3,8 @@ import type { ModeRecord } from '../../core/index.js';
 import { loadScript } from '../../shell/load-script.js';
 import { modeChange, invalidModeFile, parseMode } from '../records/mode-file.js';
 import { applyFileChange, statePaths } from './data-files.js';
-import type { InstalledNode } from './machine.js';
-import { requireSuccess } from './unknown.js';
+import type { InstalledNode } from './node.js';
+import { requireSuccess } from './errors.js';
 
 /* Stores the mode file on an installed host. It records a node's progress in forming or joining a cluster. */
 

@@ -1,6 +1,6 @@
 import type { Obstacle } from '../../core/index.js';
 import { loadScript } from '../../shell/load-script.js';
-import type { InstalledNode } from './machine.js';
+import type { InstalledNode } from './node.js';
 
 const readConfiguration = loadScript(import.meta.url, './read-pacemaker.sh');
 const notRunningCode = 44;

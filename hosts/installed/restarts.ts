@@ -4,7 +4,7 @@ import { loadScript } from '../../shell/load-script.js';
 import { taggedValues } from '../../shell/output.js';
 import { upgradeTimers } from './access.js';
 import { statePaths } from './data-files.js';
-import type { InstalledNode } from './machine.js';
+import type { InstalledNode } from './node.js';
 
 /*
  * Handles other software that could restart a server during a run. The timers for unattended upgrades are

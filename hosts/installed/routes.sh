@@ -1,7 +1,7 @@
 # Helpers for the scripts that toggle `quickack` on network routes (see routes.ts). With that option, the
 # host acknowledges TCP segments immediately instead of up to 40 ms later. See
 # https://man7.org/linux/man-pages/man8/ip-route.8.html.
-. ../../shell/rights.sh
+. ../../shell/sudo.sh
 set -f
 # `ip route change` must restate the whole route, so only simple routes qualify. Multipath, expiring and IPv6
 # routes do not match this pattern.

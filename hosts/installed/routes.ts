@@ -3,8 +3,8 @@ import { outputLines } from '../../shell/output.js';
 import { armWatchdog } from '../../shell/watchdog.js';
 import { loadScript } from '../../shell/load-script.js';
 import { sha256Hex } from '../artifact-digest.js';
-import type { InstalledNode } from './machine.js';
-import { requireSuccess, unknownHost } from './unknown.js';
+import type { InstalledNode } from './node.js';
+import { requireSuccess, unknownHost } from './errors.js';
 
 const findScript = loadScript(import.meta.url, './find-slow-routes.sh');
 const enableScript = loadScript(import.meta.url, './enable-quickack.sh');

@@ -7,11 +7,11 @@ import { type ArtifactSpec, type DirectoryArtifact, type NodeSpec, RollgateError
 import { digestDirectory, digestEntries, sha256Hex } from '../artifact-digest.js';
 import { scratchNode as localScratchNode } from '../local/scratch.js';
 import { requireVerified } from '../verify-artifact.js';
-import type { InstalledNode } from './machine.js';
+import type { InstalledNode } from './node.js';
 import { listOnHost } from './package/directory.js';
 import { locateRelease, listBinaries } from './package/file.js';
-import { extractVersion } from './package/package.js';
-import { requireSuccess } from './unknown.js';
+import { extractVersion } from './package/installer.js';
+import { requireSuccess } from './errors.js';
 
 /*
  * Provides temporary (scratch) nodes on the worker, in which a remote node's backup is verified without

@@ -1,12 +1,12 @@
 import type { ToolRun } from '../../core/index.js';
 import type { ToolResult } from '../../core/ports/node/exec.js';
 import { loadScript } from '../../shell/load-script.js';
-import type { InstalledNode } from './machine.js';
+import type { InstalledNode } from './node.js';
 import { locateRelease } from './package/file.js';
 
 /* Runs tools, such as `pg_controldata` or `etcdutl`, on an installed host (the `NodeExec` port). */
 
-const tryBinary = loadScript(import.meta.url, './try-program.sh');
+const tryBinary = loadScript(import.meta.url, './try-binary.sh');
 const runScript = loadScript(import.meta.url, './run-tool.sh');
 
 /** Runs a tool as the owner of the data. The host enforces the timeout, so it applies even if the connection is lost. */

@@ -6,7 +6,7 @@ import { digestDirectory, fingerprintDirectory } from '../artifact-digest.js';
 import { type ArtifactState, compareDigest, requireDirectory, requireVerified } from '../verify-artifact.js';
 import { ensureDirectory, linkDurably } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { guardedOps } from './last-step.js';
+import { guardedOps } from './guarded-ops.js';
 import type { Layout, LocalNode } from './layout.js';
 import { requireStopped } from './running-process.js';
 

@@ -24,7 +24,7 @@ import {
   withFile,
 } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { guardedOps } from './last-step.js';
+import { guardedOps } from './guarded-ops.js';
 import { type LocalNode, unknownState } from './layout.js';
 import { heartbeating } from './run-as.js';
 import { requireNoneRecorded, requireStopped } from './running-process.js';

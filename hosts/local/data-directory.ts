@@ -7,7 +7,7 @@ import { ifExists } from '../../util/errors.js';
 import { targetExistsError, requireSuffix } from '../paths.js';
 import { flushDirectory, openNoFollow, pathExists, withFile } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { guardedOps } from './last-step.js';
+import { guardedOps } from './guarded-ops.js';
 import type { LocalNode } from './layout.js';
 import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import { requireStopped } from './running-process.js';

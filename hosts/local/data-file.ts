@@ -6,7 +6,7 @@ import { isNormalizedRelative, isWithin } from '../paths.js';
 import { dataFileChange, type FileChange } from '../records/file-change.js';
 import { flushDirectory, openNoFollow, withFile, writeDurably } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { guardedOps } from './last-step.js';
+import { guardedOps } from './guarded-ops.js';
 import type { Layout, LocalNode } from './layout.js';
 import type { ProcessOwner } from './run-as.js';
 

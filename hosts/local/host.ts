@@ -14,9 +14,9 @@ import { createCachedDigest, inspectArtifact, installVersion, readInstalled } fr
 import { adoptData, copyData } from './copy-data.js';
 import { inspectDataDirectory, makeDataDirectory, moveDataAside } from './data-directory.js';
 import { readDataFile, readHead, setDataFile } from './data-file.js';
-import { lockFileOf } from './holder.js';
+import { lockFileOf } from './lock-file.js';
 import { wasStoppedByRollgate } from './journal.js';
-import { guardedOps } from './last-step.js';
+import { guardedOps } from './guarded-ops.js';
 import { type Layout, layoutOf, type LocalNode, unknownState } from './layout.js';
 import { changeMode, readMode } from './mode.js';
 import { pathObstacles, signalObstacles } from './obstacles.js';

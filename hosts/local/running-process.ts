@@ -5,7 +5,7 @@ import { ifExists } from '../../util/errors.js';
 import { stillRunning } from '../process.js';
 import { readDataFile } from './data-file.js';
 import { writeDurably } from './durable-file.js';
-import type { GuardedOps } from './last-step.js';
+import type { GuardedOps } from './guarded-ops.js';
 import { type Layout, unknownState } from './layout.js';
 import { inspectProcess, type ProcessFacts } from './process-facts.js';
 

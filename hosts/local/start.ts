@@ -10,7 +10,7 @@ import { readInstalled } from './artifact.js';
 import { readDataFile } from './data-file.js';
 import { ensureDirectory, openForAppend, withFile } from './durable-file.js';
 import { appendToJournal } from './journal.js';
-import { guardedOps } from './last-step.js';
+import { guardedOps } from './guarded-ops.js';
 import { type LocalNode, unknownState } from './layout.js';
 import { requireNotPreparing } from './mode.js';
 import { inspectProcess } from './process-facts.js';

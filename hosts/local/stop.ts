@@ -2,7 +2,7 @@ import type { LaunchSpec } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import { restartedExternally, type StopOptions, stopTimedOut } from '../process.js';
 import { appendToJournal, readJournal } from './journal.js';
-import { guardedOps } from './last-step.js';
+import { guardedOps } from './guarded-ops.js';
 import { type LocalNode, unknownState } from './layout.js';
 import { inspectProcess, type ProcessFacts } from './process-facts.js';
 import { findServer } from './running-process.js';

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { messageOf, RollgateError, type ToolRun } from '../../core/index.js';
 import type { ToolResult } from '../../core/ports/node/exec.js';
-import { closeAfterExit } from '../../shell/last-output.js';
+import { closeAfterExit } from '../../shell/close-after-exit.js';
 import { environment } from '../../shell/environment.js';
 import { errorCode, ifExists } from '../../util/errors.js';
 import { poll } from '../../util/poll.js';

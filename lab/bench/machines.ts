@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { EffectContext, RunState } from '../../core/index.js';
 import { RollingUpgradeSpec } from '../../core/spec.js';
-import { buildInvocation } from '../../shell/reach.js';
+import { buildInvocation } from '../../shell/invocation.js';
 import { openShell } from '../../shell/shell.js';
 import { createHosts } from '../../registry/hosts.js';
 import { createSystems } from '../../registry/systems.js';

@@ -5,7 +5,7 @@ import { createSampleCluster } from '../postgres/cluster.js';
 import { type SampleCluster, sampleContext } from '../postgres/sample-cluster.js';
 import { sampleUpgrade } from '../scenario/run.js';
 import { median } from './figures.js';
-import { describeLoad, type CpuSample, measureCpu } from './processors.js';
+import { describeLoad, type CpuSample, measureCpu } from './cpu-usage.js';
 
 const rounds = Number(process.env['ROLLGATE_BENCH_ROUNDS'] ?? 5);
 

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { inCheckout } from '../checkout.js';
 import { installCondaBinary } from '../conda-forge.js';
-import { cacheDirectory, isRunnable } from '../found-program.js';
+import { cacheDirectory, isRunnable } from '../find-binary.js';
 import { scriptDirectories } from '../source-directories.js';
 
 /* The linters of `npm run lint` that are not npm packages: ShellCheck for scripts and actionlint for GitHub workflows. */

@@ -4,7 +4,7 @@ import { type NodeId, RollingUpgradeSpec } from '../../core/index.js';
 import { onMachine } from '../machines/machine.js';
 import { queryColumn, createMachineCluster, unit } from '../machines/postgres-cluster.js';
 import { clusterDocument } from '../postgres/configuration.js';
-import { invalidateSlot } from '../postgres/lose-log.js';
+import { invalidateSlot } from '../postgres/invalidate-slot.js';
 import { until } from '../postgres/sample-cluster.js';
 import { sampleGrowth } from '../scenario/postgres-growth.js';
 import { printHeading } from './print.js';

@@ -11,7 +11,7 @@ import { createPatroniPair } from '../patroni/major-pair.js';
 import { pooler } from '../patroni/routers.js';
 import { shop } from '../postgres/shop.js';
 import { startShoppers } from '../postgres/shoppers.js';
-import { rollBackOnce } from './cut-back.js';
+import { rollBackOnce } from './roll-back.js';
 import { printChecks, printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 

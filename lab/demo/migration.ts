@@ -3,7 +3,7 @@ import { StorageMigrationSpec } from '../../core/spec.js';
 import type { PlannedFault } from '../faults.js';
 import { makeMigrationSample } from '../scenario/migration.js';
 import { startShoppers } from '../postgres/shoppers.js';
-import { rollBackOnce } from './cut-back.js';
+import { rollBackOnce } from './roll-back.js';
 import { printHeading } from './print.js';
 import type { DemoStage } from './stage.js';
 

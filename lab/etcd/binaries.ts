@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { inCheckout } from '../checkout.js';
 import { prepareGoModule } from '../go-module.js';
-import { type CachedArtifact } from '../kept-artifact.js';
+import { type CachedArtifact } from '../artifact-cache.js';
 
 const programs = inCheckout('lab/programs');
 

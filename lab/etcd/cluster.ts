@@ -7,7 +7,7 @@ import { createLocalHost } from '../../hosts/local/host.js';
 import { layoutOf } from '../../hosts/local/layout.js';
 import { launchAmong } from '../../systems/etcd/launch.js';
 import { freePort } from '../free-port.js';
-import { type CachedArtifact, newReachableDirectory } from '../kept-artifact.js';
+import { type CachedArtifact, newReachableDirectory } from '../artifact-cache.js';
 import { until } from '../postgres/sample-cluster.js';
 import { type EtcdVersion, prepareEtcd } from './binaries.js';
 import { isHealthy, membersAt, statusOf } from './inspect.js';

@@ -7,7 +7,7 @@ import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
 import { prepareGoModule } from '../go-module.js';
-import { newReachableDirectory } from '../kept-artifact.js';
+import { newReachableDirectory } from '../artifact-cache.js';
 import { until } from '../postgres/sample-cluster.js';
 import { findPython } from '../python.js';
 

@@ -4,7 +4,7 @@ import { runWithMachines } from '../machines/machine.js';
 import { sweepAfterwards } from '../sweep.js';
 import { startTemporal } from '../temporal.js';
 import { type Pair, generatePairs } from './generate.js';
-import { testbeds } from './grounds.js';
+import { testbeds } from './testbeds.js';
 import { runPair } from './run.js';
 
 /*

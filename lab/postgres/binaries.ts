@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import type { ClusterSpec } from '../../core/index.js';
 import { digestDirectory } from '../../hosts/artifact-digest.js';
 import { withCondaPackage } from '../conda-forge.js';
-import { cacheArtifact, type CachedArtifact } from '../kept-artifact.js';
+import { cacheArtifact, type CachedArtifact } from '../artifact-cache.js';
 
 export const sampleVersions = ['13.23', '14.23', '15.18', '16.14', '17.5', '17.10', '18.4'] as const;
 export type SampleVersion = (typeof sampleVersions)[number];

@@ -6,7 +6,7 @@ import { createLocalHost } from '../../hosts/local/host.js';
 import { layoutOf } from '../../hosts/local/layout.js';
 import { resolveOwner } from '../../hosts/local/run-as.js';
 import { freePort } from '../free-port.js';
-import { type CachedArtifact, newReachableDirectory, requireReachable } from '../kept-artifact.js';
+import { type CachedArtifact, newReachableDirectory, requireReachable } from '../artifact-cache.js';
 import { preparePostgres, type SampleVersion } from './binaries.js';
 import {
   clusterDocument,

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { apiVersion, ClusterSpec, NodeSpec } from '../../core/index.js';
-import { type CachedArtifact, sampleUser } from '../kept-artifact.js';
+import { type CachedArtifact, sampleUser } from '../artifact-cache.js';
 import { majorOfSample, type SampleVersion } from './binaries.js';
 
 /* Generates the configuration files and cluster specs of local sample PostgreSQL clusters. */

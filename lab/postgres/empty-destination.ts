@@ -5,7 +5,7 @@ import { layoutOf } from '../../hosts/local/layout.js';
 import { resolveOwner } from '../../hosts/local/run-as.js';
 import { ifExists } from '../../util/errors.js';
 import { freePort } from '../free-port.js';
-import { newReachableDirectory } from '../kept-artifact.js';
+import { newReachableDirectory } from '../artifact-cache.js';
 import { preparePostgres } from './binaries.js';
 import { clusterDocument, sampleNode, sampleSpec } from './configuration.js';
 import { openSampleCluster, type SampleCluster, until } from './sample-cluster.js';

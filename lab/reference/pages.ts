@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { examples } from '../../client/cli/examples.js';
 import { exitCodes } from '../../client/cli/print-error.js';
 import { buildProgram } from '../../client/cli/program.js';
-import type { CodeExplanation } from '../../client/codes/explained.js';
+import type { CodeExplanation } from '../../client/codes/explanation.js';
 import { codes } from '../../client/codes/index.js';
 import { type ErrorCode, errorCatalogue } from '../../core/errors.js';
 import { apiSections } from './api.js';

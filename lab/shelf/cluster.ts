@@ -8,7 +8,7 @@ import { apiVersion, ClusterSpec, groupsIn, type NodeId } from '../../core/index
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
 import { prepareGoModule } from '../go-module.js';
-import { newReachableDirectory } from '../kept-artifact.js';
+import { newReachableDirectory } from '../artifact-cache.js';
 import { until } from '../postgres/sample-cluster.js';
 
 const versions = ['1.0.0', '2.0.0', '3.0.0'] as const;

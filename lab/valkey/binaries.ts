@@ -1,7 +1,7 @@
 import { cp, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withCondaPackage } from '../conda-forge.js';
-import { cacheArtifact, type CachedArtifact } from '../kept-artifact.js';
+import { cacheArtifact, type CachedArtifact } from '../artifact-cache.js';
 
 /** Both versions write RDB format 80, so a downgrade is possible. */
 export const valkeyVersions = ['9.0.3', '9.1.0'] as const;

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { ClusterSpec, type NodeId } from '../../core/index.js';
 import { inCheckout } from '../checkout.js';
 import { freePort } from '../free-port.js';
-import { newReachableDirectory } from '../kept-artifact.js';
+import { newReachableDirectory } from '../artifact-cache.js';
 import { until } from '../postgres/sample-cluster.js';
 import { findPython } from '../python.js';
 import { prepareValkey, type ValkeyVersion, valkeyVersions } from './binaries.js';

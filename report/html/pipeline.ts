@@ -27,7 +27,7 @@ import {
   periodText,
   tile,
   waitingBox,
-} from './head.js';
+} from './overview.js';
 import { type Content, html, list, type Markup, ms, table } from './markup.js';
 import { page } from './page.js';
 import { runSections } from './run.js';

@@ -19,7 +19,7 @@ import {
   violationAlarm,
   waitingBox,
   windowsBox,
-} from './head.js';
+} from './overview.js';
 import { eventsSection, guaranteesSection, logSection } from './log.js';
 import { html, type Markup } from './markup.js';
 import { formationSection, migrationSection } from './migration.js';

@@ -6,7 +6,13 @@ import {
   type Router,
   type RoutingState,
 } from '../../core/index.js';
-import { routerWatchdogName, pauseFailed, refused, routerHost, checkWatchdogSupport } from '../ask-router.js';
+import {
+  routerWatchdogName,
+  pauseFailed,
+  refused,
+  routerHost,
+  checkWatchdogSupport,
+} from '../router-host.js';
 import { loadScript } from '../../shell/load-script.js';
 import type { RunScript, Scripts } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { plural } from '../../core/format.js';
 import type { ClusterSpec, Obstacle } from '../../core/index.js';
-import type { NodeServer } from './of-nodes.js';
+import type { NodeServer } from './match-servers.js';
 import { HaproxySettings } from './settings.js';
 
 /**

@@ -1,12 +1,18 @@
 import type { ClusterSpec, EffectContext, NodeId, Router } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
-import { routerWatchdogName, refused, routerHost, unreachable, checkWatchdogSupport } from '../ask-router.js';
+import {
+  routerWatchdogName,
+  refused,
+  routerHost,
+  unreachable,
+  checkWatchdogSupport,
+} from '../router-host.js';
 import { loadScript } from '../../shell/load-script.js';
 import type { Scripts } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';
-import { combineStates } from '../together.js';
+import { combineStates } from '../combine-states.js';
 import { haproxyObstacles, checkProcessSockets } from './obstacles.js';
-import { type NodeServer, matchServers } from './of-nodes.js';
+import { type NodeServer, matchServers } from './match-servers.js';
 import { showServersCommands, type Server, parseServers } from './servers.js';
 import type { HaproxySettings } from './settings.js';
 
@@ -19,8 +25,8 @@ const pollMs = 200;
 /** The time after which the watchdog enables the health checks again. */
 const healthOverrideMs = 10_000;
 
-const sendScript = loadScript(import.meta.url, './talk.sh');
-const guardedSendScript = loadScript(import.meta.url, './talk-meanwhile.sh');
+const sendScript = loadScript(import.meta.url, './send.sh');
+const guardedSendScript = loadScript(import.meta.url, './send-guarded.sh');
 const findAddresses = loadScript(import.meta.url, './addresses.sh');
 
 const noop = (): Promise<void> => Promise.resolve();

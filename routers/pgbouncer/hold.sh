@@ -3,7 +3,7 @@
 # watchdog that resumes the clients if no worker does.
 # Exits with 75 on a timeout, with 76 if the entries could not be redirected later, and with 1 on other
 # failures, such as an expired watchdog. A failed pause is undone.
-. ./sending.sh
+. ./redirect.sh
 . ../../shell/watchdog-files.sh
 within=$1 watchdog=$2
 refresh; require_all_reached

@@ -8,7 +8,7 @@
 # - `pool DATABASE USER MODE`, `user NAME session` and `config KEY VALUE`.
 # - `alias ADDRESS NODE_ADDRESS` if an entry reaches a node under another name.
 # - `login NODE_ADDRESS ERROR` if this host cannot log in to a node.
-. ./sending.sh
+. ./redirect.sh
 . ../../shell/watchdog-files.sh
 for socket in $sockets; do
   # Test admin access without any effect. Only administrators receive "no such database".

@@ -3,7 +3,7 @@
 # Arguments, after the common ones: the primary's address, the number of attempts to reach it (0.1 seconds
 # apart), and the name of the watchdog. Prints the write entries if clients were resumed. Exits with 1 on
 # failure.
-. ./sending.sh
+. ./redirect.sh
 . ../../shell/watchdog-files.sh
 primary=$1 tries=$2
 ! is_armed "$3" || holding=1

@@ -5,7 +5,13 @@ import {
   RollgateError,
   type Router,
 } from '../../core/index.js';
-import { routerWatchdogName, pauseFailed, refused, routerHost, checkWatchdogSupport } from '../ask-router.js';
+import {
+  routerWatchdogName,
+  pauseFailed,
+  refused,
+  routerHost,
+  checkWatchdogSupport,
+} from '../router-host.js';
 import type { Scripts } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';
 import { pgbouncerObstacles } from './obstacles.js';

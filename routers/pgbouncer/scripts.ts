@@ -10,10 +10,10 @@ export const scripts = {
   hold: loadScript(import.meta.url, './hold.sh'),
   release: loadScript(import.meta.url, './release.sh'),
   watchdog: loadScript(import.meta.url, './watchdog.sh'),
-  held: loadScript(import.meta.url, './held.sh'),
+  held: loadScript(import.meta.url, './list-paused.sh'),
   reconnect: loadScript(import.meta.url, './reconnect.sh'),
   inspect: loadScript(import.meta.url, './inspect.sh'),
-  leave: loadScript(import.meta.url, './leave.sh'),
+  leave: loadScript(import.meta.url, './disconnect.sh'),
 };
 
 /**

@@ -2,7 +2,7 @@
 # node that accepts writes, redirects the entries to it and resumes the clients. A switchover may be in
 # progress, so it repeats until it succeeds three times in a row. The arguments and functions come from
 # console.sh and redirect.sh.
-. ./sending.sh
+. ./redirect.sh
 find_primary() {
   # Try the current target first, because a cluster that a major upgrade has permanently left no longer
   # reports itself as fenced.

@@ -6,7 +6,7 @@ import { messageOf, nodeSpec, RollgateError } from '../../core/index.js';
 import { isUnreachable } from '../failures.js';
 import { callGrpc } from './grpc.js';
 import { createLogins, type Token } from './logins.js';
-import { isAuthError, EtcdError, isStaleLogin, parseEtcdError } from './refusal.js';
+import { isAuthError, EtcdError, isStaleLogin, parseEtcdError } from './errors.js';
 import { EtcdSettings } from './settings.js';
 
 /**

@@ -12,7 +12,7 @@ import { certificateFault } from './certificates.js';
 import type { EtcdConnection } from './context.js';
 import { gatewayFault } from './gateway.js';
 import { type ListedMember, readMembers, withoutScheme } from './member-list.js';
-import { asRollgateError, isAuthError } from './refusal.js';
+import { asRollgateError, isAuthError } from './errors.js';
 import { readStatus } from './status.js';
 
 /**

@@ -1,6 +1,6 @@
 import { type NodeId, RollgateError } from '../../core/index.js';
 import { errorCode } from '../../util/errors.js';
-import { EtcdError } from './refusal.js';
+import { EtcdError } from './errors.js';
 
 /**
  * Translates a failed request into an error that explains why the member's gRPC gateway (etcd's JSON API) is

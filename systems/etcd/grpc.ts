@@ -1,5 +1,5 @@
 import { connect, type IncomingHttpHeaders, type SecureClientSessionOptions } from 'node:http2';
-import { EtcdError, grpcCode } from './refusal.js';
+import { EtcdError, grpcCode } from './errors.js';
 
 interface GrpcCall {
   /** The server, as `http://host:port` or `https://host:port`. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { ClusterSpec, NodeId, SecretResolver } from '../../core/index.js';
-import { EtcdError, isAuthError } from './refusal.js';
+import { EtcdError, isAuthError } from './errors.js';
 import { EtcdSettings } from './settings.js';
 
 const Authenticated = z.looseObject({ token: z.string() });

@@ -13,7 +13,7 @@ import {
   type StopSafety,
   unknown,
 } from '../../core/index.js';
-import { type MemberReport, queryMembers, hasQuorum, lagOf, leaderOf, membersOf } from './answer.js';
+import { type MemberReport, queryMembers, hasQuorum, lagOf, leaderOf, membersOf } from './member-reports.js';
 import { settingsOf } from './client.js';
 import type { EtcdOperation } from './context.js';
 import type { ListedMember } from './member-list.js';

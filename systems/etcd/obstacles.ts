@@ -1,6 +1,6 @@
 import type { Observed, Obstacle } from '../../core/index.js';
-import { type MemberReport, hasQuorum, leaderOf } from './answer.js';
-import { authRemedy } from './refusal.js';
+import { type MemberReport, hasQuorum, leaderOf } from './member-reports.js';
+import { authRemedy } from './errors.js';
 import { hex, type ListedMember } from './member-list.js';
 import { compareSeries } from './status.js';
 

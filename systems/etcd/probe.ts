@@ -12,7 +12,7 @@ import {
 } from '../../core/index.js';
 import { errorCode } from '../../util/errors.js';
 import { createEtcdClient, toBase64, type EtcdClient, settingsOf } from './client.js';
-import { EtcdError } from './refusal.js';
+import { EtcdError } from './errors.js';
 import { keyAfter, prefixEnd, type KeyPage, readRange } from './keys.js';
 
 /*

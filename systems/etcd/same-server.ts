@@ -9,7 +9,7 @@ import {
   otherServerAt,
 } from '../../core/index.js';
 import { hostUnreadable } from '../../core/plan/refusals.js';
-import type { MemberReport } from './answer.js';
+import type { MemberReport } from './member-reports.js';
 import { settingsOf } from './client.js';
 import { DataDirectory } from '../data-directory.js';
 import { hex } from './member-list.js';

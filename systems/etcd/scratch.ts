@@ -4,7 +4,7 @@ import { RollgateError } from '../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
 import { toBase64, type EtcdClient, settingsOf } from './client.js';
 import { type EtcdContext, post } from './context.js';
-import { throwUnlessUnreachable } from './refusal.js';
+import { throwUnlessUnreachable } from './errors.js';
 import { keyAfter, prefixEnd, ownerKey, readRange } from './keys.js';
 import { readStatuses, preferredNodes } from './status.js';
 

@@ -3,7 +3,7 @@ import { known, type NodeId, type Observed, unknown } from '../../core/index.js'
 import { orUnknown } from '../failures.js';
 import type { RequestOptions } from './client.js';
 import { type EtcdConnection, type EtcdContext, post } from './context.js';
-import { throwUnlessUnreachable } from './refusal.js';
+import { throwUnlessUnreachable } from './errors.js';
 
 /*
  * Reads the status and cluster version of etcd members, and identifies the leader. A release series is a

@@ -12,7 +12,7 @@ import { checkV2Data, checkNextConfig } from './next-version/next-version.js';
 import { observe, positionUnit } from './observe.js';
 import { checkDependents } from './patroni/dependents.js';
 import { createProbe } from './probe.js';
-import { checkPrivileges } from './rights.js';
+import { checkPrivileges } from './privileges.js';
 import { createScratch } from './scratch.js';
 import { createTransfer } from './transfer.js';
 import { createVersionSwitch } from './version-switch.js';

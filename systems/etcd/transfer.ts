@@ -3,7 +3,7 @@ import type { NodeId, Promotion, TransferSwitchover } from '../../core/index.js'
 import { messageOf, RollgateError } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import { orUnknown } from '../failures.js';
-import { readLinearizable } from './answer.js';
+import { readLinearizable } from './member-reports.js';
 import { type EtcdClient, settingsOf } from './client.js';
 import { type EtcdContext, post } from './context.js';
 import { readStatuses, latestLeader, type MemberStatus, type Statuses } from './status.js';

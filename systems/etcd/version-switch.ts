@@ -12,10 +12,10 @@ import {
 } from '../../core/index.js';
 import { poll, waitUntil } from '../../util/poll.js';
 import { isUnreachable, orUnknown } from '../failures.js';
-import { type MemberReport, leaderOf } from './answer.js';
+import { type MemberReport, leaderOf } from './member-reports.js';
 import type { EtcdClient } from './client.js';
 import { type EtcdContext, post } from './context.js';
-import { asRollgateError, EtcdError, grpcCode, isTransient } from './refusal.js';
+import { asRollgateError, EtcdError, grpcCode, isTransient } from './errors.js';
 import {
   readStatuses,
   compareSeries,

@@ -35,7 +35,7 @@ import { checkRestarts } from './upgrade/preflight/starts.js';
 import { startAsReplica } from './upgrade/replica.js';
 import { clearGuard } from './upgrade/switchover/guard.js';
 import { createSwitchover } from './upgrade/switchover/switchover.js';
-import { findBlockedWriters } from './upgrade/waiting.js';
+import { findBlockedWriters } from './upgrade/blocked-writers.js';
 
 /**
  * Assembles the adapter for PostgreSQL 13 to 18 with streaming replication. It uses only SQL and documented

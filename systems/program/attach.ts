@@ -1,7 +1,7 @@
 import type { DataSystem, GroupView, NodeId, NodeView } from '../../core/index.js';
 import { nodeSpec, valueOf } from '../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
-import { requestChange } from './ask-for-change.js';
+import { requestChange } from './request-change.js';
 import type { Describe } from './describe.js';
 import type { Observe } from './observe.js';
 

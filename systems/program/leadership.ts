@@ -4,7 +4,7 @@ import { messageOf, RollgateError } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { orUnknown } from '../failures.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
-import { requestChange } from './ask-for-change.js';
+import { requestChange } from './request-change.js';
 import type { Describe } from './describe.js';
 
 const rejoinMs = 30_000;

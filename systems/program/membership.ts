@@ -11,7 +11,7 @@ import {
 } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { type AdapterDependencies, callAdapter } from './adapter.js';
-import { requestChange } from './ask-for-change.js';
+import { requestChange } from './request-change.js';
 import { launch, serviceUnknown } from './launch.js';
 import type { Observe } from './observe.js';
 

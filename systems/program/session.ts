@@ -1,6 +1,6 @@
 import type { ClusterSpec, NodeId, Obstacle } from '../../core/index.js';
 import { messageOf, nodeSpec } from '../../core/index.js';
-import { closeAfterExit } from '../../shell/last-output.js';
+import { closeAfterExit } from '../../shell/close-after-exit.js';
 import { orUnknown } from '../failures.js';
 import {
   type AdapterContext,

@@ -2,7 +2,7 @@ import type { GroupView, NodeId, NodeView, Promotion, TransferSwitchover } from 
 import { messageOf, RollgateError, valueOf } from '../../core/index.js';
 import { poll } from '../../util/poll.js';
 import type { AdapterDependencies } from './adapter.js';
-import { requestChange } from './ask-for-change.js';
+import { requestChange } from './request-change.js';
 import type { Observe } from './observe.js';
 
 /**

@@ -1,7 +1,7 @@
 import type { ClusterSpec, CommandedSwitch, EffectContext } from '../../core/index.js';
 import { valueOf } from '../../core/index.js';
 import type { AdapterDependencies } from './adapter.js';
-import { requestChange } from './ask-for-change.js';
+import { requestChange } from './request-change.js';
 import { onAnyNode } from './groups.js';
 import type { Observe } from './observe.js';
 

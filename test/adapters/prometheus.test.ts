@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { MetricCheck } from '../../core/train/spec.js';
 import { installCondaBinary } from '../../lab/conda-forge.js';
-import { cacheDirectory } from '../../lab/found-program.js';
+import { cacheDirectory } from '../../lab/find-binary.js';
 import { freePort } from '../../lab/free-port.js';
 import { createSecretResolver } from '../../registry/secrets.js';
 import { createMetric } from '../../trains/prometheus.js';

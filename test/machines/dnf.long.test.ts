@@ -7,7 +7,7 @@ import type { EffectContext, LaunchSpec, NodeSpec, PackageArtifact } from '../..
 import { until } from '../../lab/postgres/sample-cluster.js';
 import { discoverHost } from '../../hosts/installed/discover.js';
 import { createInstalledHost } from '../../hosts/installed/host.js';
-import { createStubHost, type StubHost } from '../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../support/machines/stub-host.js';
 import { installedNode } from '../support/machines/installed-node.js';
 import { createRedHat, rpmrebuildStub, type RedHat } from '../support/machines/red-hat.js';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { combinedCluster } from '../../activities/take-clients.js';
+import { combinedCluster } from '../../activities/cutover-clients.js';
 import {
   type ClusterSpec,
   migrationIn,

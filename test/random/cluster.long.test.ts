@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { startDedicatedTemporal, type DedicatedTemporal } from '../support/mortal-temporal.js';
+import { startDedicatedTemporal, type DedicatedTemporal } from '../support/dedicated-temporal.js';
 import {
   selectedInPlaceKinds,
   selectedKinds,

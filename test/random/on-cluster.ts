@@ -22,7 +22,7 @@ import { createPostgresSystem } from '../../systems/postgres/system.js';
 import { createSwitchover } from '../../systems/postgres/upgrade/switchover/switchover.js';
 import { createSecretResolver } from '../../registry/secrets.js';
 import { ifExists } from '../../util/errors.js';
-import type { DedicatedTemporal } from '../support/mortal-temporal.js';
+import type { DedicatedTemporal } from '../support/dedicated-temporal.js';
 import { findLost, type IndependentClient, startClient } from './client.js';
 import type { RandomRun } from './generate.js';
 import { checkRunInvariants, type Verdict } from './judge.js';

@@ -5,7 +5,7 @@ import { until } from '../../lab/postgres/sample-cluster.js';
 import type { ScenarioContext } from '../../lab/scenario/run.js';
 import { runShelfScenario } from '../../lab/scenario/shelf.js';
 import type { ShelfCluster } from '../../lab/shelf/cluster.js';
-import type { DedicatedTemporal } from '../support/mortal-temporal.js';
+import type { DedicatedTemporal } from '../support/dedicated-temporal.js';
 import type { RandomRun } from './generate.js';
 import { checkRunInvariants, type Verdict } from './judge.js';
 import { type ShelfClient, startShelfClient } from './shelf-client.js';

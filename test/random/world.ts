@@ -7,7 +7,7 @@ import {
   awaitedApproval,
 } from '../../core/index.js';
 import type { Sample, ScenarioContext } from '../../lab/scenario/run.js';
-import type { DedicatedTemporal } from '../support/mortal-temporal.js';
+import type { DedicatedTemporal } from '../support/dedicated-temporal.js';
 import { type InjectedFault, maxRefusals, type RandomRun } from './generate.js';
 import type { Interventions } from './judge.js';
 

@@ -1,4 +1,4 @@
-import { endGates, serveGates } from '../../core/gates/of-step.js';
+import { endGates, serveGates } from '../../core/gates/step-gates.js';
 import { comparesCopies } from '../../core/plan/capabilities.js';
 import type { DataMode } from '../../core/ports/node/data.js';
 import type { FormationView, NotAfter } from '../../core/run/activities.js';

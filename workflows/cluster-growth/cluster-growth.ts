@@ -29,7 +29,7 @@ import {
   reconcileAndObserve,
   nodesOutOfService,
   reconcileGroups,
-} from '../nodes/settle.js';
+} from '../nodes/reconcile.js';
 import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJoiner } from './join.js';
 
 /**

@@ -1,4 +1,4 @@
-import { growthGates } from '../../core/gates/of-step.js';
+import { growthGates } from '../../core/gates/step-gates.js';
 import type { JoiningNode } from '../../core/run/node-activities.js';
 import type { GrowthRunState } from '../../core/run/state.js';
 import type { NodeId } from '../../core/view.js';
@@ -12,7 +12,7 @@ import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import { interruptible, type Run, targetWith } from '../engine/run.js';
 import { pushUndo, routingId, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { trackDrain, rejoin } from '../nodes/replace.js';
+import { trackDrain, rejoin } from '../nodes/upgrade-node.js';
 import { sameVersionStep } from '../nodes/restarts.js';
 
 /*

@@ -30,7 +30,7 @@ import {
   awaitedApproval,
   awaitedWindow,
 } from '../../core/run/status.js';
-import { areValidCalendars, areCalendarsEqual } from '../../core/schedule/told-calendars.js';
+import { areValidCalendars, areCalendarsEqual } from '../../core/schedule/validate-calendars.js';
 import { now } from './failure.js';
 import { publish } from './publish.js';
 import { addEvent } from './record.js';

@@ -1,5 +1,5 @@
 import { CancellationScope } from '@temporalio/workflow';
-import { endGates } from '../../core/gates/of-step.js';
+import { endGates } from '../../core/gates/step-gates.js';
 import { kindOf } from '../../core/kinds/registry.js';
 import { lostByGroup } from '../../core/run/ledger.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';

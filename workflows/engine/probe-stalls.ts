@@ -1,7 +1,7 @@
 import { condition, isCancellation, patched } from '@temporalio/workflow';
 import { capitalized } from '../../core/format.js';
 import { act, watch } from './activities.js';
-import { withMonitor } from './beside.js';
+import { withMonitor } from './monitor.js';
 import { toRunFailure } from './failure.js';
 import { addEvent, recordError } from './record.js';
 import { type Run, writableCluster } from './run.js';

@@ -6,11 +6,11 @@ import { currentFailure, type RunFailure, type Work } from '../../core/run/statu
 import { rejoinCommand } from '../../core/run/view.js';
 import { duration } from '../../core/format.js';
 import type { NodeId } from '../../core/view.js';
-import { waitAndReconcile } from './attend.js';
+import { waitAndReconcile } from './idle-wait.js';
 import { failStep, Interrupted, now } from './failure.js';
-import { mustPause } from './held.js';
+import { mustPause } from './pause-rules.js';
 import { addEvent } from './record.js';
-import { longWaitMs, suspend } from './rest.js';
+import { longWaitMs, suspend } from './suspend.js';
 import { checkInterrupt, type Run, type Unblock } from './run.js';
 import { changeStatus, runningStatus, setWork } from './status.js';
 

@@ -1,6 +1,6 @@
 import { isCancellation, patched, sleep } from '@temporalio/workflow';
 import { watch } from './activities.js';
-import { withMonitor, ignoreCancellation } from './beside.js';
+import { withMonitor, ignoreCancellation } from './monitor.js';
 import { publish } from './publish.js';
 import { addEvent, recordError } from './record.js';
 import { type Run, writableCluster, cancelIfStalled } from './run.js';

@@ -3,7 +3,7 @@ import { auditKey, type FenceAudit } from '../../core/kinds/major-upgrade/fence-
 import { receiverOf, type Side } from '../../core/kinds/major-upgrade/migration.js';
 import { replicationDirection } from '../../core/kinds/major-upgrade/phases.js';
 import { actLong, watch } from '../engine/activities.js';
-import { withMonitor, ignoreCancellation } from '../engine/beside.js';
+import { withMonitor, ignoreCancellation } from '../engine/monitor.js';
 import { failStep, toRunFailure, now } from '../engine/failure.js';
 import { recordVerdicts } from '../engine/record.js';
 import { type MigrationRun, migrationParts } from './migration-run.js';

@@ -1,4 +1,4 @@
-import { streamGates } from '../../core/gates/of-step.js';
+import { streamGates } from '../../core/gates/step-gates.js';
 import {
   type Cut,
   type Direction,
@@ -15,7 +15,7 @@ import {
   estimateWork,
 } from '../../core/kinds/major-upgrade/ranges.js';
 import type { Progress } from '../../core/kinds/major-upgrade/state.js';
-import { sideName } from '../../core/kinds/major-upgrade/words.js';
+import { sideName } from '../../core/kinds/major-upgrade/labels.js';
 import type { TableHash } from '../../core/run/activities.js';
 import { counted, listed, replicationName } from '../../core/format.js';
 import { actLong } from '../engine/activities.js';

@@ -17,14 +17,14 @@ import { pinIdentities } from '../engine/identities.js';
 import { loop } from '../engine/loop.js';
 import { workflowResult } from '../engine/outcome.js';
 import { acceptPlan, initialProgress, createScratch, ensurePlan, startProbe } from '../engine/prepare.js';
-import { reactivate } from '../engine/rest.js';
+import { reactivate } from '../engine/suspend.js';
 import { interruptible } from '../engine/run.js';
 import { awaitApproval } from '../engine/safe-point.js';
 import { trackChange, isInLedger } from '../engine/saga.js';
 import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
 import { awaitWindow, isProceeding } from '../engine/windows.js';
-import { continueOnSurvivor, requireBothClusters } from './alone.js';
+import { continueOnSurvivor, requireBothClusters } from './lost-cluster.js';
 import { requireFenceIntact, unlessFenceBypassed, whileAuditing } from './audit-fence.js';
 import { compareAtNewCut } from './compare.js';
 import { copyInitialData, compareExport, replicateChanges, exportSource } from './copy.js';
@@ -49,7 +49,7 @@ import {
 import { migrationProcedure } from './procedure.js';
 import { type Step, nextStandbyStep } from './standby-start.js';
 import { discard, discardStep } from './undo.js';
-import { requireFullyReplicable, withCommitMonitor, withClusterMonitors } from './watch-sides.js';
+import { requireFullyReplicable, withCommitMonitor, withClusterMonitors } from './monitor-clusters.js';
 
 /**
  * Performs a major upgrade by migrating a live source cluster to a target cluster (`destination`). The run

@@ -1,7 +1,7 @@
 import type { Direction, Pair, Side, TableSize } from '../../core/kinds/major-upgrade/migration.js';
 import { whyCannotEnterPhase } from '../../core/kinds/major-upgrade/phases.js';
 import type { MigrationPhase, MigrationState } from '../../core/kinds/major-upgrade/state.js';
-import { phaseDescriptions } from '../../core/kinds/major-upgrade/words.js';
+import { phaseDescriptions } from '../../core/kinds/major-upgrade/labels.js';
 import type { Activities, PairTarget } from '../../core/run/activities.js';
 import type { MigrationInput } from '../../core/run/input.js';
 import type { MigrationRunSpec } from '../../core/run/specs.js';

@@ -1,4 +1,4 @@
-import { replicaGates } from '../../core/gates/of-step.js';
+import { replicaGates } from '../../core/gates/step-gates.js';
 import {
   type Direction,
   type CutoverResult,

@@ -19,7 +19,7 @@ import {
   streamId,
 } from './migration-run.js';
 import { releaseFenceCut, requireReplicas } from './move-writes.js';
-import { requireFullyReplicable, withClusterMonitors } from './watch-sides.js';
+import { requireFullyReplicable, withClusterMonitors } from './monitor-clusters.js';
 
 /*
  * The steps around the cutover of a major upgrade: waiting for the cutover window, validating afterward,

@@ -15,7 +15,7 @@ import { compareAtNewCut } from './compare.js';
 import { createMigrationRun, type MigrationRun, pairTarget, migrationParts } from './migration-run.js';
 import { isSenderFenced } from './move-writes.js';
 import { undoInMigration } from './undo.js';
-import { withCommitMonitor } from './watch-sides.js';
+import { withCommitMonitor } from './monitor-clusters.js';
 
 /*
  * The rollback, skip and abort rules of a major upgrade, and the workflows behind `rollgate major validate`

@@ -4,7 +4,7 @@ import type { IndexCheck } from '../../core/kinds/major-upgrade/migration.js';
 import { cutoverCut } from '../../core/kinds/major-upgrade/phases.js';
 import type { StandbyProgress } from '../../core/kinds/major-upgrade/state.js';
 import { actLong, actReadOnly } from '../engine/activities.js';
-import { backOff, withMonitor } from '../engine/beside.js';
+import { backOff, withMonitor } from '../engine/monitor.js';
 import { failInternal, failStep, toRunFailure, now } from '../engine/failure.js';
 import { pinIdentities, unpinIdentities } from '../engine/identities.js';
 import { publish } from '../engine/publish.js';

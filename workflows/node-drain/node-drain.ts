@@ -1,5 +1,5 @@
-import { markSpecialReplicas } from '../../core/aside.js';
-import { switchoverGates } from '../../core/gates/of-step.js';
+import { markSpecialReplicas } from '../../core/special-replicas.js';
+import { switchoverGates } from '../../core/gates/step-gates.js';
 import { drainCandidates } from '../../core/kinds/node-drain/plan.js';
 import type { Plan } from '../../core/plan/plan.js';
 import type { DrainInput } from '../../core/run/input.js';
@@ -15,15 +15,15 @@ import { acceptPlan, initialProgress, needsPrepare, ensurePlan, attemptPrepare }
 import { progressOf, recordView, startRollback } from '../engine/record.js';
 import { newState, type Procedure, type Run, createRun } from '../engine/run.js';
 import { withWriteMonitor } from '../engine/writers.js';
-import { handOver, reportNodesInMaintenance, rejoinAfterMaintenance } from '../nodes/by-caller.js';
+import { handOver, reportNodesInMaintenance, rejoinAfterMaintenance } from '../nodes/external-maintenance.js';
 import {
   allowedVersions,
   plannedSpecialReplicas,
   type NodeStep,
   takeOutOfService,
-} from '../nodes/replace.js';
+} from '../nodes/upgrade-node.js';
 import { sameVersionStep } from '../nodes/restarts.js';
-import { recoverTerminatedRun, reconcileGroups } from '../nodes/settle.js';
+import { recoverTerminatedRun, reconcileGroups } from '../nodes/reconcile.js';
 import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
 
 type DrainRun = Run<DrainRunState>;

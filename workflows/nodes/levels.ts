@@ -1,6 +1,6 @@
 import type { Gate } from '../../core/gates/gate.js';
 import { activeLevel } from '../../core/gates/levels.js';
-import { activeGates, switchGates } from '../../core/gates/of-step.js';
+import { activeGates, switchGates } from '../../core/gates/step-gates.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import type { RunState, SwitchRecord, UpgradeRunState } from '../../core/run/state.js';
 import { duration } from '../../core/format.js';

@@ -1,4 +1,4 @@
-import { levelSupportGates, joinGates, leaveGates, switchoverGates } from '../../core/gates/of-step.js';
+import { levelSupportGates, joinGates, leaveGates, switchoverGates } from '../../core/gates/step-gates.js';
 import { routersOf } from '../../core/plan/input.js';
 import type { MembersView } from '../../core/run/activities.js';
 import { membersOf } from '../../core/run/members.js';
@@ -12,7 +12,7 @@ import { addEvent, progressOf, setNodeStatus } from '../engine/record.js';
 import type { Run } from '../engine/run.js';
 import { hasCompensation, pushUndo, routingId, forgetChange } from '../engine/saga.js';
 import { startChange } from '../engine/windows.js';
-import { trackDrain } from './replace.js';
+import { trackDrain } from './upgrade-node.js';
 import { switchOver } from './switchover.js';
 
 /**

@@ -1,6 +1,6 @@
-import { markSpecialReplicas } from '../../core/aside.js';
-import { whyUnreachable } from '../../core/gates/facts.js';
-import { switchoverGates } from '../../core/gates/of-step.js';
+import { markSpecialReplicas } from '../../core/special-replicas.js';
+import { whyUnreachable } from '../../core/gates/checks.js';
+import { switchoverGates } from '../../core/gates/step-gates.js';
 import { drainCandidates } from '../../core/kinds/node-drain/plan.js';
 import type { UpgradeRunState } from '../../core/run/state.js';
 import { type ClusterView, findNode, type NodeId, nodesOf } from '../../core/view.js';
@@ -18,8 +18,8 @@ import {
   startReplica,
   stopNode,
   takeOutOfService,
-} from './replace.js';
-import { nodesOutOfService } from './settle.js';
+} from './upgrade-node.js';
+import { nodesOutOfService } from './reconcile.js';
 import { switchOver } from './switchover.js';
 
 /*

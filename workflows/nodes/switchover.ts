@@ -1,6 +1,6 @@
-import { withoutDelayed, cascadingReplicas } from '../../core/aside.js';
+import { withoutDelayed, cascadingReplicas } from '../../core/special-replicas.js';
 import type { Gate } from '../../core/gates/gate.js';
-import { promotedGates, switchoverGates } from '../../core/gates/of-step.js';
+import { promotedGates, switchoverGates } from '../../core/gates/step-gates.js';
 import type { NextStep } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { reconcilesPrimary } from '../../core/plan/capabilities.js';
 import type { NotAfter, ReconcileResult, ReconcileInput } from '../../core/run/activities.js';
@@ -17,8 +17,8 @@ import { ensureProbe } from '../engine/safeguards.js';
 import { overrideSettings, restoreSettings } from '../engine/saga.js';
 import { changeStatus, runningStatus } from '../engine/status.js';
 import { startChange } from '../engine/windows.js';
-import { allowedVersions, plannedSpecialReplicas } from './replace.js';
-import { withBackupWorkers } from './stand-by.js';
+import { allowedVersions, plannedSpecialReplicas } from './upgrade-node.js';
+import { withBackupWorkers } from './backup-workers.js';
 
 /*
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the

@@ -17,7 +17,7 @@ import { progressOf, recordView } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
 import { awaitLevel, clearedGroups, recordLevelReached, switchLevel } from '../nodes/levels.js';
 import { addMember, enableTraffic, moveLeader, requireView, removeMember } from '../nodes/membership.js';
-import { targetLevel } from '../nodes/replace.js';
+import { targetLevel } from '../nodes/upgrade-node.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 

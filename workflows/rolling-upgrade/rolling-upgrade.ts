@@ -1,4 +1,4 @@
-import { markSpecialReplicas } from '../../core/aside.js';
+import { markSpecialReplicas } from '../../core/special-replicas.js';
 import { nextStep, type NextStep, switchStepId } from '../../core/kinds/rolling-upgrade/next-step.js';
 import { clusterOfRun } from '../../core/pipeline/chapter.js';
 import { usesExternalUpdater as isInstalledByCaller } from '../../core/plan/input.js';
@@ -23,7 +23,7 @@ import { newState, type Procedure, type Run, createRun } from '../engine/run.js'
 import type { Stage } from '../engine/stage.js';
 import { setFailure } from '../engine/status.js';
 import { withWriteMonitor } from '../engine/writers.js';
-import { reportNodesInMaintenance, upgradeExternally } from '../nodes/by-caller.js';
+import { reportNodesInMaintenance, upgradeExternally } from '../nodes/external-maintenance.js';
 import {
   awaitLevel,
   clearedGroups,
@@ -31,14 +31,14 @@ import {
   switchLevel,
   targetVersions,
 } from '../nodes/levels.js';
-import { plannedSpecialReplicas, isByCaller, upgradeNode, targetLevel } from '../nodes/replace.js';
+import { plannedSpecialReplicas, isByCaller, upgradeNode, targetLevel } from '../nodes/upgrade-node.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import {
   whyReconcileFirst,
   recoverTerminatedRun,
   reconcileAndObserve,
   reconcileGroups,
-} from '../nodes/settle.js';
+} from '../nodes/reconcile.js';
 import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 

@@ -1,5 +1,5 @@
-import { whyUnreachable } from '../../core/gates/facts.js';
-import { storageGates } from '../../core/gates/of-step.js';
+import { whyUnreachable } from '../../core/gates/checks.js';
+import { storageGates } from '../../core/gates/step-gates.js';
 import type { PendingNode } from '../../core/kinds/storage-change/next-node.js';
 import { changingNode, type OtherStorage } from '../../core/kinds/storage-change/run.js';
 import type { WhichStorage } from '../../core/ports/storage.js';
@@ -12,9 +12,16 @@ import { addEvent, setNodeStatus } from '../engine/record.js';
 import { interruptible, type Run } from '../engine/run.js';
 import { trackChange, pushUndo, forgetChange } from '../engine/saga.js';
 import { startChange, awaitWindowInStep } from '../engine/windows.js';
-import { trackDrain, catchUp, rejoin, startReplica, stopNode, takeOutOfService } from '../nodes/replace.js';
+import {
+  trackDrain,
+  catchUp,
+  rejoin,
+  startReplica,
+  stopNode,
+  takeOutOfService,
+} from '../nodes/upgrade-node.js';
 import { sameVersionStep, preflightRestart } from '../nodes/restarts.js';
-import { nodesOutOfService } from '../nodes/settle.js';
+import { nodesOutOfService } from '../nodes/reconcile.js';
 
 /*
  * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until

@@ -25,7 +25,7 @@ import { lockNodes } from '../engine/safeguards.js';
 import { forgetChange } from '../engine/saga.js';
 import { setFailure } from '../engine/status.js';
 import { withWriteMonitor } from '../engine/writers.js';
-import { rejoin } from '../nodes/replace.js';
+import { rejoin } from '../nodes/upgrade-node.js';
 import { recoverNode, sameVersionStep, movePrimary, testRestarts, switchBack } from '../nodes/restarts.js';
 import {
   whyReconcileFirst,
@@ -33,7 +33,7 @@ import {
   reconcileAndObserve,
   nodesOutOfService,
   reconcileGroups,
-} from '../nodes/settle.js';
+} from '../nodes/reconcile.js';
 import {
   storageInput,
   revertNode,

@@ -1,6 +1,6 @@
 import type { Gate } from '../../core/gates/gate.js';
 import { activeLevel, levelSince } from '../../core/gates/levels.js';
-import { commandGates } from '../../core/gates/of-step.js';
+import { commandGates } from '../../core/gates/step-gates.js';
 import type { NotAfter } from '../../core/run/activities.js';
 import type { SwitchRecord, SwitchRunState } from '../../core/run/state.js';
 import type { ClusterView } from '../../core/view.js';

@@ -1,4 +1,4 @@
-import { commandedGates } from '../../core/gates/of-step.js';
+import { commandedGates } from '../../core/gates/step-gates.js';
 import { commandStep } from '../../core/kinds/version-switch/plan.js';
 import { hasSwitched, whyIrreversible } from '../../core/kinds/version-switch/undo.js';
 import type { Plan } from '../../core/plan/plan.js';

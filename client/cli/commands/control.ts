@@ -12,7 +12,7 @@ import { phaseOf, awaitedApproval } from '../../../core/run/status.js';
 import { approveCommand } from '../../../core/run/view.js';
 import { hasCode } from '../../../temporal/errors.js';
 import type { RunHandle } from '../../run-handle.js';
-import { buildDowngrade } from '../../way-back.js';
+import { buildDowngrade } from '../../downgrade.js';
 import type { Cli } from '../cli.js';
 import { type ConfirmOptions, confirm } from '../launch.js';
 import { byOption, verboseOption } from '../options.js';

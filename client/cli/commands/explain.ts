@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { RollgateError } from '../../../core/index.js';
 import { codes } from '../../codes/index.js';
-import type { CodeExplanation } from '../../codes/explained.js';
+import type { CodeExplanation } from '../../codes/explanation.js';
 import type { Cli } from '../cli.js';
 import { exitCodes } from '../print-error.js';
 

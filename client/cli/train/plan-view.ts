@@ -2,7 +2,7 @@ import { line, type Tone, type ViewBlock, type ViewLine } from '../../../core/ru
 import { formatLocalTime } from '../../../core/schedule/openings.js';
 import { describeWaveSettings } from '../../../core/train/view.js';
 import { counted } from '../../../core/format.js';
-import { clipText, shortList } from '../../../core/train/words.js';
+import { clipText, shortList } from '../../../core/train/text.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
 
 const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly label: string; readonly tone: Tone }>> =

@@ -7,7 +7,7 @@ import {
   backupGates,
   serveGates,
   type StepGates,
-} from '../../gates/of-step.js';
+} from '../../gates/step-gates.js';
 import { comparesCopies, storedCapabilities, backupEffects } from '../../plan/capabilities.js';
 import { decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
 import type { Plan, PlanNode, PlanStep } from '../../plan/plan.js';

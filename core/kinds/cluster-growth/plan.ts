@@ -1,5 +1,5 @@
-import { declaredSpecialReplicas } from '../../aside.js';
-import { gateNames, growthGates } from '../../gates/of-step.js';
+import { declaredSpecialReplicas } from '../../special-replicas.js';
+import { gateNames, growthGates } from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
 import { applicableRisks, type PlanFacts, type PlanInput, planNodes, routersOf } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
@@ -14,7 +14,7 @@ import type { ClusterGrowthSpec, ClusterSpec } from '../../spec.js';
 import { duration } from '../../format.js';
 import { type NodeId, type Obstacle, valueOf } from '../../view.js';
 import { describeGrowth } from './kind.js';
-import type { JoinersView } from './standing.js';
+import type { JoinersView } from './classify-nodes.js';
 
 interface GrowthPlanInput extends JoinersView {
   /** The observed state of the existing members. `installed` and `artifacts` also cover the joining nodes. */

@@ -6,7 +6,7 @@ import { progressText, activeOperation } from './progress.js';
 import { isRetiring, shouldDiscard } from './state.js';
 import { explainApproval, describeMigrationRollback } from './undo.js';
 import { migrationDetails, migrationText, migrationNodeTable } from './view.js';
-import { sideName } from './words.js';
+import { sideName } from './labels.js';
 
 /**
  * Describes major upgrades for plans, status output and reports. In stored names, the upgrade is a

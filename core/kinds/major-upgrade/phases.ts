@@ -7,7 +7,7 @@ import {
   type MigrationState,
   type Progress,
 } from './state.js';
-import { sideName } from './words.js';
+import { sideName } from './labels.js';
 
 /*
  * The state machine of a major upgrade. The run takes a snapshot of the source (`exporting`), builds the

@@ -1,4 +1,4 @@
-import { gateNames, driftGates, replicaGates, streamGates } from '../../gates/of-step.js';
+import { gateNames, driftGates, replicaGates, streamGates } from '../../gates/step-gates.js';
 import { sortedById, decidedRefusals, decidedSteps, hashOf } from '../../plan/hash.js';
 import { acknowledgedRisks } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';

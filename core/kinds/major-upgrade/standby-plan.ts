@@ -1,4 +1,4 @@
-import { gateNames, replicaGates, streamGates } from '../../gates/of-step.js';
+import { gateNames, replicaGates, streamGates } from '../../gates/step-gates.js';
 import type { PlanStep } from '../../plan/plan.js';
 import type { StorageMigrationSpec } from '../../spec.js';
 import { duration } from '../../format.js';

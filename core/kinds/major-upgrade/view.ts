@@ -5,7 +5,7 @@ import { counted } from '../../format.js';
 import { type Mismatch, receiverOf, senderOf, type Validation } from './migration.js';
 import { progressText } from './progress.js';
 import { checkedIndexes, type StandbyProgress, type MigrationState, type SideSwitch } from './state.js';
-import { sideName } from './words.js';
+import { sideName } from './labels.js';
 
 /*
  * Renders the parts of the run status that are specific to a major upgrade. In the state, `destination` is

@@ -1,4 +1,4 @@
-import { gateNames, rejoinGates, replaceGates } from '../../gates/of-step.js';
+import { gateNames, rejoinGates, replaceGates } from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
 import type { PlanFacts, PlanInput } from '../../plan/input.js';
 import { applicableRisks, planNodes, withSwitchoverPreflight } from '../../plan/input.js';

@@ -1,4 +1,4 @@
-import { reportedVersion } from '../../gates/facts.js';
+import { reportedVersion } from '../../gates/checks.js';
 import { activeLevel } from '../../gates/levels.js';
 import {
   activeGates,
@@ -8,7 +8,7 @@ import {
   leaveGates,
   plannedSwitchover,
   type StepGates,
-} from '../../gates/of-step.js';
+} from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
 import { unknownLabel, type PlanInput, removed } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
@@ -24,7 +24,7 @@ import {
   switchByLastNode,
   switchFirst,
 } from '../../plan/steps.js';
-import { supportedLevels } from '../../plan/understands.js';
+import { supportedLevels } from '../../plan/supported-levels.js';
 import { decidePlan } from '../../plan/verdict.js';
 import { compareVersions, series } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';

@@ -1,4 +1,4 @@
-import { reportedVersion } from '../../gates/facts.js';
+import { reportedVersion } from '../../gates/checks.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';
 import { membersOf, unreadableMemberList, votersOf } from '../../run/members.js';

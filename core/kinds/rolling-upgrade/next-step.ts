@@ -1,4 +1,4 @@
-import { isNonNegative } from '../../gates/facts.js';
+import { isNonNegative } from '../../gates/checks.js';
 import type { SwitchKind } from '../../plan/plan.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeProgress } from '../../run/state.js';

@@ -14,7 +14,7 @@ import { withRestarts } from '../../plan/restarts.js';
 import { severalGroupsRefusals } from '../../plan/refusals.js';
 import { asIrreversible, irreversibleRefusals, rollbackRestriction } from '../../plan/reversibility.js';
 import { plannedLevels, upgradeSteps } from '../../plan/steps.js';
-import { supportedLevels } from '../../plan/understands.js';
+import { supportedLevels } from '../../plan/supported-levels.js';
 import { interruptedGroups, decidePlan } from '../../plan/verdict.js';
 import { knownBad, series } from '../../plan/version-path.js';
 import type { RollingUpgradeSpec } from '../../spec.js';

@@ -1,4 +1,4 @@
-import { whyUnreachable } from '../../gates/facts.js';
+import { whyUnreachable } from '../../gates/checks.js';
 import type { StorageView } from '../../ports/storage.js';
 import { type ClusterView, type NodeId, nodesOf, type NodeView, valueOf } from '../../view.js';
 import type { StorageViews } from './run.js';

@@ -1,4 +1,4 @@
-import { gateNames, storageGates } from '../../gates/of-step.js';
+import { gateNames, storageGates } from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
 import {
   applicableRisks,

@@ -1,7 +1,7 @@
-import { whyUnreachable } from '../../gates/facts.js';
-import { checkLevelActive } from '../../gates/judge.js';
+import { whyUnreachable } from '../../gates/checks.js';
+import { checkLevelActive } from '../../gates/check-gate.js';
 import { activeLevel, whyLevelUnsupported } from '../../gates/levels.js';
-import { commandedGates, commandGates, finalComparisonGates, gateNames } from '../../gates/of-step.js';
+import { commandedGates, commandGates, finalComparisonGates, gateNames } from '../../gates/step-gates.js';
 import { comparesAtEnd, backupEffects } from '../../plan/capabilities.js';
 import { completePlan } from '../../plan/hash.js';
 import {

@@ -2,10 +2,10 @@ import { parseLocalTime } from '../../schedule/openings.js';
 import type { ReleaseTrainSpec } from '../spec.js';
 import { isFinished, getOwn, type Train, type TrainCluster } from '../state.js';
 import { counted } from '../../format.js';
-import { shortList } from '../words.js';
+import { shortList } from '../text.js';
 import { queueNotification } from './messages.js';
-import { createSlotFinder, medianRunMs } from './openings.js';
-import { iso, currentStatus, formatTrainTime, type Draft, zoneOf } from './turn.js';
+import { createSlotFinder, medianRunMs } from './start-slots.js';
+import { iso, currentStatus, formatTrainTime, type Draft, zoneOf } from './draft.js';
 
 /*
  * Estimates when a release train will finish, by simulating its waves with their concurrency limits,

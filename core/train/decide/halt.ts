@@ -1,9 +1,9 @@
 import { counted, duration } from '../../format.js';
 import type { ClusterProgress, MetricProgress } from '../state.js';
 import { isHalted, getOwn, attentionReason } from '../state.js';
-import { clipText } from '../words.js';
+import { clipText } from '../text.js';
 import { queueNotification } from './messages.js';
-import type { IndexedDraft } from './roll-call.js';
+import type { IndexedDraft } from './index-clusters.js';
 import {
   addAction,
   calendarsDigest,
@@ -13,7 +13,7 @@ import {
   progressOf,
   currentStatus,
   type Draft,
-} from './turn.js';
+} from './draft.js';
 
 /*
  * Halts a release train when writes are lost or when failures, write gaps or metrics exceed their limits. A

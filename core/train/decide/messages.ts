@@ -1,7 +1,7 @@
 import type { NotifyTarget } from '../spec.js';
 import type { TrainMessage, Undelivered } from '../state.js';
-import { clipText } from '../words.js';
-import { addAction, iso, logEvent, type Draft } from './turn.js';
+import { clipText } from '../text.js';
+import { addAction, iso, logEvent, type Draft } from './draft.js';
 
 /*
  * The notification outbox of a release train. Each receiver gets its messages in order, and failed deliveries

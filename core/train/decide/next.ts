@@ -1,8 +1,8 @@
 import type { RunObservation, Train, TrainCluster, TrainDecision, TrainEnding } from '../state.js';
 import { isHalted, isInProgress, getOwn, attentionReason } from '../state.js';
 import { counted, plural } from '../../format.js';
-import { shortList } from '../words.js';
-import { trimFailures } from './abridge.js';
+import { shortList } from '../text.js';
+import { trimFailures } from './trim-failures.js';
 import { updateForecast } from './forecast.js';
 import {
   haltIfNeeded,
@@ -12,9 +12,9 @@ import {
   type MetricVerdict,
   syncRuns,
 } from './halt.js';
-import { updateProgress } from './learn.js';
+import { updateProgress } from './update-progress.js';
 import { deliverNotifications, queueNotification } from './messages.js';
-import { type IndexedDraft, indexClusters, emptyWave } from './roll-call.js';
+import { type IndexedDraft, indexClusters, emptyWave } from './index-clusters.js';
 import { recordSpans } from './spans.js';
 import {
   createDraft,
@@ -25,7 +25,7 @@ import {
   currentStatus,
   formatTrainTime,
   type Draft,
-} from './turn.js';
+} from './draft.js';
 import { advanceWave } from './wave.js';
 
 /*

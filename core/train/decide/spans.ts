@@ -1,7 +1,7 @@
 import type { Phase } from '../../run/status.js';
 import { storedProgress, type TrainSpan } from '../state.js';
-import type { IndexedDraft } from './roll-call.js';
-import { iso, progressOf } from './turn.js';
+import type { IndexedDraft } from './index-clusters.js';
+import { iso, progressOf } from './draft.js';
 
 /*
  * Records the periods (spans) in which a release train or one of its runs waited. The report draws its

@@ -1,12 +1,12 @@
 import type { WaveSpec } from '../spec.js';
 import { isInProgress, getOwn, type TrainCluster } from '../state.js';
 import { counted } from '../../format.js';
-import { shortList } from '../words.js';
+import { shortList } from '../text.js';
 import { antiAffinityKeys } from './forecast.js';
-import { isFresh, startWithinMs } from './learn.js';
+import { isFresh, startWithinMs } from './update-progress.js';
 import { queueNotification } from './messages.js';
-import { type StartSlot, createSlotFinder, medianRunMs } from './openings.js';
-import type { IndexedDraft } from './roll-call.js';
+import { type StartSlot, createSlotFinder, medianRunMs } from './start-slots.js';
+import type { IndexedDraft } from './index-clusters.js';
 import {
   addAction,
   calendarsDigest,
@@ -18,7 +18,7 @@ import {
   currentStatus,
   formatTrainTime,
   type Draft,
-} from './turn.js';
+} from './draft.js';
 
 /*
  * Advances the current wave of a release train. If the wave requires approval, all its clusters are planned

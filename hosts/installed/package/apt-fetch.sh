@@ -2,7 +2,7 @@
 # Arguments, after those of install.sh: a non-empty value if the packages are installed, the NAME=VERSION
 # list, the command that installs dpkg-repack, then the download command.
 . ./install.sh
-. ./keep.sh
+. ./apt-cache.sh
 # shellcheck disable=SC2329 # `run_logged` calls this function.
 fetch() {
   installed=$1 packages=$2 repack_installer=$3; shift 3

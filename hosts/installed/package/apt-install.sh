@@ -4,7 +4,7 @@
 # Arguments, after those of install.sh: the repair command, the command that installs cached packages, the
 # NAME=VERSION list, the command that installs dpkg-repack, then the installation command.
 . ./install.sh
-. ./keep.sh
+. ./apt-cache.sh
 # shellcheck disable=SC2329 # `run_logged` calls this function.
 apt_install() {
   repair=$1 restore=$2 packages=$3 repack_installer=$4; shift 4

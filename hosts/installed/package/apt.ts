@@ -3,8 +3,8 @@ import { loadScript } from '../../../shell/load-script.js';
 import { outputLines, taggedValues } from '../../../shell/output.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { InstalledNode } from '../machine.js';
-import { requireSuccess } from '../unknown.js';
+import type { InstalledNode } from '../node.js';
+import { requireSuccess } from '../errors.js';
 import {
   exactPackages,
   fetchCommand,
@@ -13,9 +13,9 @@ import {
   repairCommand,
   restoreCommand,
 } from '../access.js';
-import { checkPermissions } from '../rights.js';
+import { checkPermissions } from '../permissions.js';
 import type { PackageSettings } from '../settings.js';
-import { checkAvailability, repackInstaller } from './apt-supply.js';
+import { checkAvailability, repackInstaller } from './apt-availability.js';
 import {
   checkDependents,
   notDeclared,
@@ -25,11 +25,11 @@ import {
   declareRemedy,
   wrongVersion,
 } from './exact-packages.js';
-import { runInstaller, type Installer } from './package.js';
+import { runInstaller, type Installer } from './installer.js';
 
-const listDependents = `${loadScript(import.meta.url, './bound-to.sh')}\ndeb_dependents "$1"`;
-const simulateScript = loadScript(import.meta.url, './apt-look.sh');
-const versionsScript = loadScript(import.meta.url, './apt-offers.sh');
+const listDependents = `${loadScript(import.meta.url, './deb-dependents.sh')}\ndeb_dependents "$1"`;
+const simulateScript = loadScript(import.meta.url, './apt-simulate.sh');
+const versionsScript = loadScript(import.meta.url, './apt-versions.sh');
 const fetchScript = loadScript(import.meta.url, './apt-fetch.sh');
 const installScript = loadScript(import.meta.url, './apt-install.sh');
 const notInstallableCode = 44;

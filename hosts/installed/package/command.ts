@@ -1,9 +1,9 @@
 import { loadScript } from '../../../shell/load-script.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { unavailable } from '../../verify-artifact.js';
-import type { InstalledNode } from '../machine.js';
+import type { InstalledNode } from '../node.js';
 import type { PackageSettings } from '../settings.js';
-import { installFailed, runInstaller, type Installer, extractVersion } from './package.js';
+import { installFailed, runInstaller, type Installer, extractVersion } from './installer.js';
 
 const installScript = loadScript(import.meta.url, './run-installer.sh');
 

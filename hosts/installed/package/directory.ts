@@ -9,10 +9,10 @@ import {
   requireVerified,
 } from '../../verify-artifact.js';
 import { newLink } from '../access.js';
-import type { InstalledNode } from '../machine.js';
-import { requireSuccess, unknownHost } from '../unknown.js';
+import type { InstalledNode } from '../node.js';
+import { requireSuccess, unknownHost } from '../errors.js';
 import type { PackageSettings } from '../settings.js';
-import { installFailed, runInstaller, type Installer, extractVersion } from './package.js';
+import { installFailed, runInstaller, type Installer, extractVersion } from './installer.js';
 
 const absentCode = 44;
 

@@ -1,6 +1,6 @@
 import type { PackageArtifact } from '../../../core/index.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { InstalledNode } from '../machine.js';
+import type { InstalledNode } from '../node.js';
 import { architectures, exactRpms } from './dnf-commands.js';
 
 /* Preflight checks for the dnf installer. Each returns undefined if it passes. */

@@ -3,8 +3,8 @@ import { loadScript } from '../../../shell/load-script.js';
 import { outputLines } from '../../../shell/output.js';
 import { sha256Hex } from '../../artifact-digest.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { InstalledNode } from '../machine.js';
-import { choosePermitted, checkPermissions } from '../rights.js';
+import type { InstalledNode } from '../node.js';
+import { choosePermitted, checkPermissions } from '../permissions.js';
 import type { RootCommand } from '../root-command.js';
 import type { PackageSettings } from '../settings.js';
 import {
@@ -28,9 +28,9 @@ import {
   declareRemedy,
   wrongVersion,
 } from './exact-packages.js';
-import { installAsRoot, runInstaller, type Installer } from './package.js';
+import { installAsRoot, runInstaller, type Installer } from './installer.js';
 
-const siblingsScript = loadScript(import.meta.url, './belongs-to.sh');
+const siblingsScript = loadScript(import.meta.url, './rpm-siblings.sh');
 const installScript = loadScript(import.meta.url, './dnf-install.sh');
 const listOffered = `${loadScript(import.meta.url, './offered.sh')}\noffered "$@"`;
 

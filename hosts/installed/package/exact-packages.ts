@@ -1,7 +1,7 @@
 import { type PackageArtifact, RollgateError } from '../../../core/index.js';
 import { type ArtifactState, unavailable } from '../../verify-artifact.js';
-import type { InstalledNode } from '../machine.js';
-import { installFailed, stagingFailed } from './package.js';
+import type { InstalledNode } from '../node.js';
+import { installFailed, stagingFailed } from './installer.js';
 
 /* Checks and error messages that the apt and dnf installers share. */
 

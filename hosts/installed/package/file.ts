@@ -8,8 +8,8 @@ import {
   requireVerified,
   unavailable,
 } from '../../verify-artifact.js';
-import type { InstalledNode } from '../machine.js';
-import { checkPermissions } from '../rights.js';
+import type { InstalledNode } from '../node.js';
+import { checkPermissions } from '../permissions.js';
 import type { RootCommand } from '../root-command.js';
 import type { PackageSettings } from '../settings.js';
 import { runListing, listOnHost } from './directory.js';
@@ -21,11 +21,11 @@ import {
   replaceBinaries,
   defaultReleaseDir,
 } from './file-commands.js';
-import { installAsRoot, installFailed, type Installer, stagingFailed, extractVersion } from './package.js';
+import { installAsRoot, installFailed, type Installer, stagingFailed, extractVersion } from './installer.js';
 
-const listScript = loadScript(import.meta.url, './list-programs.sh');
+const listScript = loadScript(import.meta.url, './list-binaries.sh');
 const downloadScript = loadScript(import.meta.url, './try-release.sh');
-const locateScript = loadScript(import.meta.url, './place-now.sh');
+const locateScript = loadScript(import.meta.url, './locate-release.sh');
 
 /**
  * Creates the installer for a standalone binary, such as /usr/local/bin/etcd, and its companion tools. Each

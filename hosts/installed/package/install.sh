@@ -8,7 +8,7 @@ trap '' HUP
 lock=$HOME/.rollgate-lock; (umask 077; : >>"$lock") || exit 1
 exec 4<"$lock" && flock -w "$1" 4 || { echo 'timed out waiting for an earlier installation to finish' >&2; exit 1; }
 shift
-. ../as-owner-claims.sh
+. ../claim-as-owner.sh
 # Write to a file, because a broken pipe would terminate the installation midway.
 log=$(mktemp) || exit 1
 run_logged() {

@@ -1,10 +1,10 @@
-import type { InstalledNode } from '../machine.js';
+import type { InstalledNode } from '../node.js';
 import { apt } from './apt.js';
 import { customInstaller } from './command.js';
 import { directoryInstaller } from './directory.js';
 import { dnf } from './dnf.js';
 import { binaryInstaller } from './file.js';
-import type { Installer } from './package.js';
+import type { Installer } from './installer.js';
 
 /** Returns the installer that the node's `host.package` setting selects. */
 export function installerOf(host: InstalledNode): Installer {

@@ -1,6 +1,6 @@
 import type { NextStart } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
-import type { InstalledNode } from '../machine.js';
+import type { InstalledNode } from '../node.js';
 
 const readUnitScript = loadScript(import.meta.url, './next-start.sh');
 

@@ -15,10 +15,10 @@ import {
 import { lastStopTime, parseJournal } from '../../records/journal.js';
 import { requireStartable } from '../../records/mode-file.js';
 import { loginClaimPrelude, statePaths, applyChange, loginClaimArgs, requireLatest } from '../data-files.js';
-import type { InstalledNode } from '../machine.js';
+import type { InstalledNode } from '../node.js';
 import { readMode } from '../mode.js';
-import { isStarting, serviceObstacles, succeeds } from '../runs-node.js';
-import { requireSuccess, unknownHost } from '../unknown.js';
+import { isStarting, serviceObstacles, succeeds } from '../service-checks.js';
+import { requireSuccess, unknownHost } from '../errors.js';
 import type { Script } from './service.js';
 
 /*

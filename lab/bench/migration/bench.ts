@@ -2,7 +2,7 @@ import { shop } from '../../postgres/shop.js';
 import { median, formatDurations, rate } from '../figures.js';
 import { compareCommits } from './commits.js';
 import { intervalMs, measurePauses, type Pauses, writers } from './pauses.js';
-import { installDataDiff } from './plain-work.js';
+import { installDataDiff } from './baselines.js';
 import { measureRates, type Rates } from './rates.js';
 import { benchData, type BenchPair, benchSettings, type BenchStage, onBenchStage } from './stage.js';
 

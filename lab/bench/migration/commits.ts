@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { startShoppers } from '../../postgres/shoppers.js';
 import { median } from '../figures.js';
-import { describeLoad, type CpuSample, measureCpu } from '../processors.js';
+import { describeLoad, type CpuSample, measureCpu } from '../cpu-usage.js';
 import { startRun } from './pauses.js';
 import type { BenchPair, BenchStage } from './stage.js';
 

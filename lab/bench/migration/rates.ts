@@ -5,7 +5,7 @@ import { createSystems } from '../../../registry/systems.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
 import { sampleContext } from '../../postgres/sample-cluster.js';
 import { type BenchRun, startRun } from './pauses.js';
-import { type DataDiff, plainCopy, plainHash } from './plain-work.js';
+import { type DataDiff, plainCopy, plainHash } from './baselines.js';
 import { type BenchPair, type BenchStage, session } from './stage.js';
 
 /** These stream counts match the defaults of the spec. */

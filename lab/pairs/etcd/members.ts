@@ -13,7 +13,7 @@ import { freePort } from '../../free-port.js';
 import { until } from '../../postgres/sample-cluster.js';
 import type { Change } from '../generate.js';
 import type { ChangedCluster } from '../run.js';
-import { findBrokenDependents, mergeRecords } from '../together.js';
+import { findBrokenDependents, mergeRecords } from '../combine.js';
 import { keepWriting } from '../writer.js';
 
 /* Builds and verifies the etcd clusters of the pairwise test (`../main.ts`). */

@@ -15,7 +15,7 @@ import { routerMachine } from '../../patroni/routers.js';
 import { until } from '../../postgres/sample-cluster.js';
 import type { Change } from '../generate.js';
 import type { ChangedCluster } from '../run.js';
-import { findBrokenDependents } from '../together.js';
+import { findBrokenDependents } from '../combine.js';
 import type { Writer } from '../writer.js';
 
 export interface PatroniChange extends Change {

@@ -17,7 +17,7 @@ import {
 } from '../../postgres/sample-cluster.js';
 import type { Change } from '../generate.js';
 import type { ChangedCluster } from '../run.js';
-import { findBrokenDependents, mergeRecords } from '../together.js';
+import { findBrokenDependents, mergeRecords } from '../combine.js';
 import { keepWriting, type Writer } from '../writer.js';
 
 /*

@@ -17,9 +17,9 @@ import {
   describeWaveSettings,
   sumProbeResults,
 } from '../../../core/train/view.js';
-import { clusterStatusLabels, shortList } from '../../../core/train/words.js';
+import { clusterStatusLabels, shortList } from '../../../core/train/text.js';
 import { chip } from '../../table.js';
-import { durationTile, keyFigures, lostTile, periodText, tile } from '../head.js';
+import { durationTile, keyFigures, lostTile, periodText, tile } from '../overview.js';
 import {
   callout,
   caption,

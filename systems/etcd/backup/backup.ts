@@ -17,7 +17,7 @@ import { readLeaderView } from '../membership/change.js';
 import { type MemberStatus, readStatus } from '../status.js';
 import { catchUp, formatHash, type KvHash, readHash, readRevision, sameHash } from './kv-hash.js';
 import { fetchSnapshot } from './snapshot-file.js';
-import { checkRestoreBinaries } from './missing-programs.js';
+import { checkRestoreBinaries } from './missing-binaries.js';
 import { type SnapshotSource, unverified, verifyRestore } from './verify-restore.js';
 
 /**

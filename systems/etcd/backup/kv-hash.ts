@@ -3,7 +3,7 @@ import type { NodeId } from '../../../core/index.js';
 import { toBase64 } from '../client.js';
 import { type EtcdContext, post } from '../context.js';
 import { decodeMessage, encodeMessage } from '../protobuf.js';
-import { EtcdError, grpcCode } from '../refusal.js';
+import { EtcdError, grpcCode } from '../errors.js';
 import type { PrivateMember } from './private-member.js';
 
 /*

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { type EffectContext, type NodeId, nodeSpec } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import type { EtcdOperation } from '../context.js';
-import { EtcdError, grpcCode } from '../refusal.js';
+import { EtcdError, grpcCode } from '../errors.js';
 import { compactCopy, countKeys, readHashAt, formatHash, readHash, sameHash } from './kv-hash.js';
 import type { PrivateMember } from './private-member.js';
 import {

@@ -18,10 +18,10 @@ import {
   seedRestored,
   snapshotTaken,
   writeMilestone,
-} from './places.js';
+} from './workspace.js';
 import { restoreSeed, verifySeed } from './seed.js';
 import { fingerprint, requireStopped, takeSnapshot } from './snapshot.js';
-import { databasePath, readStoredState } from './stored.js';
+import { databasePath, readStoredState } from './stored-membership.js';
 
 /**
  * Creates the operations of cluster formation, which turns a standalone etcd into the first member (the seed)

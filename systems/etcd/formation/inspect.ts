@@ -7,9 +7,9 @@ import type { EtcdContext, EtcdDeps } from '../context.js';
 import { launch } from '../launch.js';
 import { readMembers } from '../member-list.js';
 import { compareSeries, readClusterLevel, readStatus, seriesOf } from '../status.js';
-import { type Workspace, openWorkspace } from './places.js';
+import { type Workspace, openWorkspace } from './workspace.js';
 import { isResponding, bytesForCopy } from './snapshot.js';
-import { databasePath, readStoredState, type StoredState } from './stored.js';
+import { databasePath, readStoredState, type StoredState } from './stored-membership.js';
 
 /**
  * The findings about the data: its release series, its members, whether it is intact (`coherent`), and a

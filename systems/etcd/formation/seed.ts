@@ -19,7 +19,7 @@ import {
   readMilestone,
   seedRestored,
   writeMilestone,
-} from './places.js';
+} from './workspace.js';
 
 /*
  * Restores and verifies the data of the seed, which is the first member of a cluster formed from a standalone

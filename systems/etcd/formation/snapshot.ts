@@ -26,8 +26,8 @@ import {
   seedRestored,
   snapshotTaken,
   writeMilestone,
-} from './places.js';
-import { databasePath, requireStandalone } from './stored.js';
+} from './workspace.js';
+import { databasePath, requireStandalone } from './stored-membership.js';
 
 /**
  * Takes the snapshot of a stopped standalone etcd from which a new cluster is formed (see formation.ts). The

@@ -7,7 +7,7 @@ import { createMembership } from '../membership/membership.js';
 import { removeFromList } from '../membership/remove-member.js';
 import { observe } from '../observe.js';
 import { inspectGrowth } from './inspect.js';
-import { startBlocker, joinCluster, leaveCluster, unblockUnit } from './under-unit.js';
+import { startBlocker, joinCluster, leaveCluster, unblockUnit } from './unit-join.js';
 
 /**
  * Implements `rollgate grow` for etcd. If rollgate starts the node itself, the node joins the cluster on its

@@ -7,7 +7,7 @@ import { isLoopback } from '../discover.js';
 import { peerUrl } from '../launch.js';
 import { withoutScheme } from '../member-list.js';
 import { forceNewClusterObstacles } from '../next-version/next-version.js';
-import { whyConfigRejected } from '../next-version/settings-refused.js';
+import { whyConfigRejected } from '../next-version/validate-config.js';
 import { runOnHost } from '../process.js';
 import { memberNameOf, settingOf, type UnitConfig, readUnitConfig } from './unit-settings.js';
 

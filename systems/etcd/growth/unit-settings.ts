@@ -6,7 +6,7 @@ import {
   etcdVariables,
   envVariableName,
   withConfigFile,
-} from '../next-version/given.js';
+} from '../next-version/startup-config.js';
 import { runOnHost } from '../process.js';
 
 /*

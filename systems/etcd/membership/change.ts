@@ -6,7 +6,7 @@ import { isUnreachable } from '../../failures.js';
 import { settingsOf } from '../client.js';
 import { type EtcdContext, type EtcdOperation, post } from '../context.js';
 import { hex, type ListedMember, readMembers } from '../member-list.js';
-import { asRollgateError, authRemedy, EtcdError, isAuthError, isTransient } from '../refusal.js';
+import { asRollgateError, authRemedy, EtcdError, isAuthError, isTransient } from '../errors.js';
 import { readStatuses } from '../status.js';
 import { claimHosts } from '../../claim-hosts.js';
 

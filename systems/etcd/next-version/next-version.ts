@@ -16,8 +16,8 @@ import {
   readStartupConfigs,
   type StartupConfigs,
   envVariableName,
-} from './given.js';
-import { type EtcdCommand, whyConfigRejected } from './settings-refused.js';
+} from './startup-config.js';
+import { type EtcdCommand, whyConfigRejected } from './validate-config.js';
 import { v2DataObstacles } from './v2-left-over.js';
 
 /*

@@ -5,7 +5,7 @@ import { compareVersions } from '../../../core/plan/version-path.js';
 import { orUnknown } from '../../failures.js';
 import { settingsOf } from '../client.js';
 import type { EtcdContext } from '../context.js';
-import { EtcdError } from '../refusal.js';
+import { EtcdError } from '../errors.js';
 import { readStatuses, preferredNodes, compareSeries, seriesOf } from '../status.js';
 import { clearV2Remedy } from '../next-version/v2-left-over.js';
 import { type PatroniCluster, readPatroniClusters } from './clusters.js';

@@ -4,7 +4,7 @@ import { type Conninfo, endpointOf, formatConninfo, withTargets } from '../serve
 import type { Sessions } from '../server/sessions.js';
 import type { PostgresSettings } from '../settings.js';
 import { loginRemedy } from '../upgrade/preflight/remedy.js';
-import { filterFailing, type HostContext, runUnchecked, summarizeStderr } from './machine.js';
+import { filterFailing, type HostContext, runUnchecked, summarizeStderr } from './host-context.js';
 import type { Member } from './members.js';
 import { backupName } from './slot.js';
 

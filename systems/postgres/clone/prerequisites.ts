@@ -6,7 +6,7 @@ import type { GrowthRequest } from '../../../core/ports/growth.js';
 import { logoutCheckScript } from '../../../shell/watchdog.js';
 import { sqlState } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
-import { filterFailing, isBelow, linesOf, type HostContext, runChecked } from './machine.js';
+import { filterFailing, isBelow, linesOf, type HostContext, runChecked } from './host-context.js';
 import { parseListSetting, type Member } from './members.js';
 import { type Settings, unmetMinimums } from './settings.js';
 import { backupName } from './slot.js';

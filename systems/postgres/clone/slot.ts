@@ -2,7 +2,7 @@ import { type EffectContext, RollgateError } from '../../../core/index.js';
 import { waitUntil } from '../../../util/poll.js';
 import type { Server } from '../server/primary.js';
 import { yieldsRows } from '../server/query.js';
-import { ensureSlot } from '../upgrade/carry-slots.js';
+import { ensureSlot } from '../upgrade/switchover-slots.js';
 
 /*
  * A slot whose reader has stopped must not fill the upstream's disk, even if no worker is running. Growth and storage

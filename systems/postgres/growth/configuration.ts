@@ -9,7 +9,7 @@ import {
   runChecked,
   realPath,
   readHostText,
-} from '../clone/machine.js';
+} from '../clone/host-context.js';
 import { parseListSetting, type Member } from '../clone/members.js';
 import { hotStandbyLimits, type Settings, settingsText, waitsForStandbys } from '../clone/settings.js';
 import { endpointOf } from '../server/conninfo.js';

@@ -9,7 +9,7 @@ import {
   runChecked,
   realPath,
   runCloneJob,
-} from '../clone/machine.js';
+} from '../clone/host-context.js';
 import type { Tablespace } from '../clone/members.js';
 import type { CloneDirectory } from '../clone/prerequisites.js';
 

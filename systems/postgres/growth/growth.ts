@@ -2,16 +2,16 @@ import { type ClusterSpec, type EffectContext, nodeSpec, RollgateError } from '.
 import type { GrowthFacet, Joining } from '../../../core/ports/growth.js';
 import { waitUntil } from '../../../util/poll.js';
 import { backupCommand } from '../clone/base-backup.js';
-import { filterFailing, type HostContext, createHostContext } from '../clone/machine.js';
+import { filterFailing, type HostContext, createHostContext } from '../clone/host-context.js';
 import { queryMembers, queryPrimary, type Member, streamingFrom, omitNodes } from '../clone/members.js';
 import { acceptsAnyStandby, settingsText } from '../clone/settings.js';
 import { dropSlot, reserveSlot } from '../clone/slot.js';
 import { formatConninfo } from '../server/conninfo.js';
 import { locatePrimary } from '../server/primary.js';
-import { slotOf } from '../upgrade/carry-slots.js';
+import { slotOf } from '../upgrade/switchover-slots.js';
 import { repoint, standbySignal } from '../upgrade/replica.js';
 import { respondsAs } from '../upgrade/switchover/resume.js';
-import { decodeBaseline } from './before.js';
+import { decodeBaseline } from './baseline.js';
 import {
   discardCopy,
   removeWorkDir,
@@ -22,7 +22,13 @@ import {
 } from './directory.js';
 import { inspect, failedInspection } from './inspect.js';
 import { type GrowthDependencies, inspectJoiner } from './joiner.js';
-import { admitToRule, isRuleSatisfied, ruleOf, ruleWithout, withdrawFromRule } from './rule.js';
+import {
+  admitToRule,
+  isRuleSatisfied,
+  ruleOf,
+  ruleWithout,
+  withdrawFromRule,
+} from './synchronous-standbys.js';
 
 /**
  * Adds and rebuilds replicas in a cluster without Patroni. For each node, `fill` takes a base backup, `start`

@@ -1,7 +1,7 @@
 import { type ClusterSpec, type EffectContext, nodeSpec, type Obstacle } from '../../../core/index.js';
 import type { GrowthPreflight, GrowthRequest } from '../../../core/ports/growth.js';
 import { loginObstacles } from '../clone/login.js';
-import { type HostContext, createHostContext, runChecked } from '../clone/machine.js';
+import { type HostContext, createHostContext, runChecked } from '../clone/host-context.js';
 import { queryMembers, type Member, type Members, streamingFrom, omitNodes } from '../clone/members.js';
 import {
   errorToObstacle,
@@ -14,14 +14,14 @@ import {
 import { acceptsAnyStandby, waitsForStandbys } from '../clone/settings.js';
 import { backupName } from '../clone/slot.js';
 import { matchingStandbys } from '../server/standby-names.js';
-import { slotOf } from '../upgrade/carry-slots.js';
+import { slotOf } from '../upgrade/switchover-slots.js';
 import { firstUpstream } from '../upgrade/upstream.js';
-import { encodeBaseline } from './before.js';
+import { encodeBaseline } from './baseline.js';
 import { configurationObstacles, readJoinerHba } from './configuration.js';
 import { inspectDiskLayout } from './directory.js';
 import { hostRuleObstacles } from './host-rules.js';
 import { type GrowthDependencies, type Joiner, inspectJoiner } from './joiner.js';
-import { isRuleSatisfied, eligibleStandbys, ruleOf, readStandbyRules } from './rule.js';
+import { isRuleSatisfied, eligibleStandbys, ruleOf, readStandbyRules } from './synchronous-standbys.js';
 
 /**
  * Runs the read-only preflight checks for adding or rebuilding replicas. The result contains the blockers,

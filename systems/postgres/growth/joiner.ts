@@ -1,7 +1,7 @@
 import { dirname, relative, resolve } from 'node:path';
 import type { ClusterSpec, NextStart, Obstacle, SecretResolver } from '../../../core/index.js';
 import { configuredLogin, type Login } from '../clone/login.js';
-import { isBelow, type HostContext } from '../clone/machine.js';
+import { isBelow, type HostContext } from '../clone/host-context.js';
 import type { Members } from '../clone/members.js';
 import { findMatchingBinDir, packageBinDirs } from '../clone/prerequisites.js';
 import { type Conninfo, parseConninfo, redirect } from '../server/conninfo.js';

@@ -14,7 +14,7 @@ import {
   copySnapshotFunction,
   writeFact,
 } from './bookkeeping.js';
-import { dropCopyRoles, type Login, createCopyRole } from './copier.js';
+import { dropCopyRoles, type Login, createCopyRole } from './copy-role.js';
 import { openedFact } from './cutover/side-state.js';
 import { longSession } from './long-session.js';
 import type { Servers } from './servers.js';

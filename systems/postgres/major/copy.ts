@@ -8,7 +8,7 @@ import { counted } from '../../../core/format.js';
 import { yieldsRows, queryRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { copiedTable, quotedName } from './bookkeeping.js';
-import { unprivilegedOwner } from './copier.js';
+import { unprivilegedOwner } from './copy-role.js';
 import { type CopySessions, createCopyLanes, lockCopySnapshot } from './copy-lane.js';
 import { requireExport, exportLostError } from './export.js';
 import { importSnapshot } from './held-snapshot.js';

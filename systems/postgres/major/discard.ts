@@ -5,7 +5,7 @@ import { primaryOrError, type Server } from '../server/primary.js';
 import { queryValues } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, dropFacts, exclusiveTransaction, isUserSchema, readFact } from './bookkeeping.js';
-import { removeUpgradeObjects, requireClean } from './closing-down.js';
+import { removeUpgradeObjects, requireClean } from './finalize.js';
 import { setLogIn } from './cutover/clients.js';
 import { endReadOnlySessions, unfenceDatabase } from './cutover/database-fence.js';
 import { requireDiscardable } from './cutover/fence-audit.js';

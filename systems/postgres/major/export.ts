@@ -10,7 +10,7 @@ import { dropFacts, readFact, writeFact } from './bookkeeping.js';
 import { resetTargetFor, requireResettable } from './copy-lane.js';
 import { findHeldSnapshot, holdSnapshot, releaseSnapshot, tryAdvisoryLock } from './held-snapshot.js';
 import { longSession } from './long-session.js';
-import { limitRetainedWal, type WalLimit } from './stream/kept-wal.js';
+import { limitRetainedWal, type WalLimit } from './stream/wal-retention.js';
 import { dropSlot, ensurePublications, readSlot, replicatedTables } from './stream/publication.js';
 
 /*

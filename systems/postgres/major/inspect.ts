@@ -11,7 +11,7 @@ import { primaryOrError } from '../server/primary.js';
 import { queryRow } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
 import { isUserSchema } from './bookkeeping.js';
-import { listResidue } from './closing-down.js';
+import { listResidue } from './finalize.js';
 import { chooseFenceMethod, type FenceMethod } from './cutover/database-fence.js';
 import { shortestWritePauseMs } from './cutover/fence-time.js';
 import { applyChecks, codeChecks } from './obstacles/code.js';
@@ -25,7 +25,7 @@ import {
   serverLabel,
   type UpgradeCheck,
   inspectPrimaries,
-} from './obstacles/look.js';
+} from './obstacles/check.js';
 import { objectChecks } from './obstacles/objects.js';
 import { fixedInVersions, oldSourceChecks } from './obstacles/old-source.js';
 import { probeLoginCheck } from './obstacles/probe.js';

@@ -5,7 +5,7 @@ import { locatePrimary } from '../server/primary.js';
 import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { ddlGuard, exclusiveTransaction, readFact, writeFact } from './bookkeeping.js';
-import { dropCopyRoles } from './copier.js';
+import { dropCopyRoles } from './copy-role.js';
 import { analyzedFact } from './copy-lane.js';
 import { fenceIdleDatabase } from './cutover/database-fence.js';
 import { requireExport } from './export.js';

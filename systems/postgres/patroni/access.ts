@@ -5,10 +5,10 @@ import { settingsOf } from '../server/sessions.js';
 import type { SwitchoverDependencies } from '../upgrade/switchover/control-file.js';
 import type { PatroniClient } from './client.js';
 import type { PatroniFacts } from './facts.js';
-import { triggerHaLoop } from './shared-settings.js';
+import { triggerHaLoop } from './dynamic-config.js';
 import { isPaused } from './status.js';
 import { parseStopCallback } from './stop-callback.js';
-import { requirePatronictl } from './tool.js';
+import { requirePatronictl } from './patronictl.js';
 
 type Dependencies = SwitchoverDependencies & { readonly client: PatroniClient };
 

@@ -5,7 +5,7 @@
 # Arguments: $1 is the data directory, $2 the Patroni scope, and $3 the member name.
 # The included file provides `$data` and `ctl`, and exits with 1 if Patroni is not running. The output is not
 # parsed.
-. ./own-tool.sh
+. ./patronictl.sh
 scope=$2 member=$3
 # A failed query counts as paused, so that the watchdog keeps trying.
 paused_by_rollgate() { output=$(ctl show-config) || return 0; echo "$output" | grep -q '^rollgate:'; }

@@ -1,6 +1,6 @@
 import { type ClusterSpec, messageOf, type NodeId, RollgateError } from '../../../core/index.js';
 import { addressOf, type PatroniClient } from './client.js';
-import { findMemberName, withStreamingState } from './former-versions.js';
+import { findMemberName, withStreamingState } from './older-versions.js';
 import { ClusterStatus, isLeader, NodeStatus, DynamicConfig } from './status.js';
 
 /** Patroni's view of a cluster. A string in place of a value is the reason why it could not be read. */

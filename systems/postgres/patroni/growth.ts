@@ -1,7 +1,7 @@
 import { type ClusterSpec, type EffectContext, type Obstacle, RollgateError } from '../../../core/index.js';
 import type { GrowthFacet, GrowthPreflight, GrowthRequest } from '../../../core/ports/growth.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
-import type { HostContext } from '../clone/machine.js';
+import type { HostContext } from '../clone/host-context.js';
 import { queryMembers, queryPrimary, type Member, streamingFrom, omitNodes } from '../clone/members.js';
 import {
   errorToObstacle,
@@ -10,16 +10,16 @@ import {
   sourceObstacles,
 } from '../clone/prerequisites.js';
 import { dropSlot } from '../clone/slot.js';
-import { decodeBaseline, encodeBaseline } from '../growth/before.js';
+import { decodeBaseline, encodeBaseline } from '../growth/baseline.js';
 import { killBaseBackups, inspectDiskLayout, moveDirectoriesAside } from '../growth/directory.js';
 import { standbyRequiredError, hostContextFor, requireOtherPrimary } from '../growth/growth.js';
 import { causedByJoiners, failedInspection } from '../growth/inspect.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
 import { ifUnreachable } from '../server/unreachable.js';
-import { ensureSlot, slotOf } from '../upgrade/carry-slots.js';
+import { ensureSlot, slotOf } from '../upgrade/switchover-slots.js';
 import type { PatroniClient } from './client.js';
 import { joinerObstacles } from './joiner.js';
-import { triggerHaLoop, patchConfig, readDynamicConfig } from './shared-settings.js';
+import { triggerHaLoop, patchConfig, readDynamicConfig } from './dynamic-config.js';
 import { ClusterStatus, isSyncStandby, hasTag, isStrict, isSynchronous, NodeStatus } from './status.js';
 
 type Dependencies = GrowthDependencies & { readonly client: PatroniClient };

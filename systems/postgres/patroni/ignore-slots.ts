@@ -1,6 +1,6 @@
 import type { ClusterSpec } from '../../../core/index.js';
 import type { PatroniClient } from './client.js';
-import { patchConfig, readDynamicConfig } from './shared-settings.js';
+import { patchConfig, readDynamicConfig } from './dynamic-config.js';
 import type { DynamicConfig } from './status.js';
 
 /*

@@ -11,7 +11,7 @@ import {
   runUnchecked,
   readHostText,
   summarizeStderr,
-} from '../clone/machine.js';
+} from '../clone/host-context.js';
 import type { Member, Members } from '../clone/members.js';
 import { findMatchingBinDir, softwareObstacles } from '../clone/prerequisites.js';
 import { readServerFile } from '../growth/configuration.js';

@@ -3,9 +3,9 @@ import { nodeSpec, RollgateError } from '../../../core/index.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
 import type { PatroniClient } from './client.js';
 import { maintenanceWatchdog, watchdogName, watchdogTimeoutMs } from './watchdog.js';
-import { triggerHaLoop, patchConfig, readDynamicConfig } from './shared-settings.js';
+import { triggerHaLoop, patchConfig, readDynamicConfig } from './dynamic-config.js';
 import { ClusterStatus, NodeStatus } from './status.js';
-import { dataDirOf, requirePatronictl } from './tool.js';
+import { dataDirOf, requirePatronictl } from './patronictl.js';
 
 /**
  * Controls Patroni's maintenance mode, which disables automatic failover during a switchover. A watchdog on

@@ -1,6 +1,6 @@
 import type { ClusterSpec, MigrationFacet, Obstacle, Pair, Side } from '../../../core/index.js';
 import { RollgateError, senderOf } from '../../../core/index.js';
-import { listResidue } from '../major/closing-down.js';
+import { listResidue } from '../major/finalize.js';
 import { isPatroniSession } from '../major/cutover/clients.js';
 import { rollgateSlots } from '../server/objects.js';
 import { isUnreachable, primaryOrError, locatePrimary, type Server, serverOf } from '../server/primary.js';
@@ -10,7 +10,7 @@ import type { PatroniClient } from './client.js';
 import { readPatroni } from './facts.js';
 import { ignoredSlotNames, ignoreSlots } from './ignore-slots.js';
 import { patroniObstacles } from './obstacles.js';
-import { readDynamicConfig } from './shared-settings.js';
+import { readDynamicConfig } from './dynamic-config.js';
 import { isSynchronous, type DynamicConfig } from './status.js';
 
 /** These blockers concern only restarts and switchovers, so a major upgrade ignores them. */

@@ -2,7 +2,7 @@ import type { ClusterSpec, ClusterView, NodeView, Obstacle, StopSafety } from '.
 import { known, nodesOf } from '../../../core/index.js';
 import { endpointOf } from '../server/conninfo.js';
 import { settingsOf } from '../server/sessions.js';
-import { whyNotPromotable } from './aside.js';
+import { whyNotPromotable } from './non-promotable.js';
 import type { PatroniFacts } from './facts.js';
 import { patroniObstacles } from './obstacles.js';
 import { isSyncStandby, hasTag, isLeader, isStrict, isSynchronous, isStreaming } from './status.js';

@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import { type ClusterSpec, type Obstacle, RollgateError } from '../../../core/index.js';
-import { type HostContext, runChecked } from '../clone/machine.js';
+import { type HostContext, runChecked } from '../clone/host-context.js';
 import type { Member } from '../clone/members.js';
 import { queryValues } from '../server/query.js';
 import { isManaged, type Sessions, settingsOf } from '../server/sessions.js';
-import { targetSettingObstacles } from '../standby/machine-needs.js';
-import type { Manager } from '../standby/site.js';
+import { targetSettingObstacles } from '../standby/host-checks.js';
+import type { Manager } from '../standby/target-node.js';
 import type { PatroniClient } from './client.js';
 import { ignoreSlots } from './ignore-slots.js';
 import {

@@ -7,9 +7,9 @@ import {
 } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { standbySignal } from '../upgrade/replica.js';
-import type { Dependencies } from './lead.js';
+import type { Dependencies } from './leader-lock.js';
 import { NodeStatus } from './status.js';
-import { dataDirOf } from './tool.js';
+import { dataDirOf } from './patronictl.js';
 
 /*
  * Patroni runs `on_stop` only when it stops a server itself, so rollgate runs it after the fence. A reverted fence restarts the
@@ -18,7 +18,7 @@ import { dataDirOf } from './tool.js';
 
 type Deps = Pick<Dependencies, 'host' | 'client'>;
 
-const printCallbacks = `${loadScript(import.meta.url, './own-tool.sh')}\n${loadScript(import.meta.url, './print-callbacks.sh')}`;
+const printCallbacks = `${loadScript(import.meta.url, './patronictl.sh')}\n${loadScript(import.meta.url, './print-callbacks.sh')}`;
 
 /**
  * Parses the `on_stop` callback from configuration lines, or returns `undefined` if there is none. rollgate

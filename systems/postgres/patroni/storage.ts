@@ -16,13 +16,13 @@ import type { StorageDependencies } from '../storage/disks.js';
 import { createStorage } from '../storage/storage.js';
 import type { PatroniClient } from './client.js';
 import { ignoreSlots } from './ignore-slots.js';
-import { readDynamicConfig } from './shared-settings.js';
+import { readDynamicConfig } from './dynamic-config.js';
 import { isStrict } from './status.js';
-import { dataDirOf } from './tool.js';
+import { dataDirOf } from './patronictl.js';
 
 type Dependencies = StorageDependencies & { readonly client: PatroniClient };
 
-const findRewindScript = loadScript(import.meta.url, './own-rewind.sh');
+const findRewindScript = loadScript(import.meta.url, './find-rewind.sh');
 const slots = { names: [shadowName], type: 'physical' } as const;
 
 /**

@@ -7,7 +7,7 @@ import {
 } from '../../../core/index.js';
 import { saveUnarchived } from '../upgrade/promotion/unarchived.js';
 import { respondsAs } from '../upgrade/switchover/resume.js';
-import { type Dependencies, maintenanceEnded } from './lead.js';
+import { type Dependencies, maintenanceEnded } from './leader-lock.js';
 import { logFailure } from './log-failure.js';
 import { isLeader } from './status.js';
 

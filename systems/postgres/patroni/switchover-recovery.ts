@@ -14,7 +14,7 @@ import { clearResumeGuard } from '../upgrade/switchover/guard.js';
 import { requireNoPrimary } from '../upgrade/switchover/node-state.js';
 import { awaitStream } from '../upgrade/switchover/rejoin.js';
 import { respondsAs, awaitRole } from '../upgrade/switchover/resume.js';
-import { type Dependencies, stopLingering, wakeEveryMs } from './lead.js';
+import { type Dependencies, stopLingering, wakeEveryMs } from './leader-lock.js';
 import { logFailure } from './log-failure.js';
 import { ClusterStatus, isSyncStandby, isLeader, isSynchronous, DynamicConfig } from './status.js';
 import {

@@ -1,5 +1,5 @@
 import { type ClusterSpec, messageOf, type NodeId, nodeSpec } from '../../../core/index.js';
-import { setActiveTimeout } from './patience.js';
+import { setActiveTimeout } from './active-timeout.js';
 import { settingsOf } from './sessions.js';
 
 /*

@@ -13,7 +13,7 @@ import { PostgresSettings } from '../settings.js';
 import { endpointOf } from './conninfo.js';
 import { fenceBypass } from './objects.js';
 import { requirePinnedServer } from './identity.js';
-import { withActiveTimeout, StallTolerantClient } from './patience.js';
+import { withActiveTimeout, StallTolerantClient } from './active-timeout.js';
 import { yieldsRows, hasSqlState, isQueryTimeout } from './query.js';
 
 /*

@@ -3,7 +3,7 @@ import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { backupCommand } from '../clone/base-backup.js';
 import { connectionFor } from '../clone/login.js';
-import type { HostContext } from '../clone/machine.js';
+import type { HostContext } from '../clone/host-context.js';
 import { queryPrimary, type Member } from '../clone/members.js';
 import { inheritedSettings, settingsText } from '../clone/settings.js';
 import { formatConninfo } from '../server/conninfo.js';
@@ -11,7 +11,12 @@ import { primaryOrError } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { settingsOf } from '../server/sessions.js';
 import { newClusterInput } from './new-data.js';
-import { hostContextsFor, type TargetNode, requireTargetNode, type StandbyDependencies } from './site.js';
+import {
+  hostContextsFor,
+  type TargetNode,
+  requireTargetNode,
+  type StandbyDependencies,
+} from './target-node.js';
 import { dropSlots, reserveStandbySlot, slotFor } from './slots.js';
 import { wipe } from './wipe.js';
 import { reserveHost, syncHostState, runStandbyJob } from './work.js';

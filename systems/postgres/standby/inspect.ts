@@ -8,12 +8,12 @@ import {
   type Pair,
 } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
-import { createHostContext } from '../clone/machine.js';
+import { createHostContext } from '../clone/host-context.js';
 import { queryPrimary, type Member } from '../clone/members.js';
 import { errorToObstacle, sourceObstacles } from '../clone/prerequisites.js';
 import { unmetMinimums } from '../clone/settings.js';
-import { ruleOf } from '../growth/rule.js';
-import { listResidue } from '../major/closing-down.js';
+import { ruleOf } from '../growth/synchronous-standbys.js';
+import { listResidue } from '../major/finalize.js';
 import { shortestWritePauseMs } from '../major/cutover/fence-time.js';
 import { measureContent, databaseObstacle, fenceNotes, blockedView, sourceChecks } from '../major/inspect.js';
 import { receiverNotes } from '../major/obstacles/durability.js';
@@ -24,16 +24,21 @@ import {
   serverLabel,
   type UpgradeCheck,
   inspectPrimary,
-} from '../major/obstacles/look.js';
+} from '../major/obstacles/check.js';
 import { fixedInVersions } from '../major/obstacles/old-source.js';
 import { checkSuperuser, checkVersions, checkSourceWalSpace } from '../major/obstacles/server.js';
 import { findRespondingNodes, isUnreachable } from '../server/primary.js';
 import { scalar } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 import { chooseStandbyHosts } from './follow.js';
-import { targetHostObstacles } from './machine-needs.js';
+import { targetHostObstacles } from './host-checks.js';
 import { queryInitdbParameters } from './new-data.js';
-import { inspectTargetNode, hostContextsFor, type TargetNode, type StandbyDependencies } from './site.js';
+import {
+  inspectTargetNode,
+  hostContextsFor,
+  type TargetNode,
+  type StandbyDependencies,
+} from './target-node.js';
 import { slotsFor } from './slots.js';
 import { syncHostState } from './work.js';
 

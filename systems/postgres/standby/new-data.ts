@@ -3,7 +3,7 @@ import type { Member } from '../clone/members.js';
 import { settingsText } from '../clone/settings.js';
 import { nodeSpecificSettings, readServerFile } from '../growth/configuration.js';
 import { endpointOf } from '../server/conninfo.js';
-import type { TargetNode } from './site.js';
+import type { TargetNode } from './target-node.js';
 
 /*
  * Derives the `initdb` options and the configuration of the new cluster into which `pg_upgrade` converts a

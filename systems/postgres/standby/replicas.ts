@@ -1,14 +1,14 @@
 import { type ClusterSpec, listed, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { waitUntil } from '../../../util/poll.js';
-import type { HostContext } from '../clone/machine.js';
+import type { HostContext } from '../clone/host-context.js';
 import { acceptsConnections, queryPrimary, omitNodes } from '../clone/members.js';
-import { encodeBaseline } from '../growth/before.js';
-import { ruleOf } from '../growth/rule.js';
+import { encodeBaseline } from '../growth/baseline.js';
+import { ruleOf } from '../growth/synchronous-standbys.js';
 import { serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import { limitSlots, removeSlotLimits } from '../server/slot-limit.js';
-import { hostContextsFor, type StandbyDependencies } from './site.js';
+import { hostContextsFor, type StandbyDependencies } from './target-node.js';
 import { removeStandbySlots } from './slots.js';
 import { ensureTargetInstalled } from './upgrade.js';
 import { wipe } from './wipe.js';

@@ -1,13 +1,13 @@
 import type { ClusterSpec, EffectContext, NodeId, Pair } from '../../../core/index.js';
-import type { HostContext } from '../clone/machine.js';
+import type { HostContext } from '../clone/host-context.js';
 import { reserveSlot } from '../clone/slot.js';
 import { createWalLimit } from '../major/obstacles/server.js';
-import { limitRetainedWal } from '../major/stream/kept-wal.js';
+import { limitRetainedWal } from '../major/stream/wal-retention.js';
 import { dropSlot } from '../major/stream/publication.js';
 import { type Server, serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
 import { ifUnreachable } from '../server/unreachable.js';
-import type { StandbyDependencies } from './site.js';
+import type { StandbyDependencies } from './target-node.js';
 
 /*
  * Manages the physical replication slots that the source of a major upgrade keeps for the temporary standbys

@@ -10,7 +10,7 @@ import { createFollow } from './follow.js';
 import { createCheckIndexes } from './indexes.js';
 import { createInspect } from './inspect.js';
 import { createAccept, createAddReplicas } from './replicas.js';
-import type { StandbyDependencies } from './site.js';
+import type { StandbyDependencies } from './target-node.js';
 import { slotsFor } from './slots.js';
 import { createPromote, createStart, createUpgrade } from './upgrade.js';
 import { createDiscard } from './wipe.js';

@@ -1,16 +1,16 @@
 import { type EffectContext, listed, type Pair, RollgateError } from '../../../core/index.js';
 import type { StandbyStart } from '../../../core/ports/standby-start.js';
 import { loadScript } from '../../../shell/load-script.js';
-import type { HostContext } from '../clone/machine.js';
+import type { HostContext } from '../clone/host-context.js';
 import { discardCopy, killBaseBackups, removeWorkDir } from '../growth/directory.js';
 import { hasBookkeeping } from '../major/bookkeeping.js';
-import { readResidue } from '../major/closing-down.js';
+import { readResidue } from '../major/finalize.js';
 import { requireDiscardable } from '../major/cutover/fence-audit.js';
 import { readSideState } from '../major/cutover/side-state.js';
 import { otherDatabasesWithRows } from '../major/obstacles/databases.js';
 import { isUnreachable, primaryOrError, locatePrimary } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
-import { hostContextsFor, type StandbyDependencies } from './site.js';
+import { hostContextsFor, type StandbyDependencies } from './target-node.js';
 import { removeStandbySlots } from './slots.js';
 import { upgradeMark, syncHostState, readHostStates, runStandbyJob, releaseHost } from './work.js';
 

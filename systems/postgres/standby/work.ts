@@ -10,7 +10,7 @@ import {
   realPath,
   runCloneJob,
   summarizeStderr,
-} from '../clone/machine.js';
+} from '../clone/host-context.js';
 
 /*
  * Manages `<data>.rollgate-major`, the working directory on each target host of a major upgrade from a

@@ -9,7 +9,7 @@ import {
 import type { StorageView } from '../../../core/ports/storage.js';
 import type { WantedStorage } from '../../../core/spec.js';
 import { loadScript } from '../../../shell/load-script.js';
-import { createHostContext, runCloneJob, runUnchecked } from '../clone/machine.js';
+import { createHostContext, runCloneJob, runUnchecked } from '../clone/host-context.js';
 import type { ShortScript } from '../server/job.js';
 import { serverOf } from '../server/primary.js';
 import { settingsOf } from '../server/sessions.js';

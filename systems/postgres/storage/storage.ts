@@ -9,7 +9,7 @@ import { shadowName } from '../server/objects.js';
 import { parseLsn } from '../server/primary.js';
 import { yieldsRows, scalar } from '../server/query.js';
 import { limitSlots, removeSlotLimit } from '../server/slot-limit.js';
-import { ensureSlot } from '../upgrade/carry-slots.js';
+import { ensureSlot } from '../upgrade/switchover-slots.js';
 import {
   requestedChecksums,
   requestedDirectory,

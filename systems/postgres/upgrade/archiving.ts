@@ -1,7 +1,7 @@
 import type { ClusterSpec, Dependents } from '../../../core/index.js';
 import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { queryNodes } from './preflight/told.js';
+import { queryNodes } from './preflight/query-nodes.js';
 
 /** https://www.postgresql.org/docs/17/monitoring-stats.html#MONITORING-PG-STAT-ARCHIVER-VIEW */
 const neverArchived = `

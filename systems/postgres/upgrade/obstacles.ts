@@ -1,7 +1,7 @@
 import type { Obstacle } from '../../../core/index.js';
 import { duration, plural } from '../../../core/format.js';
 import { bookkeeping } from '../server/objects.js';
-import { slotOf } from './carry-slots.js';
+import { slotOf } from './switchover-slots.js';
 import { type NodeReport, type NodeFacts, replicationOf, standbyRuleOf } from './facts.js';
 
 /**

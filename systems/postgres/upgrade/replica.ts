@@ -6,7 +6,14 @@ import { isPrimaryServer } from '../server/primary.js';
 import { yieldsRows, scalar } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
 import { autoConf, readSetting, writeSetting } from './auto-conf.js';
-import { ensureSlot, failoverSlots, pausedSync, primarySlotName, slotOf, slotSync } from './carry-slots.js';
+import {
+  ensureSlot,
+  failoverSlots,
+  pausedSync,
+  primarySlotName,
+  slotOf,
+  slotSync,
+} from './switchover-slots.js';
 
 /*
  * Configures a node to stream from an upstream node, through SQL if it is running and through its files if it

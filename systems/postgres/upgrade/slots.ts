@@ -1,6 +1,6 @@
 import { plural } from '../../../core/format.js';
 import type { Obstacle } from '../../../core/index.js';
-import { slotOf } from './carry-slots.js';
+import { slotOf } from './switchover-slots.js';
 import type { NodeReport, NodeFacts } from './facts.js';
 
 /**

@@ -19,7 +19,7 @@ import {
 import { isUnreachable } from '../server/primary.js';
 import { yieldsRows, scalar } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
-import { queryNodes } from './preflight/told.js';
+import { queryNodes } from './preflight/query-nodes.js';
 import { streamsFrom } from './replica.js';
 
 /*

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { pathWithout } from '../../support/machines/desk.js';
-import type { CachedArtifact } from '../../../lab/kept-artifact.js';
+import { pathWithout } from '../../support/machines/stub-host.js';
+import type { CachedArtifact } from '../../../lab/artifact-cache.js';
 import { digestDirectory } from '../../../hosts/artifact-digest.js';
 
 let directory: string;

@@ -11,7 +11,7 @@ import {
   readServerLog,
   promote,
   expectReplication,
-} from '../../support/etcd/by-hand.js';
+} from '../../support/etcd/manual-operations.js';
 
 const nodes: readonly NodeId[] = ['etcd-1', 'etcd-2', 'etcd-3'];
 

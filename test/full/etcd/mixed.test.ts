@@ -12,7 +12,7 @@ import {
   removeMember,
   expectReplication,
   transferLeadership,
-} from '../../support/etcd/by-hand.js';
+} from '../../support/etcd/manual-operations.js';
 import {
   approveUntil,
   everyReplacement,

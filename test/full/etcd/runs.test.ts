@@ -6,7 +6,14 @@ import { RollingUpgradeSpec } from '../../../core/spec.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { runEtcdScenario } from '../../../lab/scenario/etcd.js';
 import type { ScenarioContext } from '../../../lab/scenario/run.js';
-import { addMember, alarm, emptyData, join, promote, removeMember } from '../../support/etcd/by-hand.js';
+import {
+  addMember,
+  alarm,
+  emptyData,
+  join,
+  promote,
+  removeMember,
+} from '../../support/etcd/manual-operations.js';
 import {
   approveUntil,
   everyReplacement,

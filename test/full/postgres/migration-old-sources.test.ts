@@ -7,22 +7,22 @@ import type { SourceVersion } from '../../../lab/postgres/sample-pair.js';
 import { layoutOf } from '../../../hosts/local/layout.js';
 import { writeOwned } from '../../../lab/postgres/first-node.js';
 import { resolveOwner } from '../../../hosts/local/run-as.js';
-import { readResidue } from '../../../systems/postgres/major/closing-down.js';
+import { readResidue } from '../../../systems/postgres/major/finalize.js';
 import { cutOver } from '../../../systems/postgres/major/cutover/cut-over.js';
 import { createMigration } from '../../../systems/postgres/major/migration.js';
-import { limitRetainedWal } from '../../../systems/postgres/major/stream/kept-wal.js';
+import { limitRetainedWal } from '../../../systems/postgres/major/stream/wal-retention.js';
 import {
   createSubscription,
   subscriptionConninfo,
 } from '../../../systems/postgres/major/stream/subscription.js';
 import { locatePrimary } from '../../../systems/postgres/server/primary.js';
-import { crashAtStep } from '../../adapters/systems/postgres/major/cutover/broken-off.js';
+import { crashAtStep } from '../../adapters/systems/postgres/major/cutover/crash-at-step.js';
 import {
   readLogins,
   createCutoverPair,
   type CutoverPair,
   validated,
-} from '../../adapters/systems/postgres/major/cutover/two-sides.js';
+} from '../../adapters/systems/postgres/major/cutover/cutover-pair.js';
 import { waitForDrain, switchUnderLoad } from '../../adapters/systems/postgres/major/cutover/under-load.js';
 import { makeCertificates } from '../../support/etcd/tls.js';
 

@@ -4,7 +4,11 @@ import { Client } from 'pg';
 import { expect, test } from 'vitest';
 import { findStorageLeftovers } from '../../../lab/postgres/storage.js';
 import { until } from '../../adapters/systems/postgres/fixture.js';
-import { storageSteps, node, startTwoNodes } from '../../adapters/systems/postgres/storage/changing.js';
+import {
+  storageSteps,
+  node,
+  startTwoNodes,
+} from '../../adapters/systems/postgres/storage/storage-fixture.js';
 
 test('R-MIG-6: moves the data to a disk, enables checksums, moves it to another disk and back', async () => {
   const { real, order, disk, data } = await startTwoNodes({ version: '18.4', checksums: true });

@@ -2,7 +2,7 @@ import { outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { Client } from 'pg';
 import { expect, it } from 'vitest';
 import { runScenario } from '../../../lab/scenario/run.js';
-import { startDedicatedTemporal } from '../../support/mortal-temporal.js';
+import { startDedicatedTemporal } from '../../support/dedicated-temporal.js';
 
 const downtimeMs = 3000;
 

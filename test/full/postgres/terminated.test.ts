@@ -3,7 +3,7 @@ import { currentFailure, outcomeOf } from '../../../core/run/status.js';
 import { RollingUpgradeSpec } from '../../../core/spec.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { runScenario } from '../../../lab/scenario/run.js';
-import { startDedicatedTemporal } from '../../support/mortal-temporal.js';
+import { startDedicatedTemporal } from '../../support/dedicated-temporal.js';
 
 it('R-SAGA-1: a new run recovers from a run that was terminated between fence and promotion', async () => {
   const temporal = await startDedicatedTemporal();

@@ -2,7 +2,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Train, TrainDecision } from '../../../core/train/state.js';
-import { startDedicatedTemporal } from '../../support/mortal-temporal.js';
+import { startDedicatedTemporal } from '../../support/dedicated-temporal.js';
 import { endedRuns, type History, payloadsIn, statusesOf } from '../../support/train/trains.js';
 import { createFleetLab } from '../../support/train/workers.js';
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { combinedCluster } from '../../../activities/take-clients.js';
+import { combinedCluster } from '../../../activities/cutover-clients.js';
 import { currentFailure, migrationIn, outcomeOf, type Pair, awaitedApproval } from '../../../core/index.js';
 import { onMachine } from '../../../lab/machines/machine.js';
 import { runSql } from '../../../lab/machines/majors.js';

@@ -22,7 +22,7 @@ import {
 import { day, hour, minute, second } from './chance.js';
 import type { Documents } from './documents.js';
 import { createJudge } from './judge.js';
-import { simulatedDeps, unavailable } from './means.js';
+import { simulatedDeps, unavailable } from './dependencies.js';
 import { faultOccurs, InvariantViolation, countEvent, withWorker, type World } from './world.js';
 
 /** The size limit for the state of a train with 300 clusters, excluding the documents. */

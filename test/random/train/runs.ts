@@ -1,6 +1,6 @@
 import type { Calendar } from '../../../core/schedule/calendar.js';
 import { opennessAt } from '../../../core/schedule/openings.js';
-import type { RunQuery } from '../../../core/train/decide/learn.js';
+import type { RunQuery } from '../../../core/train/decide/update-progress.js';
 import type { RunMark, RunObservation } from '../../../core/train/state.js';
 import { day, hour, minute, second } from './chance.js';
 import {

@@ -2,7 +2,7 @@ import { createClock, createDice, day, hour, minute, second } from './chance.js'
 import { type Documents, randomClusters, randomTrain } from './documents.js';
 import { startSimulatedTrain, type Execution } from './execution.js';
 import { judgeStep } from './judge.js';
-import { actAsOperator, needsOperator, injectIncident } from './people.js';
+import { actAsOperator, needsOperator, injectIncident } from './operators.js';
 import type { Sabotage } from './sabotage.js';
 import { hasClockChange } from './wall-clock.js';
 import { InvariantViolation, countEvent, withWorker, type World } from './world.js';

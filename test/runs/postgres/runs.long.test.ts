@@ -1,7 +1,7 @@
 import { currentFailure, outcomeOf, awaitedApproval } from '../../../core/run/status.js';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { buildDowngrade } from '../../../client/way-back.js';
+import { buildDowngrade } from '../../../client/downgrade.js';
 import type { RunState } from '../../../core/index.js';
 import { Client as TemporalClient } from '@temporalio/client';
 import { Client } from 'pg';

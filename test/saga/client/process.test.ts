@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePort } from '../../../lab/free-port.js';
 import { createRollgateClient, type RollgateClient } from '../../../client/index.js';
-import { spawnCli as programOf } from '../../support/client/program.js';
+import { spawnCli as programOf } from '../../support/client/cli-process.js';
 import { createClientFixture, type ClientFixture } from '../../support/client/temporal.js';
 
 let stage: ClientFixture;

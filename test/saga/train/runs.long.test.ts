@@ -10,7 +10,7 @@ import {
   createTrainFixture,
   type FleetCluster,
   type TrainFixture,
-} from '../../support/train/stage.js';
+} from '../../support/train/fixture.js';
 import {
   actionsIn,
   endedRuns,

@@ -7,7 +7,7 @@ import { storedProgress, type Train, type TrainDecision } from '../../../core/tr
 import { packTrain } from '../../../temporal/train-payload.js';
 import { recordHistory } from '../../support/recorded-history.js';
 import { workerOptions } from '../../support/temporal-worker.js';
-import { createTrainFixture, type TrainFixture } from '../../support/train/stage.js';
+import { createTrainFixture, type TrainFixture } from '../../support/train/fixture.js';
 import {
   actionsIn,
   endedRuns,

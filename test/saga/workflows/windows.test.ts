@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { buildDowngrade } from '../../../client/way-back.js';
+import { buildDowngrade } from '../../../client/downgrade.js';
 import { outcomeOf, phaseOf, awaitedApproval, awaitedWindow } from '../../../core/index.js';
 import { renderHtml } from '../../../report/html/run.js';
 import { summarize } from '../../../report/summarize.js';

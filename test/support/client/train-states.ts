@@ -6,7 +6,7 @@ import {
   type TrainControl,
   type TrainControlInput,
 } from '../../../core/train/controls.js';
-import { runQueries } from '../../../core/train/decide/learn.js';
+import { runQueries } from '../../../core/train/decide/update-progress.js';
 import { decide } from '../../../core/train/decide/next.js';
 import {
   type ActionOutcome,

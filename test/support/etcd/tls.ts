@@ -7,7 +7,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { prepareGoTool } from '../../../lab/etcd/binaries.js';
 import type { EtcdSampleCluster } from '../../../lab/etcd/sample-cluster.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
-import { startOn } from './by-hand.js';
+import { startOn } from './manual-operations.js';
 
 const run = promisify(execFile);
 

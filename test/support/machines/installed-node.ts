@@ -1,7 +1,7 @@
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import type { NodeSpec } from '../../../core/index.js';
-import type { StubHost } from './desk.js';
+import type { StubHost } from './stub-host.js';
 
 /** Returns a node on the stub host that is installed with apt and runs as the systemd service `unit`. */
 export const installedNode = (stubHost: StubHost, dataDir: string, unit: string): NodeSpec => ({

@@ -1,4 +1,4 @@
-import type { StubHost } from './desk.js';
+import type { StubHost } from './stub-host.js';
 
 /** Logs in as a user whom sudo permits exactly these commands as root, and any command as another user. */
 export function permitOnly(stubHost: StubHost, commands: readonly string[]): void {

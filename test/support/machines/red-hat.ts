@@ -3,7 +3,7 @@ import { createReadStream, existsSync, mkdirSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import type { StubHost } from './desk.js';
+import type { StubHost } from './stub-host.js';
 
 /* Simulates a Red Hat host by running the real dnf and rpm on a temporary root directory. */
 

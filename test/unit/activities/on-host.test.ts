@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkHost } from '../../../activities/rehearsals.js';
+import { checkHost } from '../../../activities/preflight.js';
 import type { DataSystem, EffectContext, NodeHost } from '../../../core/index.js';
 import { ClusterSpec } from '../../../core/spec.js';
 import { fakeHost } from '../../support/hosts/overrides.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { evaluateGates } from '../../../core/gates/evaluate.js';
-import type { GateContext, Observation } from '../../../core/gates/facts.js';
+import type { GateContext, Observation } from '../../../core/gates/checks.js';
 import type { Gate, GateVerdict } from '../../../core/gates/gate.js';
 import type { RoutingState } from '../../../core/ports/router.js';
 import { known, type NodeView, type Observed } from '../../../core/view.js';

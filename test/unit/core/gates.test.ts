@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { allPass, evaluateGates, sameVerdicts } from '../../../core/gates/evaluate.js';
-import type { GateContext, Observation } from '../../../core/gates/facts.js';
+import type { GateContext, Observation } from '../../../core/gates/checks.js';
 import type { Gate, GateVerdict, Verdict } from '../../../core/gates/gate.js';
 import { type ClusterView, known } from '../../../core/view.js';
 import { at, unread, leveledView, node, observedAt, sampleView } from './sample.js';

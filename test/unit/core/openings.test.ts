@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Plan } from '../../../core/index.js';
 import type { Calendar } from '../../../core/schedule/calendar.js';
-import { withCalendars } from '../../../core/schedule/in-plans.js';
+import { withCalendars } from '../../../core/schedule/plan-schedule.js';
 import { opennessAt, formatLocalTime } from '../../../core/schedule/openings.js';
 import type { WindowSpec } from '../../../core/spec.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type Change, generatePairs } from '../../../lab/pairs/generate.js';
-import { testbeds } from '../../../lab/pairs/grounds.js';
+import { testbeds } from '../../../lab/pairs/testbeds.js';
 
 const namesOf = (changes: readonly Change[]): string[] => changes.map((c) => c.name);
 const pairs = (on: string, seed: number, count: number): string[][] =>

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
-import { createStubHost } from '../../support/machines/desk.js';
+import { createStubHost } from '../../support/machines/stub-host.js';
 
 const working = {
   uname: 'echo Linux',

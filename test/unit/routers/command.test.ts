@@ -7,7 +7,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createScripts, type RunScript } from '../../../shell/scripts.js';
 import { createCommandRouter } from '../../../routers/command/router.js';
 import { CommandRoutingSettings } from '../../../routers/command/settings.js';
-import { createStubHost } from '../../support/machines/desk.js';
+import { createStubHost } from '../../support/machines/stub-host.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

@@ -7,7 +7,7 @@ import type { ClusterSpec } from '../../../core/index.js';
 import { detectRouters } from '../../../routers/discover.js';
 import { createRouters } from '../../../registry/routers.js';
 import { installedNode } from '../../support/machines/installed-node.js';
-import { createStubHost, type StubHost } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };
 let stub: StubHost;

@@ -8,7 +8,7 @@ import { until } from '../../../lab/postgres/sample-cluster.js';
 import { createScripts } from '../../../shell/scripts.js';
 import { createHaproxy } from '../../../routers/haproxy/router.js';
 import { HaproxySettings } from '../../../routers/haproxy/settings.js';
-import { createStubHost, type StubHost } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ClusterSpec } from '../../../core/spec.js';
 import { haproxyObstacles, checkProcessSockets } from '../../../routers/haproxy/obstacles.js';
-import { type NodeServer, matchServers } from '../../../routers/haproxy/of-nodes.js';
+import { type NodeServer, matchServers } from '../../../routers/haproxy/match-servers.js';
 import { parseServers } from '../../../routers/haproxy/servers.js';
 import { HaproxySettings } from '../../../routers/haproxy/settings.js';
 

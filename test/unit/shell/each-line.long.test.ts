@@ -16,7 +16,7 @@ import { inCheckout } from '../../../lab/checkout.js';
 import { until } from '../../../lab/postgres/sample-cluster.js';
 import { hostScriptTests } from '../../../lab/tests/parts.js';
 import { runVitest } from '../../support/vitest.js';
-import { instrumentScript } from '../../support/machines/marked.js';
+import { instrumentScript } from '../../support/machines/instrument-script.js';
 import { scriptDirectories, sourceDirectories } from '../../../lab/source-directories.js';
 
 test('the unit tests execute every line of the host scripts', async () => {

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { inCheckout } from '../../../lab/checkout.js';
 import { loadScript } from '../../../shell/load-script.js';
 import { createScripts } from '../../../shell/scripts.js';
-import { createStubHost, type StubHost } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
 
 const functions = loadScript(import.meta.url, '../../../shell/flush.sh');
 let stub: StubHost;

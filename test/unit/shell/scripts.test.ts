@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { armWatchdog } from '../../../shell/watchdog.js';
 import { createScripts } from '../../../shell/scripts.js';
-import { createStubHost, type StubHost } from '../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../support/machines/stub-host.js';
 
 const ctx = { signal: new AbortController().signal };
 let stub: StubHost;

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { quoted, buildInvocation } from '../../../shell/reach.js';
+import { quoted, buildInvocation } from '../../../shell/invocation.js';
 import { openShell } from '../../../shell/shell.js';
 
 const odd = ['', ' ', "it's", '"', '$HOME', '`id`', '\\', 'a\nb', '*', '; exit 3', '-n', 'ü€😀', "'\\''"];

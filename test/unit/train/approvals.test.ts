@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { cluster, day, documentsOf, hour, numbered, createTrain } from './desk.js';
+import { cluster, day, documentsOf, hour, numbered, createTrain } from './simulator.js';
 
 const written = { waves: [{ name: 'rest', clusters: 'others', approval: true }] };
 const asking = (clusters = ['a', 'b']) => {

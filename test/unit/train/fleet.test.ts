@@ -13,7 +13,7 @@ import {
   officeHours,
   specOf,
   createTrain,
-} from './desk.js';
+} from './simulator.js';
 
 const given = [
   cluster('a', { labels: { env: 'production', product: 'shop' } }),

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { clustersOf, clusterStatusLine, sumProbeResults } from '../../../core/train/view.js';
-import { day, hour, minute, numbered, createTrain } from './desk.js';
+import { day, hour, minute, numbered, createTrain } from './simulator.js';
 
 const three = { waves: [{ clusters: 'others', atOnce: 3 }] };
 const failed = { outcome: 'failed', why: 'a node is gone' } as const;

@@ -5,7 +5,7 @@ import { createTrainActivities } from '../../../activities/train.js';
 import type { TrainPorts } from '../../../core/ports/train.js';
 import type { TrainDecision } from '../../../core/train/state.js';
 import { Model, modelDependencies } from '../../fakes/model.js';
-import { numbered, createTrain } from './desk.js';
+import { numbered, createTrain } from './simulator.js';
 
 const { watchTrain } = createTrainActivities(modelDependencies(new Model()), {
   runs: { look: () => Promise.resolve({ kind: 'none' }) },

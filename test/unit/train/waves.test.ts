@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { cluster, day, hour, minute, numbered, officeHours, createTrain } from './desk.js';
+import { cluster, day, hour, minute, numbered, officeHours, createTrain } from './simulator.js';
 
 const twoWaves = { waves: [{ clusters: ['canary'], soak: '24h' }, { clusters: 'others' }] };
 const ofProduct = (name: string, product: string) => cluster(name, { labels: { product } });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { day, type TrainSimulator, hour, createTrain } from './desk.js';
+import { day, type TrainSimulator, hour, createTrain } from './simulator.js';
 
 const textKeys = ['text', 'why', 'title', 'observed', 'error', 'what', 'causes'];
 

@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import { type EffectContext, listed, type Pair, RollgateError, type Side } from '../../../../core/index.js';
 import type { FenceAudit } from '../../../../core/kinds/major-upgrade/fence-audit.js';
-import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
+import { sideName } from '../../../../core/kinds/major-upgrade/labels.js';
 import { fenceBypass, guardBypassSetting, auditSlot } from '../../server/objects.js';
 import { ifReachable, locatePrimary, type Server } from '../../server/primary.js';
 import { pollUntilEmpty, transaction } from '../../server/query.js';

@@ -4,7 +4,7 @@ import { locatePrimary } from '../../server/primary.js';
 import { queryRows, scalar, transaction } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { hasBookkeeping, isUserSchema } from '../bookkeeping.js';
-import { readResidue, removeUpgradeObjects, requireLost } from '../closing-down.js';
+import { readResidue, removeUpgradeObjects, requireLost } from '../finalize.js';
 import { unmute } from '../stream/muting.js';
 import { stopStream } from '../stream/stream.js';
 import {

@@ -9,7 +9,7 @@ import {
   type UpgradeCheck,
   rowCheck,
   inspectPrimary,
-} from './look.js';
+} from './check.js';
 import { triggerCheck } from './objects.js';
 
 /*

@@ -2,7 +2,7 @@ import { listed, type Obstacle } from '../../../../core/index.js';
 import { queryValues, queryRows } from '../../server/query.js';
 import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
 import { describeValue, readSettings } from '../../server/effective-settings.js';
-import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './look.js';
+import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './check.js';
 
 /** Returns the preflight checks for server configuration that would change for clients at the cutover. */
 export const configurationChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [

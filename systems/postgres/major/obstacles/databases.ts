@@ -12,7 +12,7 @@ import {
   obstaclesFrom,
   serverLabel,
   type UpgradeCheck,
-} from './look.js';
+} from './check.js';
 
 /*
  * Database-level preflight checks for a major upgrade: a missing database, other databases that would not be

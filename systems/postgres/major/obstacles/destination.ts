@@ -5,8 +5,8 @@ import { queryValues, queryRows, scalar } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { ddlGuard, isExtensionMember, isUserSchema, relationName } from '../bookkeeping.js';
 import { isUserObject, parameterAcl } from '../definitions/definition.js';
-import type { Inspected, UpgradeCheck } from './look.js';
-import { majorOf, obstaclesFrom, serverLabel } from './look.js';
+import type { Inspected, UpgradeCheck } from './check.js';
+import { majorOf, obstaclesFrom, serverLabel } from './check.js';
 import { roleObstacles } from './roles.js';
 
 /** Returns the preflight checks that the target is empty and supports everything that the source uses. */

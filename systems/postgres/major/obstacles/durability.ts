@@ -5,7 +5,7 @@ import type { FollowUp } from '../../../../core/ports/consumers.js';
 import { onPrimary } from '../../server/primary.js';
 import { queryRow } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { type Inspected, serverLabel } from './look.js';
+import { type Inspected, serverLabel } from './check.js';
 
 /*
  * Reports WAL archiving and synchronous replication that a major upgrade would lose, both in the plan and at

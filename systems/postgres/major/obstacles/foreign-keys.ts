@@ -2,7 +2,7 @@ import { type ClusterSpec, type EffectContext, RollgateError } from '../../../..
 import { yieldsRows, hasSqlState, queryRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 import { isUserSchema, relationName } from '../bookkeeping.js';
-import { type Inspected, serverLabel, inspectPrimary } from './look.js';
+import { type Inspected, serverLabel, inspectPrimary } from './check.js';
 
 interface ForeignKey {
   readonly name: string;

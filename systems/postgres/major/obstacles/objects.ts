@@ -4,7 +4,7 @@ import { listed } from '../../../../core/index.js';
 import { rollgatePublications } from '../../server/objects.js';
 import { ddlGuard, isUserSchema, relationName } from '../bookkeeping.js';
 import { isFenceTrigger } from '../cutover/fence-triggers.js';
-import { type Inspected, nameCheck, serverLabel, type UpgradeCheck, rowCheck } from './look.js';
+import { type Inspected, nameCheck, serverLabel, type UpgradeCheck, rowCheck } from './check.js';
 
 /**
  * Finds ALWAYS and REPLICA triggers, which would repeat their work when the subscriber applies a row.

@@ -2,8 +2,8 @@ import { counted } from '../../../../core/format.js';
 import { listed } from '../../../../core/index.js';
 import { settingsOf } from '../../server/sessions.js';
 import { isExtensionMember, relationName, userTables } from '../bookkeeping.js';
-import { type Inspected, type UpgradeCheck, checkFrom } from './look.js';
-import { majorOf, nameCheck, serverLabel } from './look.js';
+import { type Inspected, type UpgradeCheck, checkFrom } from './check.js';
+import { majorOf, nameCheck, serverLabel } from './check.js';
 
 /**
  * The minor releases of May 8, 2025, by major version. In earlier ones, logical decoding can use stale

@@ -3,7 +3,7 @@ import { type ClusterSpec, nodeSpec, type Obstacle } from '../../../../core/inde
 import { probeRole } from '../../server/objects.js';
 import { probeConfig } from '../../server/scratch.js';
 import { type Sessions, testConnection } from '../../server/sessions.js';
-import { type Inspected, serverLabel, type UpgradeCheck } from './look.js';
+import { type Inspected, serverLabel, type UpgradeCheck } from './check.js';
 
 export const probeLoginObstacle = (node: string, message: string, hbaLocation: string): Obstacle => ({
   code: 'PROBE_LOGIN',

@@ -3,7 +3,7 @@ import { listed, type Obstacle } from '../../../../core/index.js';
 import { queryRows } from '../../server/query.js';
 import { settingsOf } from '../../server/sessions.js';
 import { isRewindRole } from '../cutover/clients.js';
-import { type Inspected, obstaclesFrom, serverLabel } from './look.js';
+import { type Inspected, obstaclesFrom, serverLabel } from './check.js';
 
 interface Role {
   /** The name, quoted if necessary. */

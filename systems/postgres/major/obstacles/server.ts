@@ -10,7 +10,7 @@ import type {
   TableSize,
 } from '../../../../core/index.js';
 import { listed, nodeSpec, RollgateError } from '../../../../core/index.js';
-import { sideName } from '../../../../core/kinds/major-upgrade/words.js';
+import { sideName } from '../../../../core/kinds/major-upgrade/labels.js';
 import { rollgateSlots, streamName } from '../../server/objects.js';
 import type { Server } from '../../server/primary.js';
 import {
@@ -25,7 +25,7 @@ import { settingsOf } from '../../server/sessions.js';
 import { parseStandbyNames } from '../../server/standby-names.js';
 import { isLegacyUpgrade, isUserSchema } from '../bookkeeping.js';
 import { withReverseStandby } from '../cutover/side-state.js';
-import type { WalLimit } from '../stream/kept-wal.js';
+import type { WalLimit } from '../stream/wal-retention.js';
 import {
   type Inspected,
   majorOf,
@@ -35,7 +35,7 @@ import {
   serverLabel,
   type UpgradeCheck,
   rowCheck,
-} from './look.js';
+} from './check.js';
 
 /*
  * Server-level preflight checks for a major upgrade: versions, privileges, replication settings, resource

@@ -3,8 +3,8 @@ import { listed } from '../../../../core/index.js';
 import { queryRows } from '../../server/query.js';
 import { relationName, userTables } from '../bookkeeping.js';
 import { typeParts, userColumns } from './code.js';
-import { type Inspected, type UpgradeCheck, checkFrom } from './look.js';
-import { majorOf, nameCheck, serverLabel, rowCheck } from './look.js';
+import { type Inspected, type UpgradeCheck, checkFrom } from './check.js';
+import { majorOf, nameCheck, serverLabel, rowCheck } from './check.js';
 
 interface Column {
   /** The name, qualified with its schema and table. */

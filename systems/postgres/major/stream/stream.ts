@@ -19,8 +19,8 @@ import { isLegacyUpgrade, readFact } from '../bookkeeping.js';
 import { isAudited } from '../cutover/foreign-writes.js';
 import { readSideState } from '../cutover/side-state.js';
 import { streamPrimaries } from '../servers.js';
-import { restoreWalWriter, tuneWalWriter } from './flushes.js';
-import { limitRetainedWal, whySlotDropped, type WalLimit } from './kept-wal.js';
+import { restoreWalWriter, tuneWalWriter } from './wal-writer.js';
+import { limitRetainedWal, whySlotDropped, type WalLimit } from './wal-retention.js';
 import { isMutedWhileOpen, mutedWhileOpenMessage } from './muting.js';
 import { createSlot, dropSlot, ensurePublications, readSlot, type StreamSlot } from './publication.js';
 import {

@@ -19,7 +19,7 @@ import { exportName } from '../export.js';
 import { findHeldSnapshot, holdSnapshot, releaseSnapshot } from '../held-snapshot.js';
 import { pairPrimaries, type Servers } from '../servers.js';
 import { type ExactCut, takeExactCut } from './exact-cut.js';
-import { cutLock, type ExportedSnapshot, openLockSession } from './locked-moment.js';
+import { cutLock, type ExportedSnapshot, openLockSession } from './cut-locks.js';
 import { readSnapshot } from './row-hash.js';
 
 /**

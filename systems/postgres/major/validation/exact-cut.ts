@@ -25,7 +25,7 @@ import {
   type LockOptions,
   openCutSession,
   openLockSession,
-} from './locked-moment.js';
+} from './cut-locks.js';
 import { publishedTables } from './row-hash.js';
 
 interface CutOptions {

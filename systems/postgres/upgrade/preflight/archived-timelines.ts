@@ -15,7 +15,7 @@ import { runScript } from '../../server/job.js';
 import { timelineSql } from '../../server/primary.js';
 import { scalar } from '../../server/query.js';
 import type { ReplicaDependencies } from '../replica.js';
-import { queryNodes } from './told.js';
+import { queryNodes } from './query-nodes.js';
 
 const fetchHistory = loadScript(import.meta.url, './fetch-history.sh');
 

@@ -1,7 +1,7 @@
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
 import { senders } from '../../server/objects.js';
 import type { Sessions } from '../../server/sessions.js';
-import { queryNodes } from './told.js';
+import { queryNodes } from './query-nodes.js';
 
 /** The facts about a reachable server that the switchover preflight checks use. */
 export interface PreflightNode {

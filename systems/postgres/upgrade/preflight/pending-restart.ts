@@ -1,6 +1,6 @@
 import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../../core/index.js';
 import type { Sessions } from '../../server/sessions.js';
-import { firstColumn, queryNodes } from './told.js';
+import { firstColumn, queryNodes } from './query-nodes.js';
 
 /**
  * Settings that need a restart, and whose entry in the files has changed or was removed. A command-line option overrides

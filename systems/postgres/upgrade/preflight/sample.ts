@@ -1,8 +1,8 @@
 import type { ClusterSpec } from '../../../../core/index.js';
 import { scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import type { ReplicationPair } from './log-ins.js';
-import { queryNodes } from './told.js';
+import type { ReplicationPair } from './logins.js';
+import { queryNodes } from './query-nodes.js';
 
 /*
  * Limits the number of replication logins that the preflight checks test. A cluster of 30 nodes has 870 pairs

@@ -12,7 +12,7 @@ import { hostUnreadable } from '../../../../core/plan/refusals.js';
 import { loadScript } from '../../../../shell/load-script.js';
 import { DataDirectory } from '../../../data-directory.js';
 import { type ReplicaDependencies, findServerBinary } from '../replica.js';
-import { firstColumn, queryNodes } from './told.js';
+import { firstColumn, queryNodes } from './query-nodes.js';
 
 const tryStart = loadScript(import.meta.url, './try-start.sh');
 const timeoutMs = 20_000;

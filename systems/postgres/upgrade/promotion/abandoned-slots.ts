@@ -1,7 +1,7 @@
 import type { ClusterSpec, NodeId } from '../../../../core/index.js';
 import type { FollowUp } from '../../../../core/ports/consumers.js';
 import type { Sessions } from '../../server/sessions.js';
-import { firstColumn, queryNodes } from '../preflight/told.js';
+import { firstColumn, queryNodes } from '../preflight/query-nodes.js';
 
 const unsynchronized = `
   SELECT slot_name::text FROM pg_replication_slots s

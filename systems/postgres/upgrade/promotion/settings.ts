@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../.
 import { describeValue, readSettings, type Setting } from '../../server/effective-settings.js';
 import { treatmentOf } from '../../server/reviewed-settings.js';
 import type { Sessions } from '../../server/sessions.js';
-import { queryNodes } from '../preflight/told.js';
+import { queryNodes } from '../preflight/query-nodes.js';
 
 /*
  * Compares server settings between the primary and the promotion candidates. Depending on the setting, a

@@ -14,7 +14,7 @@ import { DataDirectory } from '../../../data-directory.js';
 import { runScript } from '../../server/job.js';
 import { queryValues, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { firstColumn, queryNodes } from '../preflight/told.js';
+import { firstColumn, queryNodes } from '../preflight/query-nodes.js';
 import type { ReplicaDependencies } from '../replica.js';
 
 /*

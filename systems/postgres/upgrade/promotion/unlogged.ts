@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, messageOf, type NodeId, type Obstacle } from 
 import { isUnreachable } from '../../server/primary.js';
 import { queryValues } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
-import { firstColumn, queryNodes } from '../preflight/told.js';
+import { firstColumn, queryNodes } from '../preflight/query-nodes.js';
 
 /* A preflight check for data that a switchover would lose because it is not written to the WAL. */
 

@@ -1,7 +1,7 @@
 import type { ClusterSpec, NodeId, Obstacle } from '../../../../core/index.js';
 import type { Consumer } from '../../../../core/ports/consumers.js';
 import type { Sessions } from '../../server/sessions.js';
-import { queryNodes } from '../preflight/told.js';
+import { queryNodes } from '../preflight/query-nodes.js';
 import { monitorsUpstream, readDaemon, readDaemons } from './daemon.js';
 import { findCorrections, findRepmgr, recordOf, type Repmgr } from './metadata.js';
 

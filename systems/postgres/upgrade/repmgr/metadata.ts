@@ -3,7 +3,7 @@ import { type ClusterSpec, type NodeChange, type NodeId } from '../../../../core
 import { isPrimaryServer } from '../../server/primary.js';
 import { queryValues, yieldsRows, transaction } from '../../server/query.js';
 import { inDatabase, isManaged, type Sessions } from '../../server/sessions.js';
-import { queryNodes } from '../preflight/told.js';
+import { queryNodes } from '../preflight/query-nodes.js';
 
 /*
  * Reads repmgr's table of nodes, and updates it after a switchover so that repmgr agrees with the actual

@@ -2,7 +2,7 @@ import type { ClusterSpec, EffectContext, FencedSwitchover, Limits } from '../..
 import { messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
 import { waitUntil } from '../../../../util/poll.js';
 import { yieldsRows } from '../../server/query.js';
-import { cleanUpSlots } from '../carry-slots.js';
+import { cleanUpSlots } from '../switchover-slots.js';
 import { canCommit } from '../commits.js';
 import { saveUnarchived } from '../promotion/unarchived.js';
 import { pauseSlotSync, repoint, startAsReplica, streamsFrom } from '../replica.js';

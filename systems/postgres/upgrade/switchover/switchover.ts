@@ -10,8 +10,8 @@ import {
   slotOf,
   listExternalSlots,
   cleanUpSlots,
-} from '../carry-slots.js';
-import { checkSwitchover } from '../preflight/rehearse.js';
+} from '../switchover-slots.js';
+import { checkSwitchover } from '../preflight/switchover.js';
 
 import { bypassVirtualIp, restoreVirtualIp } from '../virtual-ip.js';
 import type { SwitchoverDependencies } from './control-file.js';

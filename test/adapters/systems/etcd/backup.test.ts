@@ -9,7 +9,7 @@ import { createLocalHost } from '../../../../hosts/local/host.js';
 import { layoutOf } from '../../../../hosts/local/layout.js';
 import { createBackup } from '../../../../systems/etcd/backup/backup.js';
 import { createEtcdClient, type EtcdClient } from '../../../../systems/etcd/client.js';
-import { EtcdError, grpcCode } from '../../../../systems/etcd/refusal.js';
+import { EtcdError, grpcCode } from '../../../../systems/etcd/errors.js';
 
 const secrets = {
   resolve: () => Promise.reject(new Error('no secrets here')),

@@ -14,7 +14,7 @@ import { createEtcdClient } from '../../../../systems/etcd/client.js';
 import { createGrowth } from '../../../../systems/etcd/growth/growth.js';
 import { launch } from '../../../../systems/etcd/launch.js';
 import { makeCertificates, type Tls } from '../../../support/etcd/tls.js';
-import { createStubHost } from '../../../support/machines/desk.js';
+import { createStubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { codeOf, ctx, noSecrets } from './fixture.js';
 

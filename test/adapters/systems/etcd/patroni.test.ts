@@ -7,7 +7,7 @@ import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { toBase64 } from '../../../../systems/etcd/client.js';
 import { createEtcdSystem } from '../../../../systems/etcd/system.js';
-import { startOn } from '../../../support/etcd/by-hand.js';
+import { startOn } from '../../../support/etcd/manual-operations.js';
 import { ctx, etcdSystem } from './fixture.js';
 
 const password = 'canary-of-a-password';

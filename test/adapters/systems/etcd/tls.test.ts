@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { type ClusterView, valueOf } from '../../../../core/index.js';
 import { createEtcdSampleCluster } from '../../../../lab/etcd/cluster.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
-import { startOn } from '../../../support/etcd/by-hand.js';
+import { startOn } from '../../../support/etcd/manual-operations.js';
 import { type Tls, withClientTls } from '../../../support/etcd/tls.js';
 import { ctx, etcdSystem, nodeIn } from './fixture.js';
 

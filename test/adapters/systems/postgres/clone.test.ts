@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { requireFacet } from '../../../../activities/effect.js';
-import { createStandbyFixture, ctx } from './standby/stage.js';
-import { storageSteps, startTwoNodes } from './storage/changing.js';
+import { createStandbyFixture, ctx } from './standby/standby-fixture.js';
+import { storageSteps, startTwoNodes } from './storage/storage-fixture.js';
 
 // Each operation that clones a server runs once here. The long tests of each operation cover its failures.
 

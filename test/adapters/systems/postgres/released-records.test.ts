@@ -5,7 +5,7 @@ import { nodeSpec } from '../../../../core/index.js';
 import { createSampleCluster } from '../../../../lab/postgres/cluster.js';
 import type { SampleCluster } from '../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
-import { createHostContext } from '../../../../systems/postgres/clone/machine.js';
+import { createHostContext } from '../../../../systems/postgres/clone/host-context.js';
 import { readSideState } from '../../../../systems/postgres/major/cutover/side-state.js';
 import { createSessions } from '../../../../systems/postgres/server/sessions.js';
 import { syncHostState } from '../../../../systems/postgres/standby/work.js';

@@ -10,7 +10,7 @@ import { resolveOwner } from '../../../../hosts/local/run-as.js';
 import { settingsOf } from '../../../../systems/postgres/server/sessions.js';
 import { makeCertificates } from '../../../support/etcd/tls.js';
 import { realCluster } from './fixture.js';
-import { createStandbyFixture, ctx } from './standby/stage.js';
+import { createStandbyFixture, ctx } from './standby/standby-fixture.js';
 
 /** Enables TLS on pg-1. Returns the cluster with verification enabled, and an unrelated CA. */
 async function enableTls(

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { requireFacet } from '../../../../activities/effect.js';
 import { nodeSpec } from '../../../../core/index.js';
-import { encodeBaseline } from '../../../../systems/postgres/growth/before.js';
+import { encodeBaseline } from '../../../../systems/postgres/growth/baseline.js';
 import { createPostgresSystem } from '../../../../systems/postgres/system.js';
 import { createSecretResolver } from '../../../../registry/secrets.js';
 import { type RealCluster, realCluster } from './fixture.js';
-import { storageSteps, startTwoNodes } from './storage/changing.js';
+import { storageSteps, startTwoNodes } from './storage/storage-fixture.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
 
 const limitOf = async (real: RealCluster, node: string): Promise<string | undefined> =>

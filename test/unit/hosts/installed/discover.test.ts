@@ -8,7 +8,7 @@ import type { EffectContext } from '../../../../core/index.js';
 import { discoverHost } from '../../../../hosts/installed/discover.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
 import { createRandom } from '../../core/random.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

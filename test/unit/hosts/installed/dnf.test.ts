@@ -5,7 +5,7 @@ import type { ArtifactSpec, EffectContext, LaunchSpec, NodeSpec } from '../../..
 import { sudoers } from '../../../../hosts/installed/access.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { InstalledHostSettings } from '../../../../hosts/installed/settings.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { permitOnly } from '../../../support/machines/permit-only.js';
 

@@ -3,9 +3,9 @@ import { identityKey } from '../../../../core/identity.js';
 import type { EffectContext, NodeSpec } from '../../../../core/index.js';
 import { floatingObstacles } from '../../../../hosts/installed/floating.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createNodeBinder } from '../../../../hosts/installed/machine.js';
+import { createNodeBinder } from '../../../../hosts/installed/node.js';
 import { pacemakerObstacles } from '../../../../hosts/installed/pacemaker.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r-1' };

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
 import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx: EffectContext = {

@@ -8,7 +8,7 @@ import { until } from '../../../../lab/postgres/sample-cluster.js';
 import { createScripts } from '../../../../shell/scripts.js';
 import { createPgbouncer } from '../../../../routers/pgbouncer/router.js';
 import { PgbouncerSettings } from '../../../../routers/pgbouncer/settings.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

@@ -5,7 +5,7 @@ import type { EffectContext, HostLookup, NextStart } from '../../../../core/inde
 import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { initialSyncOn } from '../../../../systems/etcd/growth/first-start.js';
 import { settingOf, readUnitConfig } from '../../../../systems/etcd/growth/unit-settings.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 import { overrideHost } from '../../../support/hosts/overrides.js';
 

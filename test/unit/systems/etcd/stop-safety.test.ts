@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { known, unknown } from '../../../../core/index.js';
-import { type MemberReport, lagOf } from '../../../../systems/etcd/answer.js';
+import { type MemberReport, lagOf } from '../../../../systems/etcd/member-reports.js';
 import type { ListedMember } from '../../../../systems/etcd/member-list.js';
 import { stopSafety } from '../../../../systems/etcd/observe.js';
 import type { MemberStatus } from '../../../../systems/etcd/status.js';

@@ -16,10 +16,10 @@ import {
   installBaseBackup,
   moveDirectoriesAside,
 } from '../../../../systems/postgres/growth/directory.js';
-import { type HostContext, createHostContext } from '../../../../systems/postgres/clone/machine.js';
+import { type HostContext, createHostContext } from '../../../../systems/postgres/clone/host-context.js';
 import type { Member } from '../../../../systems/postgres/clone/members.js';
 import { cloneDirectoryObstacles } from '../../../../systems/postgres/clone/prerequisites.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const ctx = { signal: new AbortController().signal, heartbeat: () => undefined, runId: 'r' };

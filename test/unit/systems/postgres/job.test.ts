@@ -6,7 +6,7 @@ import { createInstalledHost } from '../../../../hosts/installed/host.js';
 import { createLocalHost } from '../../../../hosts/local/host.js';
 import { inspectProcess } from '../../../../hosts/local/process-facts.js';
 import { endJob, type Job, runJob } from '../../../../systems/postgres/server/job.js';
-import { createStubHost, type StubHost } from '../../../support/machines/desk.js';
+import { createStubHost, type StubHost } from '../../../support/machines/stub-host.js';
 import { installedNode } from '../../../support/machines/installed-node.js';
 
 const attempt = (token: number, signal = new AbortController().signal): EffectContext => ({

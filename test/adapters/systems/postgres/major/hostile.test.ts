@@ -4,13 +4,13 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Side } from '../../../../../core/index.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
-import { dropCopyRoles, createCopyRole } from '../../../../../systems/postgres/major/copier.js';
+import { dropCopyRoles, createCopyRole } from '../../../../../systems/postgres/major/copy-role.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
 import { requireTrustedCode } from '../../../../../systems/postgres/major/obstacles/code.js';
 import { restoreForcedRls, suspendForcedRls } from '../../../../../systems/postgres/major/row-security.js';
 import { transaction } from '../../../../../systems/postgres/server/query.js';
 import { type CopyingPair, createCopyingPair, nodeOf, rangesOf } from './copying-pair.js';
-import { validated } from './cutover/two-sides.js';
+import { validated } from './cutover/cutover-pair.js';
 
 /*
  * The unprivileged role `mallory` can only create functions, domains, tables and triggers. It attaches a trap

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Direction, Obstacle, Side } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
-import { createCutoverPair, type CutoverPair } from './cutover/two-sides.js';
+import { createRecheck } from '../../../../../systems/postgres/major/obstacles/recheck.js';
+import { createCutoverPair, type CutoverPair } from './cutover/cutover-pair.js';
 
 let two: CutoverPair;
 const nodes: Record<Side, string> = { source: 'pg-1', destination: 'new-1' };

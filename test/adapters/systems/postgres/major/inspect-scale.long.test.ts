@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { sourceChecks } from '../../../../../systems/postgres/major/inspect.js';
-import { type Inspected, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/look.js';
-import { createCutoverPair, type CutoverPair } from './cutover/two-sides.js';
+import { type Inspected, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/check.js';
+import { createCutoverPair, type CutoverPair } from './cutover/cutover-pair.js';
 
 const tables = 3000;
 let two: CutoverPair;

@@ -13,7 +13,7 @@ import { sampleContext, startAgain, until } from '../../../../../lab/postgres/sa
 import { createSamplePair, type SamplePair } from '../../../../../lab/postgres/sample-pair.js';
 import { createInspect } from '../../../../../systems/postgres/major/inspect.js';
 import { requireNoOrphans } from '../../../../../systems/postgres/major/obstacles/foreign-keys.js';
-import { runChecks, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/look.js';
+import { runChecks, inspectPrimary } from '../../../../../systems/postgres/major/obstacles/check.js';
 import { oldSourceChecks } from '../../../../../systems/postgres/major/obstacles/old-source.js';
 import {
   checkVersions,

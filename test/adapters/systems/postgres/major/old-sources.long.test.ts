@@ -7,7 +7,7 @@ import {
 } from '../../../../../systems/postgres/major/definitions/definitions.js';
 import { holdSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
 import { createInspect } from '../../../../../systems/postgres/major/inspect.js';
-import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
+import { createRecheck } from '../../../../../systems/postgres/major/obstacles/recheck.js';
 import { rangeScanSql } from '../../../../../systems/postgres/major/pages.js';
 import { createLocate } from '../../../../../systems/postgres/major/validation/locate.js';
 import { createHashRange } from '../../../../../systems/postgres/major/validation/row-hash.js';

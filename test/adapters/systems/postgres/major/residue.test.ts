@@ -2,7 +2,7 @@ import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSampleCluster } from '../../../../../lab/postgres/cluster.js';
 import { type SampleCluster, sampleContext, until } from '../../../../../lab/postgres/sample-cluster.js';
-import { readResidue } from '../../../../../systems/postgres/major/closing-down.js';
+import { readResidue } from '../../../../../systems/postgres/major/finalize.js';
 import { removeDdlGuard, setDdlGuard } from '../../../../../systems/postgres/major/ddl-guard.js';
 import { holdSnapshot, releaseSnapshot } from '../../../../../systems/postgres/major/held-snapshot.js';
 import { bypassDdlGuard } from '../../../../../systems/postgres/server/objects.js';

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Direction } from '../../../../../core/index.js';
 import { createCompareDefinitions } from '../../../../../systems/postgres/major/definitions/definitions.js';
-import { createRecheck } from '../../../../../systems/postgres/major/obstacles/again.js';
+import { createRecheck } from '../../../../../systems/postgres/major/obstacles/recheck.js';
 import { type CopyingPair, createCopyingPair } from './copying-pair.js';
-import { readLogins, createCutoverPair, type CutoverPair, validated } from './cutover/two-sides.js';
+import { readLogins, createCutoverPair, type CutoverPair, validated } from './cutover/cutover-pair.js';
 
 describe('R-MIG-4: LOGIN follows the last active cluster, not the state at the export', () => {
   let two: CutoverPair;

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Direction, opposite, type Side } from '../../../../../core/index.js';
 import { createMigration } from '../../../../../systems/postgres/major/migration.js';
 import { copyRoles } from '../../../../../systems/postgres/major/roles.js';
-import { createCutoverPair, type CutoverPair, validated } from './cutover/two-sides.js';
+import { createCutoverPair, type CutoverPair, validated } from './cutover/cutover-pair.js';
 
 /* The tests share one pair of clusters and run in order. */
 

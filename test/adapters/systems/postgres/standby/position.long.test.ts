@@ -5,7 +5,7 @@ import { nodeSpec } from '../../../../../core/index.js';
 import type { StandbyStart } from '../../../../../core/ports/standby-start.js';
 import { until } from '../../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
-import { createStandbyFixture, ctx, type StandbyFixture } from './stage.js';
+import { createStandbyFixture, ctx, type StandbyFixture } from './standby-fixture.js';
 
 let stage: StandbyFixture;
 beforeAll(async () => {

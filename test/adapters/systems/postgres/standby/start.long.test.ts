@@ -13,7 +13,7 @@ import { type ClusterSpec, nodeSpec } from '../../../../../core/index.js';
 import { startAgain, until } from '../../../../../lab/postgres/sample-cluster.js';
 import { layoutOf } from '../../../../../hosts/local/layout.js';
 import { query } from '../../../../random/client.js';
-import { createStandbyFixture, ctx, type StandbyFixture } from './stage.js';
+import { createStandbyFixture, ctx, type StandbyFixture } from './standby-fixture.js';
 
 /** A Unicode 16 emoji. The ICU in the lab's 17.5 build sorts it last, and the ICU in 18 before letters. */
 const face = "U&'\\+01FAE9'";

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkPages, findStorageLeftovers } from '../../../../../lab/postgres/storage.js';
 import { codesOf, until } from '../fixture.js';
-import { storageSteps, node, startTwoNodes } from './changing.js';
+import { storageSteps, node, startTwoNodes } from './storage-fixture.js';
 
 test('R-MIG-6: reports corruption in the new copy, and the node keeps its storage', async () => {
   const { real, ask, disk, data } = await startTwoNodes();

@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { ClusterSpec, type EffectContext, RollgateError } from '../../../../../core/index.js';
 import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { createMaintenance } from '../../../../../systems/postgres/patroni/maintenance.js';
-import { transferLeaderLock, wakeAfterExit } from '../../../../../systems/postgres/patroni/lead.js';
+import { transferLeaderLock, wakeAfterExit } from '../../../../../systems/postgres/patroni/leader-lock.js';
 import { fakeHost } from '../../../../support/hosts/overrides.js';
 
 const cluster = ClusterSpec.parse({

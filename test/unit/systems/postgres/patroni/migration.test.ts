@@ -5,7 +5,7 @@ import { ClusterSpec } from '../../../../../core/spec.js';
 import type { PatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { migrationUnderPatroni } from '../../../../../systems/postgres/patroni/migration.js';
 import type { Sessions } from '../../../../../systems/postgres/server/sessions.js';
-import { sampleFacts } from './answers.js';
+import { sampleFacts } from './sample-facts.js';
 
 const ctx: EffectContext = {
   signal: new AbortController().signal,

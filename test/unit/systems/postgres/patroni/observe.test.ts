@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterSpec, type ClusterView, findNode, known, unknown } from '../../../../../core/index.js';
 import { viewUnderPatroni } from '../../../../../systems/postgres/patroni/observe.js';
-import { sampleFacts } from './answers.js';
+import { sampleFacts } from './sample-facts.js';
 
 const cluster = ClusterSpec.parse({
   name: 'demo',

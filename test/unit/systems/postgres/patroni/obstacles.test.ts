@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { patroniObstacles } from '../../../../../systems/postgres/patroni/obstacles.js';
-import { sampleFacts } from './answers.js';
+import { sampleFacts } from './sample-facts.js';
 
 type Change = Parameters<typeof sampleFacts>[0];
 

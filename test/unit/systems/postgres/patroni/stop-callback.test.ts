@@ -4,7 +4,7 @@ import { createInstalledHost } from '../../../../../hosts/installed/host.js';
 import { createPatroniClient } from '../../../../../systems/postgres/patroni/client.js';
 import { runStopCallback } from '../../../../../systems/postgres/patroni/stop-callback.js';
 import { createSecretResolver } from '../../../../../registry/secrets.js';
-import { createStubHost } from '../../../../support/machines/desk.js';
+import { createStubHost } from '../../../../support/machines/stub-host.js';
 import { installedNode } from '../../../../support/machines/installed-node.js';
 
 test('R-ROLL-7: on_stop runs only while the node is fenced, and its failure is reported', async () => {

@@ -1,7 +1,7 @@
 import { Client } from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { loseNode, until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { createCutoverPair, type CutoverPair } from './two-sides.js';
+import { createCutoverPair, type CutoverPair } from './cutover-pair.js';
 
 let two: CutoverPair;
 beforeAll(async () => {

@@ -11,14 +11,14 @@ import { createMigration } from '../../../../../../systems/postgres/major/migrat
 import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
 import { createSessions, type Sessions } from '../../../../../../systems/postgres/server/sessions.js';
 import { createSecretResolver } from '../../../../../../registry/secrets.js';
-import { crashAtStep } from './broken-off.js';
+import { crashAtStep } from './crash-at-step.js';
 import {
   readLogins,
   mutedPublications,
   createCutoverPair,
   type CutoverPair,
   validated,
-} from './two-sides.js';
+} from './cutover-pair.js';
 
 let two: CutoverPair;
 let before: Record<string, boolean>;

@@ -4,7 +4,7 @@ import { type Direction, opposite, type Side } from '../../../../../../core/inde
 import { startAgain, until } from '../../../../../../lab/postgres/sample-cluster.js';
 import type { SourceVersion } from '../../../../../../lab/postgres/sample-pair.js';
 import { createLocalHost } from '../../../../../../hosts/local/host.js';
-import { readResidue } from '../../../../../../systems/postgres/major/closing-down.js';
+import { readResidue } from '../../../../../../systems/postgres/major/finalize.js';
 import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-over.js';
 import {
   chooseFenceMethod,
@@ -13,7 +13,7 @@ import {
 import { createMigration } from '../../../../../../systems/postgres/major/migration.js';
 import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
 import { createProbe } from '../../../../../../systems/postgres/server/probe.js';
-import { createCutoverPair, type CutoverPair, validated } from './two-sides.js';
+import { createCutoverPair, type CutoverPair, validated } from './cutover-pair.js';
 import { waitForDrain } from './under-load.js';
 
 /**

@@ -6,11 +6,11 @@ import { cutOver } from '../../../../../../systems/postgres/major/cutover/cut-ov
 import { fence } from '../../../../../../systems/postgres/major/cutover/fence.js';
 import { openSurvivor } from '../../../../../../systems/postgres/major/cutover/open-survivor.js';
 import { createCut } from '../../../../../../systems/postgres/major/validation/cut.js';
-import { openLockSession } from '../../../../../../systems/postgres/major/validation/locked-moment.js';
+import { openLockSession } from '../../../../../../systems/postgres/major/validation/cut-locks.js';
 import { fenceBypass } from '../../../../../../systems/postgres/server/objects.js';
 import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
 import type { Sessions } from '../../../../../../systems/postgres/server/sessions.js';
-import { crashAtStep } from './broken-off.js';
+import { crashAtStep } from './crash-at-step.js';
 import {
   readLogins,
   mutedPublications,
@@ -18,7 +18,7 @@ import {
   type CutoverPair,
   unmuteManually,
   validated,
-} from './two-sides.js';
+} from './cutover-pair.js';
 import { waitForDrain, switchUnderLoad } from './under-load.js';
 
 /*

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import { type Direction, opposite, receiverOf, senderOf, type Side } from '../../../../../../core/index.js';
 import { until } from '../../../../../../lab/postgres/sample-cluster.js';
-import { type CutoverPair, validated } from './two-sides.js';
+import { type CutoverPair, validated } from './cutover-pair.js';
 import { startWriters } from './writers.js';
 
 /* Helpers that run cutovers and failbacks between real clusters while clients write. */

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from 'pg';
 import type { Side } from '../../../../../../core/index.js';
-import type { CutoverPair } from './two-sides.js';
+import type { CutoverPair } from './cutover-pair.js';
 
 interface Write {
   readonly writer: number;

@@ -6,11 +6,11 @@ import { nodeSpec, type Side } from '../../../../../../core/index.js';
 import { sampleLaunch, until } from '../../../../../../lab/postgres/sample-cluster.js';
 import { createLocalHost } from '../../../../../../hosts/local/host.js';
 import { layoutOf } from '../../../../../../hosts/local/layout.js';
-import { readResidue } from '../../../../../../systems/postgres/major/closing-down.js';
-import { limitRetainedWal } from '../../../../../../systems/postgres/major/stream/kept-wal.js';
+import { readResidue } from '../../../../../../systems/postgres/major/finalize.js';
+import { limitRetainedWal } from '../../../../../../systems/postgres/major/stream/wal-retention.js';
 import { bypassDdlGuard } from '../../../../../../systems/postgres/server/objects.js';
 import { locatePrimary } from '../../../../../../systems/postgres/server/primary.js';
-import { createCutoverPair, type CutoverPair, unmuteManually } from '../cutover/two-sides.js';
+import { createCutoverPair, type CutoverPair, unmuteManually } from '../cutover/cutover-pair.js';
 
 let two: CutoverPair;
 beforeAll(async () => {

@@ -9,7 +9,7 @@ import {
   releaseSnapshot,
 } from '../../../../../../systems/postgres/major/held-snapshot.js';
 import { parseLsn, serverOf } from '../../../../../../systems/postgres/server/primary.js';
-import { firstNode, createReplicatingPair, type ReplicatingPair } from './flowing-pair.js';
+import { firstNode, createReplicatingPair, type ReplicatingPair } from './replicating-pair.js';
 import { startLoad, tables } from './load.js';
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Side } from '../../../../../../core/index.js';
-import type { ReplicatingPair } from './flowing-pair.js';
+import type { ReplicatingPair } from './replicating-pair.js';
 
 /* The schema and write workload for the tests that compare clusters during logical replication. */
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Cut, Mismatch } from '../../../../../../core/index.js';
-import { createReplicatingPair, type ReplicatingPair } from './flowing-pair.js';
+import { createReplicatingPair, type ReplicatingPair } from './replicating-pair.js';
 import { tables } from './load.js';
 
 const orders = '"public"."orders"';

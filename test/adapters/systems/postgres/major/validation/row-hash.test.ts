@@ -7,7 +7,7 @@ import {
   rowHash,
 } from '../../../../../../systems/postgres/major/validation/row-hash.js';
 import { serverOf } from '../../../../../../systems/postgres/server/primary.js';
-import { firstNode, createReplicatingPair, type ReplicatingPair } from './flowing-pair.js';
+import { firstNode, createReplicatingPair, type ReplicatingPair } from './replicating-pair.js';
 
 /** Distinct values for each type. Some of them compare as equal or print identically. */
 const values: Readonly<Record<string, readonly string[]>> = {

@@ -1,0 +1,332 @@
+import { asObstacle } from '../core/as-obstacle.js';
+import {
+  specialReplicasOf,
+  type ClusterSpec,
+  type ClusterView,
+  type EffectContext,
+  errorCatalogue,
+  type ErrorCode,
+  isNotTried,
+  type NodeId,
+  nodesOf,
+  type NodeSpec,
+  type Obstacle,
+  type PreflightScope,
+  RollgateError,
+  cascadingReplicas,
+} from '../core/index.js';
+import { whyUnreachable } from '../core/gates/checks.js';
+import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
+import { type ActivityDependencies, type CheckedActivities, sleep } from './effect.js';
+import { observed } from './observed.js';
+import { checkRouting } from './routing-obstacles.js';
+
+/*
+ * Preflight checks test what an activity will need without changing anything. They run during planning and
+ * again before each step, and return obstacles (blockers). The plugin interfaces call them `rehearse`.
+ */
+
+type Dependencies = Pick<ActivityDependencies, 'host' | 'router' | 'system'>;
+/** The nodes and versions to check. `staying` lists replicas that keep their upstream after a switchover. */
+type CheckScope = PreflightScope & { readonly staying?: readonly NodeId[] | undefined };
+type Check = (
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  scope: CheckScope,
+  ctx: EffectContext,
+) => Promise<readonly Obstacle[]>;
+
+/** The available checks, by the component that performs them. */
+const checks = {
+  /** Checks each node's host, service and package. */
+  host: async (deps, cluster, { nodes }, ctx) => {
+    const touched = cluster.nodes.filter((n) => nodes.includes(n.id));
+    const obstacles = touched.flatMap((node) => [
+      checkHost(deps, cluster, node, ctx),
+      checkModeFile(deps, node, ctx),
+    ]);
+    return (await Promise.all(obstacles)).flat();
+  },
+  routing: (deps, cluster, _, ctx) => checkRouting(deps, cluster, ctx),
+  system: async ({ system }, cluster, scope, ctx) =>
+    (await system(cluster).rehearse?.(cluster, scope, ctx)) ?? [],
+  backup: async ({ system }, cluster, { versions }, ctx) =>
+    (await system(cluster).backup?.rehearse?.(cluster, versions, ctx)) ?? [],
+  /** Checks a switchover to each of the nodes. */
+  switchover: async ({ system }, cluster, { nodes, staying }, ctx) => {
+    const { switchover } = system(cluster);
+    return (
+      (switchover?.kind === 'fence' && (await switchover.rehearse?.(cluster, nodes, ctx, staying))) || []
+    );
+  },
+} satisfies Record<string, Check>;
+
+type CheckName = keyof typeof checks;
+/** Maps each activity to its preflight checks, or to the reason why it needs none. */
+export type PreflightChecks<A> = {
+  readonly [K in keyof A]: readonly [CheckName, ...CheckName[]] | { readonly none: string };
+};
+
+const checkedByPlan = { none: 'planning a major upgrade inspects both the source and target clusters' };
+const inspects = {
+  none: 'the `inspect` method checks this operation during planning and before each node is changed',
+};
+const undoes = {
+  none: 'this operation reverts an earlier change and needs only the access already checked for that change',
+};
+
+/** The type requires an entry for every activity that makes changes. */
+const checksByActivity: PreflightChecks<CheckedActivities> = {
+  holdData: ['host'],
+  releaseData: undoes,
+  createScratch: ['system'],
+  dropScratch: undoes,
+  startProbe: {
+    none: 'the probe is an ordinary client that writes only to its own temporary test tables or keys',
+  },
+  stopProbe: undoes,
+  proveReplication: ['system'],
+  drainNode: ['routing'],
+  restoreNode: ['routing'],
+  borrowSetting: ['system'],
+  giveBackSetting: undoes,
+  stopNode: ['host'],
+  fetchArtifacts: ['host'],
+  installArtifact: ['host'],
+  startNode: ['host', 'system'],
+  prepareSwitchover: ['switchover'],
+  settlePrimary: ['host', 'routing', 'switchover'],
+  writeMode: ['host'],
+  stopStandalone: ['host'],
+  snapshotStandalone: ['host'],
+  restoreSeed: { none: 'this operation works on a copy of the data' },
+  verifySeed: { none: 'this operation works on a copy of the data' },
+  finalizeSeed: ['host'],
+  restoreStandalone: undoes,
+  addLearner: ['system'],
+  startMember: ['host'],
+  promoteLearner: ['system'],
+  removeMember: ['system'],
+  startDowngrade: ['system'],
+  cancelDowngrade: undoes,
+  changeLevel: ['system'],
+  saveBackup: ['backup'],
+  writeReport: { none: 'writing the report is retried, and the run does not depend on it' },
+  clearNode: inspects,
+  fillNode: inspects,
+  startJoiner: inspects,
+  admitNode: inspects,
+  withdrawNode: undoes,
+  noteProven: inspects,
+  exportStorage: inspects,
+  makeStorage: inspects,
+  compareStorage: inspects,
+  feedStorage: inspects,
+  cutOverStorage: inspects,
+  dropStorage: undoes,
+
+  prepareMigration: checkedByPlan,
+  exportSource: checkedByPlan,
+  createSchema: checkedByPlan,
+  copyRanges: checkedByPlan,
+  finishSchema: checkedByPlan,
+  startStream: checkedByPlan,
+  stopStream: undoes,
+  makeCut: checkedByPlan,
+  releaseCut: undoes,
+  followSource: checkedByPlan,
+  promoteStandby: checkedByPlan,
+  upgradeStandby: checkedByPlan,
+  startDestination: checkedByPlan,
+  checkIndexes: checkedByPlan,
+  gatherStatistics: checkedByPlan,
+  addReplicas: checkedByPlan,
+  fenceSide: checkedByPlan,
+  unfenceSide: undoes,
+  openSide: checkedByPlan,
+  openSurvivor: checkedByPlan,
+  acceptMigration: checkedByPlan,
+  discardMigration: undoes,
+};
+
+type ActivityName = keyof typeof checksByActivity;
+
+const checksFor = (activities: readonly ActivityName[]): ReadonlySet<CheckName> =>
+  new Set(
+    activities.flatMap((activity) =>
+      'none' in checksByActivity[activity] ? [] : checksByActivity[activity],
+    ),
+  );
+
+async function runChecks(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  scope: CheckScope,
+  names: ReadonlySet<CheckName>,
+  ctx: EffectContext,
+): Promise<readonly Obstacle[]> {
+  return (await Promise.all([...names].map((name) => checks[name](deps, cluster, scope, ctx)))).flat();
+}
+
+/** Runs all preflight checks. Returns the blockers of a switchover in `moving`, and the rest in `others`. */
+export async function runPreflight(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  view: ClusterView,
+  versions: readonly string[],
+  ctx: EffectContext,
+  savesBackup = true,
+): Promise<{ readonly moving: readonly Obstacle[]; readonly others: readonly Obstacle[] }> {
+  const nodes = cluster.nodes.map((n) => n.id);
+  const asides = specialReplicasOf(nodesOf(view));
+  // Check every promotable node, because a rollback may need a different candidate than the upgrade.
+  const candidates = {
+    nodes: nodes.filter((id) => !asides[id]),
+    versions,
+    staying: cascadingReplicas(asides),
+  };
+  const names = new Set(checksFor(Object.keys(checksByActivity) as ActivityName[]));
+  names.delete('switchover');
+  if (!savesBackup) names.delete('backup');
+  const [moving, others] = await Promise.all([
+    runChecks(deps, cluster, candidates, new Set(['switchover']), ctx),
+    runChecks(deps, cluster, { nodes, versions }, names, ctx),
+  ]);
+  return { moving: withoutRedundant(view, moving), others };
+}
+
+/**
+ * Removes duplicate blockers, and "could not check" blockers for nodes that the view already shows as
+ * unreachable.
+ */
+export const withoutRedundant = (view: ClusterView, obstacles: readonly Obstacle[]): readonly Obstacle[] =>
+  distinctObstacles(obstacles).filter((o) => {
+    if (!isNotTried(o)) return true;
+    const node = nodesOf(view).find((n) => n.id === o.node);
+    return !(node && whyUnreachable(node));
+  });
+
+/**
+ * Repeats the preflight checks for a step's activities. The plan's results may be hours old, or predate a
+ * software installation.
+ * @throws The first blocker's error code, or `REHEARSAL_FAILED`.
+ */
+export async function requirePreflight(
+  deps: Dependencies,
+  cluster: ClusterSpec,
+  activities: readonly ActivityName[],
+  scope: CheckScope & { readonly accept?: readonly string[] },
+  ctx: EffectContext,
+): Promise<void> {
+  await requireNoBlockers(
+    () => runChecks(deps, cluster, scope, checksFor(activities), ctx),
+    ctx,
+    scope.accept,
+  );
+}
+
+/**
+ * Runs `check`, retries while its blockers may be transient, and throws if any remain.
+ * @param accept The acknowledged risks. Pass them before a switchover, so that new risks block it.
+ * @throws The first blocker's error code, or `REHEARSAL_FAILED`.
+ */
+export async function requireNoBlockers(
+  check: () => Promise<readonly Obstacle[]>,
+  ctx: EffectContext,
+  accept?: readonly string[],
+): Promise<void> {
+  const blocks = ({ acceptAs, blocksSwitchover }: Obstacle): boolean =>
+    acceptAs === undefined || (blocksSwitchover === true && accept?.includes(acceptAs) === false);
+  const findBlockers = async (): Promise<readonly Obstacle[]> => {
+    const obstacles = await check();
+    // Ignore unreachable nodes. The step's gates cover them, and they were checked during planning.
+    return obstacles.filter((o) => blocks(o) && !isNotTried(o));
+  };
+  const startedAt = performance.now();
+  const previousCodes = new Set<string>();
+  // A concurrent node restart can fail any check once, so a blocker counts only when it recurs.
+  const mayBeTransient = ({ code }: Obstacle): boolean =>
+    !previousCodes.has(code) || performance.now() - startedAt < (gracePeriodsMs[code] ?? 0);
+  let blockers = await findBlockers();
+  while (blockers.length > 0 && blockers.every(mayBeTransient)) {
+    for (const { code } of blockers) previousCodes.add(code);
+    ctx.heartbeat({ waitingFor: blockers.map((o) => o.message).join('; ') });
+    await sleep(pollMs, ctx.signal);
+    blockers = await findBlockers();
+  }
+  const [first] = blockers;
+  if (!first) return;
+  throw new RollgateError(
+    isErrorCode(first.code) ? first.code : 'REHEARSAL_FAILED',
+    blockers.map((o) => o.message).join('; '),
+    `${blockers.map((o) => o.remedy).join(' ')} Then retry the step. The failed check made no changes, and the primary was not stopped.`,
+  );
+}
+
+/**
+ * How long to wait for blockers that can clear automatically. The step has not stopped a node at this point.
+ */
+const gracePeriodsMs: Readonly<Record<string, number>> = {
+  // The host is running its own package upgrade.
+  UPGRADE_UNDER_WAY: 600_000,
+  // A node may be restarting outside rollgate.
+  ROUTER_NO_LOGIN: 60_000,
+};
+const pollMs = 1000;
+
+const isErrorCode = (code: string): code is ErrorCode => code in errorCatalogue;
+
+/** Runs the preflight checks of a node's host. An unreachable host is itself a blocker. */
+export async function checkHost(
+  { host, system }: Pick<ActivityDependencies, 'host' | 'system'>,
+  cluster: ClusterSpec,
+  node: NodeSpec,
+  ctx: EffectContext,
+): Promise<readonly Obstacle[]> {
+  const result = await observed(async () => {
+    const nodeHost = host(node);
+    if (!nodeHost.lifecycle.preflight) return [];
+    return nodeHost.lifecycle.preflight(system(cluster).launch(cluster, node.id), cluster.artifacts, ctx);
+  }, ctx);
+  if (result.kind === 'known') return result.value;
+  return [
+    {
+      code: 'HOST_UNKNOWN',
+      node: node.id,
+      message: `could not run preflight checks on the host of ${node.id}: ${result.reason}`,
+      remedy: 'Make sure that the worker can connect to the host with the settings in the cluster file.',
+    },
+  ];
+}
+
+/**
+ * Reports a node whose mode file (the record of its data directory's state) is unreadable or says
+ * `preparing`. Such a node could be stopped but not restarted.
+ */
+async function checkModeFile(
+  { host }: Dependencies,
+  node: NodeSpec,
+  ctx: EffectContext,
+): Promise<readonly Obstacle[]> {
+  if (!host(node).has('data')) return [];
+  let record;
+  try {
+    record = await host(node).data.readMode(ctx);
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    // `checkHost` reports unreachable hosts, and a plugin's host may not support mode files.
+    return error instanceof RollgateError && error.code === 'FORMAT_UNKNOWN'
+      ? [asObstacle(error, node.id)]
+      : [];
+  }
+  if (record?.mode !== 'preparing') return [];
+  const { runId, resumeHint } = record;
+  return [
+    {
+      code: 'HOST_PREPARING',
+      node: node.id,
+      message: `run ${runId} left the data directory of ${node.id} marked as incomplete (mode "preparing"), so rollgate cannot restart the node`,
+      remedy: `If the node's data is complete, remove the file <data directory>.rollgate-mode.json. Otherwise, resume the interrupted operation: ${resumeHint}`,
+    },
+  ];
+}

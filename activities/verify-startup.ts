@@ -1,0 +1,50 @@
+import {
+  findNode,
+  type ClusterSpec,
+  type EffectContext,
+  type NodeId,
+  nodeSpec,
+  RollgateError,
+  valueOf,
+} from '../core/index.js';
+import { nextPollDelay } from '../core/poll-delay.js';
+import { type ActivityDependencies, sleep } from './effect.js';
+import { observed } from './observed.js';
+
+/** How long to watch a node that is not responding yet. After that, the run's health gates wait for it. */
+const watchMs = 10_000;
+const pollMs = 200;
+
+/**
+ * Waits until a newly started node responds or has stayed up for `watchMs`. This quickly detects a server
+ * that rejects its configuration or data and exits, even if its service manager restarts it in a loop.
+ * @throws `HOST_START_FAILED`.
+ */
+export async function verifyStartup(
+  { host, system }: Pick<ActivityDependencies, 'host' | 'system'>,
+  cluster: ClusterSpec,
+  node: NodeId,
+  ctx: EffectContext,
+): Promise<void> {
+  const spec = nodeSpec(cluster, node);
+  const launch = system(cluster).launch(cluster, node);
+  // A supervisor such as Patroni may legitimately restart the server several times.
+  if (launch.supervisor !== undefined) return;
+  const startedAt = performance.now();
+  const pids = new Set<number>();
+  while (performance.now() - startedAt < watchMs) {
+    const status = await host(spec).lifecycle.status(launch, ctx);
+    if (status.kind === 'running') pids.add(status.pid);
+    if (status.kind === 'stopped' || pids.size > 1) {
+      throw new RollgateError(
+        'HOST_START_FAILED',
+        `the server process on ${node} exited during startup${pids.size > 1 ? ' and was restarted by its service manager' : ''}`,
+        `Check the server log on ${node}. Fix the problem and retry the step, or roll back.`,
+      );
+    }
+    const view = valueOf(await observed(() => system(cluster).observe(cluster, ctx), ctx));
+    const nodeView = view && findNode(view, node);
+    if (nodeView && valueOf(nodeView.reachable) === true) return;
+    await sleep(nextPollDelay(performance.now() - startedAt, pollMs), ctx.signal);
+  }
+}

@@ -1,0 +1,74 @@
+import type { Codes } from './explanation.js';
+
+/** The `rollgate explain` entries for failed checks of hosts. */
+export const hostCodes: Codes = {
+  HOST_RIGHTS: {
+    means:
+      'The SSH user lacks a permission that the run needs on a host, or sudo would prompt for a password. This code is also reported if the upgrade would remove a package hold that the user has no permission to restore.',
+    help: 'Install the output of `rollgate host-access -f cluster.yaml` in `/etc/sudoers.d`, under a file name that sorts last. If the only problem is that a package hold (version pin) cannot be restored, you can acknowledge that risk instead.',
+    accept: 'hold-lost',
+    see: 'docs/production.md#rights-on-the-machines',
+  },
+  HOST_RECORD: {
+    means:
+      "The user that owns the data directory cannot write to the directory in which rollgate stores the node's state files.",
+    help: 'Set `host.record` to a directory that the owner of the data directory can write to, such as `/var/lib/etcd/.rollgate`. On a new host, first create the data directory with the correct owner.',
+  },
+  HOST_SERVICE: {
+    means:
+      'The server process is not managed by the service in `host.service`. It may have been started by another unit, in a container, or manually. rollgate cannot reliably stop or restart it.',
+    help: 'Correct `host.service`, or stop the server and start it through the configured service.',
+  },
+  HOST_FILES: {
+    means: 'On a host of kind `local`, the worker cannot write to a required path, or the disk is full.',
+    help: 'Fix the permissions of the path shown in the error message, or free up disk space.',
+  },
+  HOST_ENDS_PROCESSES: {
+    means:
+      "The host kills a user's processes at logout. This would kill rollgate\'s watchdog process, which takes Patroni out of maintenance mode if all workers fail.",
+    help: 'Set `KillUserProcesses=no` in `logind.conf` on the host, then run `systemctl restart systemd-logind`.',
+  },
+  UNIT_LEFT_OVER: {
+    means:
+      "Installing the package would start a second systemd unit in addition to the node's own. A common example is Debian's PostgreSQL unit for a data directory that Patroni now manages.",
+    help: 'Disable the extra unit with `systemctl disable`. For a Debian PostgreSQL cluster, set `start.conf` to `manual` instead.',
+  },
+  UPGRADE_UNDER_WAY: {
+    means: 'A package installation (unattended upgrades, apt, dpkg or dnf) is in progress on the host.',
+    help: 'Wait for the package installation to finish.',
+  },
+  CONFIGURATION_MANAGER: {
+    means:
+      'The host runs Puppet, Chef, Salt, CFEngine, Monit, or a cron job that upgrades packages. Any of these could restart the server during the run.',
+    help: 'Disable the agent or cron job for the duration of the run, or acknowledge the risk.',
+    accept: 'configuration-manager',
+  },
+  FLOATING_ADDRESS: {
+    means:
+      'The address or SSH destination of a node appears to be a virtual IP, which may move to another host during the run.',
+    help: "Run `rollgate discover` again, or configure the host's permanent address. Acknowledge the risk only if the address never moves to another host.",
+    accept: 'floating-address',
+  },
+  RESOURCE_MANAGER: {
+    means:
+      'Pacemaker manages services on the host, or rollgate cannot read the Pacemaker configuration. When the run stops the server, Pacemaker could restart it or fence the host.',
+    help: 'Put Pacemaker in maintenance mode for the duration of the run. The SSH user must be in the `haclient` group.',
+  },
+  REPMGR_MISMATCH: {
+    means:
+      'The nodes in `repmgr.nodes` do not match the cluster file, or a promotion candidate has priority 0 in repmgr.',
+    help: "Use each node's repmgr `node_name` as its ID in the cluster file, and register or unregister nodes until the two lists match. Set `promote: never` on nodes with priority 0.",
+    accept: 'failover-manager',
+  },
+  FAILOVER_MANAGER: {
+    means:
+      'Pacemaker, pg_auto_failover or Stolon is running on the host and could trigger a failover when the run stops a node.',
+    help: 'Put the failover manager in maintenance mode for the duration of the run, then acknowledge the risk.',
+    accept: 'failover-manager',
+  },
+  PACKAGE_SHARED: {
+    means: 'Other clusters on the host use the same package and would be restarted when it is upgraded.',
+    help: 'Move the other clusters to different hosts first, or acknowledge the risk.',
+    accept: 'package-shared',
+  },
+};

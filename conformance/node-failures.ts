@@ -1,0 +1,223 @@
+import { whyLagExceeds, whyNotReplica, whyUnhealthy } from '../core/gates/checks.js';
+import type { ClusterView, NodeId } from '../core/index.js';
+import { findNode, nodesOf, RollgateError, valueOf } from '../core/index.js';
+import { comparesCopies } from '../core/plan/capabilities.js';
+import { type Check, CheckFailure, fails, type Finding, passes } from './check.js';
+import type { Harness } from './harness.js';
+
+/*
+ * Conformance checks that freeze or kill a node and verify that the adapter reports the failure and the
+ * recovery accurately. `rollgate adapter test` runs them only with `--break-nodes`.
+ */
+
+/** How many times a resumed node's report of zero lag is verified by reading a recent write from it. */
+const lagVerifications = 5;
+
+/** Lists the fields that the adapter reported for a node. The list must be empty if the node is down. */
+function reportedFields(view: ClusterView, id: NodeId): string[] {
+  const node = findNode(view, id);
+  if (!node) return [];
+  const { role, serving, position, lag } = node;
+  const facts = Object.entries({ role, serving, position, lag });
+  return [
+    ...(valueOf(node.reachable) === true ? ['reachable'] : []),
+    ...facts.flatMap(([name, fact]) => (fact.kind === 'known' ? [name] : [])),
+  ];
+}
+
+/**
+ * Observes the cluster while node `id` is down. The observation must finish in time, report that node as
+ * unknown, and report the other nodes as healthy.
+ */
+async function checkOutageReport(
+  { observe, timeouts }: Harness,
+  id: NodeId,
+  condition: string,
+): Promise<Finding & { ms: number }> {
+  const { view, ms } = await observe();
+  const reported = reportedFields(view, id);
+  const unhealthy = nodesOf(view).flatMap((n) => (n.id === id ? [] : (whyUnhealthy(n)?.observed ?? [])));
+  const finding =
+    reported.length > 0
+      ? fails(
+          `${id} was ${condition}, but the adapter still reported its state (${reported.join(', ')})`,
+          'Make "observe" query the node on every call and exit with an error if the node does not respond.',
+        )
+      : ms > timeouts.requestMs
+        ? fails(
+            `observing the cluster took ${ms} ms while ${id} was ${condition}`,
+            `Set a timeout on each request to a node, so that "observe" finishes within ${timeouts.requestMs} ms.`,
+          )
+        : unhealthy.length > 0
+          ? fails(
+              `other nodes were not reported as healthy while ${id} was ${condition}: ${unhealthy.join('; ')}`,
+              'Make "observe" query only the requested node, so that one failed node does not affect the results for the others.',
+            )
+          : passes(`${id} was reported as unknown and the other nodes as healthy (observed in ${ms} ms)`);
+  return { ...finding, ms };
+}
+
+export const frozenNode: Check = {
+  name: 'frozen-node',
+  claim: 'a frozen node is reported as unknown, and its lag is accurate after it resumes',
+  breaks: 'freezes a replica for a few seconds (SIGSTOP)',
+  async run(harness) {
+    const { cluster, system, timeouts, ctx, observe, until } = harness;
+    const { primary, spareReplica } = await harness.waitHealthy();
+    const id = spareReplica();
+    harness.announce(`Freezing ${id} for a few seconds`);
+    await harness.freeze(id);
+    const finding = await checkOutageReport(harness, id, 'frozen');
+    if (finding.kind !== 'holds') return finding;
+    /** Writes a token to the primary and returns those of the given nodes on which it can be read. */
+    const writeCanary = async (token: string, on: readonly NodeId[], timeoutMs: number) => {
+      const canary = { token, from: primary, on, timeoutMs, pollMs: timeouts.pollMs };
+      return (await system.scratch.prove(cluster, canary, ctx)).seenOn;
+    };
+    const token = (n: number): string => `${ctx.runId}-frozen-${n}`;
+    await writeCanary(token(0), [], timeouts.requestMs);
+    const readableOn = await writeCanary(token(0), [id], 500).catch((error: unknown): readonly NodeId[] => {
+      // Some systems throw an error for an unresponsive node instead of omitting it from the result.
+      if (error instanceof RollgateError) return [];
+      throw error;
+    });
+    if (readableOn.includes(id)) {
+      return fails(
+        `a read on ${id} returned a new write although the node was frozen`,
+        `When "stale" is true, make "read" return the node's local data without querying another node.`,
+      );
+    }
+    if (await comparisonPasses(harness)) {
+      return fails(
+        `the data comparison passed on all nodes although ${id} was frozen`,
+        'Make "compare" return a digest that the requested node computes from its local data.',
+      );
+    }
+    await harness.restoreNode(id);
+    let verified = 0;
+    const recovered = await until(async () => {
+      // Write before each observation, so that the node always has something to catch up on.
+      await writeCanary(token(verified), [], timeouts.requestMs);
+      const node = findNode((await observe()).view, id);
+      if (!node || whyLagExceeds(node, 0, '')) return false;
+      if (!(await writeCanary(token(verified), [id], 0)).includes(id))
+        throw new CheckFailure(
+          `${id} reported no lag, but an earlier write could not be read on that node`,
+          'Set "applied" to the last log entry that the node applied, not the last entry that it received.',
+        );
+      return ++verified === lagVerifications;
+    });
+    if (recovered) return passes(`${finding.seen}; after resuming, ${id} caught up and had every test write`);
+    const node = findNode((await observe()).view, id);
+    return fails(
+      `${id} did not catch up after resuming: ${node?.lag.kind === 'unknown' ? node.lag.reason : `its lag is ${node?.lag.value ?? 'unknown'}`}`,
+      `Make "observe" report the node's current log position in "applied".`,
+    );
+  },
+};
+
+/** A comparison that wrongly skips the frozen node finishes within this time. */
+const compareMs = 3000;
+
+async function comparisonPasses({ system, cluster, ctx, offers }: Harness): Promise<boolean> {
+  if (!system.backup || !comparesCopies(await offers())) return false;
+  const signal = AbortSignal.any([ctx.signal, AbortSignal.timeout(compareMs)]);
+  try {
+    return (await system.backup.compare(cluster, { ...ctx, signal })).verdict === 'pass';
+  } catch (error) {
+    ctx.signal.throwIfAborted();
+    // The comparison timed out waiting for the frozen node, which is the correct behavior.
+    if (signal.aborted) return false;
+    throw error;
+  }
+}
+
+export const deadNode: Check = {
+  name: 'dead-node',
+  claim: 'a dead node is reported as unknown',
+  breaks: 'kills a replica (SIGKILL) and restarts it',
+  async run(harness) {
+    const { spareReplica } = await harness.waitHealthy();
+    const id = spareReplica();
+    harness.announce(`Killing and restarting ${id}`);
+    // Persist the replication settings first, as a run does before it stops a node.
+    await harness.system.keepUpstream?.(harness.cluster, id, harness.ctx);
+    await harness.kill(id);
+    const finding = await checkOutageReport(harness, id, 'dead');
+    await harness.requireDown(id);
+    if (finding.kind !== 'holds') return finding;
+    if (await harness.restoreNode(id)) {
+      return fails(
+        `${id} restarted as a second primary; any writes that it accepted before it was reattached are lost`,
+        `Make "attach" and "transfer" persist the node's role across restarts. Alternatively, make a restarted node reject writes and report "serving": false until "attach" is called for it.`,
+      );
+    }
+    let problem = 'the node could not be observed';
+    const recovered = await harness.until((view) => {
+      const node = findNode(view, id);
+      if (!node) return false;
+      problem =
+        (whyUnhealthy(node) ?? whyNotReplica(node) ?? whyLagExceeds(node, 0, view.positionUnit))?.observed ??
+        '';
+      return problem === '';
+    });
+    if (recovered) return passes(`${finding.seen}; after restarting, ${id} caught up`);
+    const canAttach = (await harness.offers()).attaches === true;
+    return fails(
+      `${id} did not recover after a restart: ${problem}`,
+      `Check the server log of ${id}.${canAttach ? '' : ' If a restarted node does not find the primary automatically, implement "attach".'}`,
+    );
+  },
+};
+
+export const deadPrimary: Check = {
+  name: 'dead-primary',
+  claim: 'an acknowledged write survives a primary crash',
+  breaks: 'kills the primary (SIGKILL) and restarts it',
+  async run(harness) {
+    const { primary, group, spareReplica } = await harness.waitHealthy();
+    spareReplica();
+    if (valueOf(group.durability) !== 'quorum') {
+      return {
+        kind: 'not-tried',
+        seen: 'writes are not acknowledged by a quorum, so they are not expected to survive a primary crash',
+      };
+    }
+    harness.announce(`Killing and restarting primary ${primary}`);
+    const key = await harness.write();
+    await harness.kill(primary);
+    const leader = (view: ClusterView): NodeId | undefined =>
+      view.groups.find((g) => g.id === group.id)?.primaries[0];
+    let newPrimary: NodeId | undefined;
+    // Only systems with leadership transfer are expected to elect a new primary. For other systems, the write
+    // is checked after the old primary restarts.
+    if ((await harness.offers()).switchover === 'transfer') {
+      await harness.until((view) => {
+        newPrimary = leader(view);
+        return newPrimary !== undefined && newPrimary !== primary;
+      });
+      await harness.requireDown(primary);
+      if (newPrimary === undefined || newPrimary === primary) {
+        return fails(
+          `${primary} was killed, but ${newPrimary === undefined ? 'no other node is reported as the primary' : 'it is still reported as the primary'}`,
+          `Make "observe" report each node's current role and epoch (leadership term).`,
+        );
+      }
+      if (!(await harness.has(key))) return lostWrite(`${newPrimary} took over`);
+    }
+    await harness.restoreNode(primary);
+    await harness.waitHealthy();
+    if (!(await harness.has(key))) return lostWrite(`${primary} was restarted`);
+    return passes(
+      newPrimary === undefined
+        ? `${primary} restarted and still has the write`
+        : `${newPrimary} took over and has the write`,
+    );
+  },
+};
+
+const lostWrite = (when: string): Finding =>
+  fails(
+    `an acknowledged write was missing after ${when}`,
+    'Acknowledge a write only when it can survive the loss of one node. If replication is asynchronous, report "acknowledges": "primary" in the "describe" response.',
+  );

@@ -1,0 +1,156 @@
+import { counted } from '../../../../core/format.js';
+import type { Direction, MigrationFacet, Obstacle, Side } from '../../../../core/index.js';
+import { listed, receiverOf, senderOf } from '../../../../core/index.js';
+import { guardBypassSetting, streamName } from '../../server/objects.js';
+import { queryValues } from '../../server/query.js';
+import { type Sessions, settingsOf } from '../../server/sessions.js';
+import { quotedName } from '../bookkeeping.js';
+import { isRewindRole } from '../cutover/clients.js';
+import { replicatedTables } from '../stream/publication.js';
+import { newSuperusers } from '../superusers.js';
+import { publishedTables } from '../validation/row-hash.js';
+import { applyChecks, codeChecks } from './code.js';
+import { configurationChecks } from './configuration.js';
+import { localeChecks, otherDatabasesCheck } from './databases.js';
+import { type Inspected, type UpgradeCheck, checkFrom, inspectPrimaries } from './check.js';
+import { runChecks, nameCheck, obstaclesFrom, serverLabel } from './check.js';
+import { objectChecks } from './objects.js';
+import { identityCheck, checkSuperuser, serverChecks, synchronousChecks } from './server.js';
+import { tableChecks } from './tables.js';
+
+/**
+ * Repeats the preflight checks during a major upgrade, before writes switch clusters. They find data on the
+ * sender that is not replicated, and conditions that keep either server from sending or applying changes.
+ * rollgate's own objects are ignored. The target is no longer expected to be empty, and the schema comparison
+ * now covers its roles, extensions, tablespaces and role settings.
+ */
+export const createRecheck =
+  (sessions: Sessions): MigrationFacet['obstacles'] =>
+  (pair, direction, ctx) =>
+    inspectPrimaries(sessions, pair, async (source, destination) => {
+      const fatal = [...checkSuperuser(source), ...checkSuperuser(destination)];
+      if (fatal.length > 0) return fatal;
+      const servers = { source, destination };
+      const obstacles: Obstacle[] = [];
+      for (const side of [senderOf(direction), receiverOf(direction)]) {
+        ctx.signal.throwIfAborted();
+        obstacles.push(...(await runChecks(servers[side], checksFor(sessions, servers, side, direction))));
+        ctx.heartbeat();
+      }
+      return obstacles;
+    });
+
+function checksFor(
+  sessions: Sessions,
+  servers: Readonly<Record<Side, Inspected>>,
+  side: Side,
+  direction: Direction,
+): UpgradeCheck[] {
+  const { source, destination } = servers;
+  const sender = servers[senderOf(direction)];
+  const receiver = servers[receiverOf(direction)];
+  const senderChecks =
+    side === senderOf(direction)
+      ? [
+          ...tableChecks(sender, receiver),
+          ...codeChecks(sender),
+          ...objectChecks(sender),
+          replicatedTablesCheck(sender, receiver),
+        ].map(withGuardHint)
+      : [];
+  if (direction === 'back') return [...serverChecks(servers[side]), ...senderChecks];
+  return [
+    ...serverChecks(servers[side]),
+    ...senderChecks,
+    ...(side === 'source'
+      ? [
+          otherDatabasesCheck(sessions, source),
+          ...localeChecks(source, destination),
+          ...applyChecks(source).map(withGuardHint),
+        ]
+      : [
+          identityCheck(source, destination),
+          loginCheck(destination),
+          superusersCheck(source, destination),
+          ...configurationChecks(source, destination),
+        ]),
+    ...synchronousChecks(servers[side]),
+  ];
+}
+
+/** Adds instructions for bypassing the DDL guard, because most remedies of these checks require DDL. */
+const withGuardHint = ({ what, run }: UpgradeCheck): UpgradeCheck => ({
+  what,
+  run: async () =>
+    (await run()).map((obstacle) => ({
+      ...obstacle,
+      remedy: `${obstacle.remedy} To run DDL during the upgrade, connect as a superuser and run SET ${guardBypassSetting} = 'on'; first. Keep the schema identical on both clusters.`,
+    })),
+});
+
+/**
+ * Finds tables that are neither replicated nor validated. A table created by bypassing the DDL guard is not
+ * in the publication, and creating it on the other cluster too does not add it to the subscription.
+ * https://www.postgresql.org/docs/18/catalog-pg-subscription-rel.html
+ */
+const replicatedTablesCheck = (sender: Inspected, receiver: Inspected): UpgradeCheck => ({
+  what: 'the list of replicated tables',
+  async run() {
+    const stream = streamName(sender.side === 'source' ? 'forward' : 'back');
+    const published = await publishedTables(sender.client, stream);
+    // A completed failback has dropped the publication, and its tables were compared at the fence.
+    if (sender.side === 'destination' && published.length === 0) return [];
+    const applied = await queryValues<string>(
+      receiver.client,
+      `SELECT ${quotedName()} AS name
+         FROM pg_subscription s JOIN pg_subscription_rel r ON r.srsubid = s.oid AND r.srsubstate = 'r'
+         JOIN pg_class c ON c.oid = r.srrelid JOIN pg_namespace n ON n.oid = c.relnamespace
+        WHERE s.subname = $1`,
+      [stream],
+    );
+    const replicated = new Set(published.filter((table) => applied.includes(table)));
+    const missing = (await replicatedTables(sender.client))
+      .map((t) => t.table)
+      .filter((t) => !replicated.has(t));
+    return obstaclesFrom(sender, missing, (first) => ({
+      code: 'PG_NOT_CARRIED',
+      message: `${serverLabel(sender)} has ${counted(missing.length, 'table')}, probably created during the upgrade, that will not be replicated to ${serverLabel(receiver)}: ${listed(missing)}`,
+      remedy: `Back up the table's rows. Then run DROP TABLE ${first}; on each cluster that has the table, and restore the table after finalization. Alternatively, roll back and start the upgrade again.`,
+    }));
+  },
+});
+
+/**
+ * The upgrade itself never makes a role a superuser only on the target, so this may be a privilege
+ * escalation.
+ */
+const superusersCheck = (source: Inspected, destination: Inspected): UpgradeCheck =>
+  checkFrom(
+    destination,
+    'for new superusers',
+    () => newSuperusers(source.client, destination.client),
+    (first, roles) => ({
+      code: 'PG_NEW_SUPERUSERS',
+      message: `during the upgrade, ${counted(roles.length, 'role')} gained superuser privileges on ${serverLabel(destination)} but not on the source: ${listed(roles)}`,
+      remedy: `Investigate how the privileges were granted. Then run ALTER ROLE ${first} NOSUPERUSER; on the target, or make the role a superuser on the source as well.`,
+    }),
+  );
+
+/**
+ * Finds application roles that can log in on the target before the cutover, such as manually created ones.
+ * The cluster needs its superusers and replication roles.
+ * https://www.postgresql.org/docs/18/role-attributes.html
+ */
+const loginCheck = (server: Inspected): UpgradeCheck =>
+  nameCheck(
+    server,
+    'which roles can log in',
+    `SELECT quote_ident(rolname) FROM pg_roles r
+      WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication AND NOT ${isRewindRole} AND rolname <> $1 ORDER BY 1`,
+    (first, names) => ({
+      code: 'PG_DESTINATION_OPEN',
+      message: `${counted(names.length, 'role')} can log in on ${serverLabel(server)}, which must reject clients until the cutover: ${listed(names)}`,
+      remedy: `Run ALTER ROLE ${first} NOLOGIN; on the target. The cutover enables logins for the roles that can log in on the source.`,
+    }),
+    [settingsOf(server.cluster).user],
+  );
