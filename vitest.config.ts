@@ -29,7 +29,7 @@ const project = (name: string, needs: readonly string[], limit: number, options 
     include: [`test/${name}/**/*.test.ts`],
     setupFiles,
     ...options,
-    globalSetup: ['leave-nothing', ...needs].map((file) => `test/setup/${file}.ts`),
+    globalSetup: ['cleanup', ...needs].map((file) => `test/setup/${file}.ts`),
     // These limits only catch a hang. A busy host must not fail a test.
     testTimeout: limit,
     hookTimeout: limit,

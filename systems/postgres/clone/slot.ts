@@ -8,7 +8,7 @@ import { ensureSlot } from '../upgrade/switchover-slots.js';
  * A slot whose reader has stopped must not fill the upstream's disk, even if no worker is running. Growth and storage
  * changes set `max_slot_wal_keep_size` (server/slot-limit.ts), which also works on a standby. A major upgrade cannot use
  * that setting, because it could invalidate the logical slot for which commits are waiting. The standby start therefore
- * uses the upgrade's watchdog, which drops only its own slot (major/stream/kept-wal.ts).
+ * uses the upgrade's watchdog, which drops only its own slot (major/stream/wal-retention.ts).
  */
 
 /**

@@ -25,7 +25,7 @@ export const pairPrimaries = async (sessions: Sessions, pair: Pair): Promise<Ser
   destination: await locatePrimary(sessions, pair.destination),
 });
 
-/** Locates the publisher and the subscriber of a direction concurrently, with `primaryOf` or `primaryIfThere`. */
+/** Locates the publisher and the subscriber of a direction concurrently, with `primaryOf` or `primaryOrError`. */
 export const streamPrimaries = <T>(
   sessions: Sessions,
   pair: Pair,

@@ -18,7 +18,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClusterSpec, RollgateError, type Router } from '../../../core/index.js';
 import { inCheckout } from '../../../lab/checkout.js';
-import type { loadScript as Program } from '../../../shell/load-script.js';
+import type { loadScript as LoadScript } from '../../../shell/load-script.js';
 import { createAdapters } from '../../../registry/adapters.js';
 import { loadPlugins } from '../../../registry/plugins.js';
 import { createSecretResolver } from '../../../registry/secrets.js';
@@ -233,7 +233,7 @@ describe('the host scripts', () => {
     import(pathToFileURL(join(installed, 'dist', path)).href) as Promise<unknown>;
 
   it('are published unchanged next to their modules and have valid shell syntax', async () => {
-    const { program } = (await module('shell/load-script.js')) as { program: typeof Program };
+    const { loadScript } = (await module('shell/load-script.js')) as { loadScript: typeof LoadScript };
     const programs = files().filter((path) => path.endsWith('.sh') && path.startsWith('dist/'));
     const sources = scriptDirectories.flatMap((directory) =>
       readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' }).map(
@@ -243,7 +243,7 @@ describe('the host scripts', () => {
     expect(programs.sort()).toEqual(sources.filter((path) => path.endsWith('.sh')).sort());
     for (const path of programs) {
       expect(textOf(path), path).toBe(readFileSync(join(root, path.slice('dist/'.length)), 'utf8'));
-      const text = program(pathToFileURL(join(installed, path)).href, '');
+      const text = loadScript(pathToFileURL(join(installed, path)).href, '');
       expect(text).not.toMatch(/^\s*\. \.|^\s*#/m);
       const { code, stderr } = await run('/bin/sh', ['-n', '-c', text]).ended;
       expect({ path, code, stderr }).toEqual({ path, code: 0, stderr: '' });

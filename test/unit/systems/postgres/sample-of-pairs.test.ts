@@ -18,9 +18,7 @@ test('R-PLAN-5: covers every candidate, and each rule set and preferred candidat
     const tried = samplePairs(all, ['n0', 'n1'], rulesOf);
     const meetings = (pairs: typeof all) =>
       new Set(
-        pairs.map(
-          ({ follower, candidate: heir: candidate }) => `${follower.id} ${rulesOf.get(candidate.id) ?? candidate.id}`,
-        ),
+        pairs.map(({ follower, candidate }) => `${follower.id} ${rulesOf.get(candidate.id) ?? candidate.id}`),
       );
     expect(meetings(tried)).toEqual(meetings(all));
     expect(new Set(tried.map((p) => p.candidate.id))).toEqual(new Set(rulesOf.keys()));
