@@ -162,7 +162,7 @@ export class ModelCopies {
     const stream = this.streams[direction];
     const canResume = stream.slot !== undefined && (stream.subscribed || !stream.read);
     if (!canResume && this[senderOf(direction)].open) {
-      throw new RollgateError('MIGRATION_RESTART', `nothing was kept for ${direction}`, 'Begin anew.');
+      throw new RollgateError('MIGRATION_RESTART', `nothing was kept for ${direction}`, 'Start a new run.');
     }
     if (!canResume) stream.slot = this[senderOf(direction)].log.length;
     stream.subscribed = stream.read = true;

@@ -326,13 +326,13 @@ def erase(question):
 def transfer(question):
     """Run CLUSTER FAILOVER. The primary pauses writes, the replica catches up, and the primaries elect the replica."""
     old, to = question['node'], question['to']
-    heir = next((node for node in question['cluster']['nodes'] if node['id'] == to), None)
-    if not heir:
+    candidate = next((node for node in question['cluster']['nodes'] if node['id'] == to), None)
+    if not candidate:
         raise Refused(f'{to} is not listed in the cluster file')
     with unchanged():
-        link = connect(heir['address'])
-        cluster = Cluster(link.call('CLUSTER', 'NODES'), {**question, 'node': heir})
-        if cluster.me.leads and heir['group'] == old['group']:
+        link = connect(candidate['address'])
+        cluster = Cluster(link.call('CLUSTER', 'NODES'), {**question, 'node': candidate})
+        if cluster.me.leads and candidate['group'] == old['group']:
             return {}
         if not cluster.primary or cluster.primary.node != old:
             raise Refused(f'{to} is not a replica of {old["id"]}')

@@ -115,7 +115,7 @@ describe.concurrent('a rolling upgrade', () => {
 
   it('R-PLAN-4: runs node preflight checks when planning and before draining', async () => {
     const model = new Model();
-    const refusal = { code: 'NO_START', message: 'c would not start again', remedy: 'Mend its settings.' };
+    const refusal = { code: 'NO_START', message: 'c would not start again', remedy: 'Fix its settings.' };
     model.nodeRehearsal = () => [refusal];
     const refused = await (await harness.start(model)).result();
     expect(currentFailure(refused)?.message).toContain('c would not start again');
