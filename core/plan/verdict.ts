@@ -1,4 +1,4 @@
-import type { GroupId } from '../view.js';
+import type { GroupId, Obstacle } from '../view.js';
 import type { PlanInput } from './input.js';
 import type { Plan, Refusal } from './plan.js';
 
@@ -36,13 +36,20 @@ const stoppedNodeCodes: readonly string[] = [
 /**
  * Returns the groups that an interrupted run left stopped, or `undefined` if that does not explain every
  * failed check. Other failures take precedence, because the cluster file may refer to the wrong data.
+ *
+ * @param deferred The blockers from the operation's own preflight checks. Those checks need a running cluster
+ * and are repeated after the recovery, so they must not prevent it.
  */
 export function interruptedGroups(
-  { cutOff }: PlanInput,
+  { cutOff, view }: PlanInput,
   refusals: readonly Refusal[],
+  deferred: readonly Obstacle[] = [],
 ): readonly GroupId[] | undefined {
   const wasInterrupted = cutOff !== undefined && cutOff.length > 0 && refusals.length > 0;
-  return wasInterrupted && refusals.every((r) => stoppedNodeCodes.includes(r.code)) ? cutOff : undefined;
+  const otherCodes = view.obstacles.filter((o) => !deferred.includes(o)).map((o) => o.code);
+  const deferredCodes = deferred.map((o) => o.code).filter((code) => !otherCodes.includes(code));
+  const expectedCodes = [...stoppedNodeCodes, ...deferredCodes];
+  return wasInterrupted && refusals.every((r) => expectedCodes.includes(r.code)) ? cutOff : undefined;
 }
 
 const cutOffRefusal = (groups: readonly GroupId[]): Refusal => ({

@@ -69,7 +69,9 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
   // Recovery from an interrupted run must observe every node that has data, so skip it if a joining node has
   // any.
   const cutOff =
-    wanted.rebuild.length + wanted.begun.length === 0 ? interruptedGroups(input, refusals) : undefined;
+    wanted.rebuild.length + wanted.begun.length === 0
+      ? interruptedGroups(input, refusals, prospect?.obstacles)
+      : undefined;
   const windows = applicableRisks(input, []);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone });
   const notes = [

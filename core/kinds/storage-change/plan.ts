@@ -76,7 +76,9 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
     : [unsupported(facts.cluster.system)];
   const halfway = pending.filter((o) => o.storage.serves === 'neither').map((o) => o.node);
   const canRecover = halfway.length > 0 && !refusals.some((r) => r.code === 'DATA_HELD');
-  const cutOff = canRecover ? halfway.map((n) => n.group) : interruptedGroups(input, refusals);
+  const cutOff = canRecover
+    ? halfway.map((n) => n.group)
+    : interruptedGroups(input, refusals, prospect?.obstacles);
   const windows = applicableRisks(input, nodes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone });
   const notes = [...(facts.notes ?? []), ...(prospect?.notes ?? []), ...clientNotes(input)];
