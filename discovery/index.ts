@@ -11,6 +11,8 @@ import { createSecretResolver } from '../registry/secrets.js';
 /*
  * Implements `rollgate discover`. The system's adapter reports the nodes of a running cluster. Each node's
  * host is then inspected for its service, packages and proxies, and the results form a cluster configuration.
+ * Every `decide` property lists items for an operator to review, and `destination` is the target cluster of a
+ * major upgrade.
  */
 
 /** Options for {@link discoverCluster} and {@link discoverUpgrade}. */
@@ -105,23 +107,20 @@ export async function discoverUpgrade(
   const withSuffix = (suffix: string): string => `${source.name.slice(0, 63 - suffix.length)}${suffix}`;
   const [name, targetName] = [withSuffix(`-to-${major}`), withSuffix(`-${major}`)];
   const clusters = { source: source.name, destination: targetName };
+  // `rows` means that the target cluster already runs and will receive a logical copy, so it can be
+  // inspected.
   if (upgrade.from === 'rows') {
-    const destination = await inspectHosts(
+    const target = await inspectHosts(
       { ...upgrade.destination, name: targetName },
       { ...options, name: targetName },
     );
-    return {
-      name,
-      source,
-      destination: flagDuplicateIds(destination, source),
-      spec: clusters,
-      decide: upgrade.decide,
-    };
+    const destination = flagDuplicateIds(target, source);
+    return { name, source, destination, spec: clusters, decide: upgrade.decide };
   }
-  const templateIndex = Math.max(
-    0,
-    upgrade.source.nodes.findIndex((node) => node.version !== undefined),
-  );
+  // Otherwise, a run will create the target from a physical replica, so derive its settings from a source
+  // node.
+  const firstWithVersion = upgrade.source.nodes.findIndex((node) => node.version !== undefined);
+  const templateIndex = Math.max(0, firstWithVersion);
   const template = source.spec.nodes[templateIndex];
   const sourceMajor = parseInt(upgrade.source.nodes[templateIndex]?.version ?? '', 10);
   const { system, settings, nodes } = upgrade.destination;
@@ -194,7 +193,6 @@ function secretsOf(url: URL | string): SecretResolver {
 
 /** Completes the configuration with each node's host settings. A failed inspection becomes a review item. */
 async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions): Promise<Discovered> {
-  const { signal } = options;
   const ctx = contextOf(options);
   const artifacts: Record<string, ArtifactSpec> = {};
   const nodes = [];
@@ -208,7 +206,7 @@ async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions
       return inspection;
     };
     const inspection = await inspect().catch((error: unknown): FoundHost => {
-      signal.throwIfAborted();
+      ctx.signal.throwIfAborted();
 
       return {
         host: { kind: 'installed', machine: connection, dataDir: node.process.dataDir },
@@ -217,15 +215,14 @@ async function inspectHosts(cluster: DiscoveredCluster, options: DiscoverOptions
       };
     });
     nodes.push({ id: node.id, address: node.address, host: inspection.host });
-    decide.push([...node.decide, ...inspection.decide]);
+    const reviewItems = [...node.decide, ...inspection.decide];
+    decide.push(reviewItems);
     for (const [version, artifact] of Object.entries(inspection.artifacts)) {
       const previous = artifacts[version];
       if (previous !== undefined && JSON.stringify(previous) !== JSON.stringify(artifact)) {
-        decide
-          .at(-1)
-          ?.push(
-            `Version ${version} uses different packages or a different installation directory on this node than on the nodes listed above. Check the artifacts key.`,
-          );
+        reviewItems.push(
+          `Version ${version} uses different packages or a different installation directory on this node than on the nodes listed above. Check the artifacts key.`,
+        );
       }
       artifacts[version] ??= artifact;
     }

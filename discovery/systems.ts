@@ -26,12 +26,8 @@ export const extractPassword = (address: URL | string): string =>
  * settings. This function is read-only.
  * @throws USAGE if the URL scheme is not supported.
  */
-export async function discoverSystem({
-  url,
-  tls,
-  secrets,
-  findOwnAddress,
-}: DiscoverOptions): Promise<DiscoveredCluster> {
+export async function discoverSystem(options: DiscoverOptions): Promise<DiscoveredCluster> {
+  const { url, tls, secrets, findOwnAddress } = options;
   if (typeof url === 'string') return discoverPostgres(url, secrets, findOwnAddress);
   switch (url.protocol) {
     case 'postgres:':

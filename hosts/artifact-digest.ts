@@ -40,6 +40,7 @@ export async function digestDirectory(path: string, onProgress?: () => void): Pr
   const root = await realpath(path);
   const entries = await listTree(root, '');
   const contents = new Array<string>(entries.length);
+  // The loops share one iterator, so each entry is hashed once.
   const queue = entries.entries();
   await Promise.all(
     Array.from({ length: concurrency }, async () => {

@@ -25,6 +25,7 @@ export function parseProcStat(
 ): ProcessIdentity | undefined {
   // The command name can contain spaces and parentheses, but the fields after it cannot.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  // The list starts at field 3 (`state`), so index 19 is field 22 (`starttime`).
   const [state = '', ticks] = [fields[0], Number(fields[19])];
   if (['Z', 'X', 'x'].includes(state)) return undefined;
   if (!Number.isFinite(ticks)) throw new Error(`could not parse /proc/${pid}/stat: ${stat.slice(0, 80)}`);

@@ -33,15 +33,10 @@ interface Adapters {
 /**
  * Returns the lookups for all systems, hosts and routers (connection poolers and load balancers), both built
  * in and from plugins. Plugins that use the `Host` interface of release 0.1.0, the "released" interface, are
- * converted to and from the current node ports here.
+ * converted to and from the current interfaces here.
  */
-export function createAdapters({
-  secrets,
-  plugins = noPlugins,
-  scratch,
-  effect,
-  onSlow,
-}: AdapterOptions): Adapters {
+export function createAdapters(options: AdapterOptions): Adapters {
+  const { secrets, plugins = noPlugins, scratch, effect, onSlow } = options;
   const releasedHosts = new Map<string, Host>();
   const host = createHosts(
     { scratch },
@@ -56,10 +51,8 @@ export function createAdapters({
       ...mapValues(plugins.hosts, (part, kind) => ({
         ...part,
         create(): HostLookup {
-          const released = part.create({
-            secrets,
-            installed: toReleasedHost(createInstalledHost({ scratch })),
-          });
+          const installed = toReleasedHost(createInstalledHost({ scratch }));
+          const released = part.create({ secrets, installed });
           releasedHosts.set(kind, released);
           return (node) => fromReleasedHost(released, node);
         },

@@ -5,7 +5,9 @@ import type { HostLookup, NodePorts } from '../core/ports/node/host.js';
 import type { Host, SystemDependencies } from '../compat/host.js';
 import type { Router } from '../core/ports/router.js';
 
-/** The version of {@link Plugin} and the interfaces in core/ports. Only breaking changes increase it. */
+/**
+ * The version of {@link Plugin} and the interfaces that plugins implement. Only breaking changes increase it.
+ */
 export const pluginProtocol = 1;
 
 /**
@@ -19,7 +21,8 @@ export interface Plugin {
   readonly systems?: Readonly<Record<string, PluginPart<PluginSystemDependencies, DataSystem>>>;
   /**
    * The host kinds, keyed by the name that cluster files use in `host.kind`. Each is a function that returns
-   * the ports of a node. rollgate calls the function often, so it must not perform I/O.
+   * the interfaces for starting a node, installing versions, accessing its files and so on (`NodePorts`, as
+   * in "ports and adapters"). rollgate calls the function often, so it must not perform I/O.
    */
   readonly hostKinds?: Readonly<
     Record<string, PluginPart<HostKindDependencies, (node: NodeSpec) => NodePorts>>
@@ -31,7 +34,7 @@ export interface Plugin {
 }
 
 /** One system, host kind or router of a plugin. */
-interface PluginPart<Dependencies, Port> {
+interface PluginPart<Dependencies, Implementation> {
   /**
    * A Zod 4 schema for this part of the cluster file. For a system, it validates `spec.settings`. Otherwise,
    * it validates the entire `host` or `routing` entry and must declare `kind` as a literal.
@@ -41,7 +44,7 @@ interface PluginPart<Dependencies, Port> {
    * Creates the implementation. Systems and hosts are created once per process, on first use. Routers are
    * created on every use.
    */
-  readonly create: (deps: Dependencies) => Port;
+  readonly create: (deps: Dependencies) => Implementation;
 }
 
 /** The dependencies that rollgate passes to a plugin when it creates a `DataSystem`. */
@@ -51,7 +54,10 @@ export interface PluginSystemDependencies extends SystemDependencies {
    * system reads its settings from the cluster spec.
    */
   readonly system: (name: string) => DataSystem;
-  /** Returns the ports of a node's host. Prefer it to `host`, which returns the interface of release 0.1.0. */
+  /**
+   * Returns the interfaces that control a node's host. Prefer it to `host`, which returns the interface of
+   * release 0.1.0.
+   */
   readonly nodeHost: HostLookup;
 }
 
@@ -67,7 +73,7 @@ export interface RouterDependencies {
 export interface HostKindDependencies {
   /** Resolves the secret references in a cluster file. */
   readonly secrets: SecretResolver;
-  /** Returns the ports of a node of the built-in kind `installed`, which a plugin can extend. */
+  /** Returns the host interfaces for a node of the built-in kind `installed`, which a plugin can extend. */
   readonly installed: HostLookup;
 }
 

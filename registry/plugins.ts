@@ -82,12 +82,12 @@ function whyInvalid(plugin: unknown): string | undefined {
     const cause = issue.code === 'invalid_key' ? (issue.issues[0] ?? issue) : issue;
     return `${issue.path.join('.') || 'the default export'}: ${cause.message}`;
   }
-  for (const port of ['hosts', 'hostKinds', 'routers'] as const) {
-    for (const [kind, { settings }] of Object.entries(parsed.data?.[port] ?? {})) {
+  for (const section of ['hosts', 'hostKinds', 'routers'] as const) {
+    for (const [kind, { settings }] of Object.entries(parsed.data?.[section] ?? {})) {
       const { properties } = z.toJSONSchema(settings, { io: 'input', unrepresentable: 'any' });
       const declared = properties?.['kind'];
       if (typeof declared !== 'object' || declared.const !== kind) {
-        return `${port}.${kind}.settings: must be an object schema with kind: z.literal('${kind}')`;
+        return `${section}.${kind}.settings: must be an object schema with kind: z.literal('${kind}')`;
       }
     }
   }
@@ -105,12 +105,12 @@ function mergePlugin(loaded: Plugins, plugin: Plugin, { file, url }: { file: str
     ['hostKinds', { ...hosts, ...plugin.hosts }],
     ['routers', { ...routingSettings, ...loaded.routers }],
   ] as const;
-  for (const [port, others] of namesInUse) {
-    const clash = Object.keys(plugin[port] ?? {}).find((name) => Object.hasOwn(others, name));
+  for (const [section, others] of namesInUse) {
+    const clash = Object.keys(plugin[section] ?? {}).find((name) => Object.hasOwn(others, name));
     if (clash === undefined) continue;
     throw new RollgateError(
       'PLUGIN_REFUSED',
-      `plugin ${file} defines ${port}.${clash}, which already exists (names in use: ${Object.keys(others).join(', ')})`,
+      `plugin ${file} defines ${section}.${clash}, which already exists (names in use: ${Object.keys(others).join(', ')})`,
       'Choose a different name in the plugin, and use that name in the cluster files.',
     );
   }

@@ -9,6 +9,9 @@ import { combineStates } from './combine-states.js';
  */
 export function chainRouters(routers: readonly Router[]): Router {
   const innermostFirst = routers.toReversed();
+  // `hold` pauses clients, `prolong` extends the pause, and `release` directs clients to the primary and
+  // resumes them. `prepareRelease` does the preliminary work and returns a function that completes the
+  // release.
   const pausable = routers.filter((r) => r.hold);
   const releaseInOrder = async (releaseOf: (router: Router) => Promise<void> | undefined): Promise<void> => {
     for (const router of innermostFirst) if (!router.hold) await releaseOf(router);

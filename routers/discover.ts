@@ -36,11 +36,8 @@ export async function detectRouters(
     if (!first.startsWith('pgbouncer '))
       return { router: { kind: 'haproxy', machine, ...parseHaproxyConfig(lines) }, isRead: true, hosts: [] };
     const { settings, hosts } = parsePgbouncerConfig(lines, node);
-    return {
-      router: { kind: 'pgbouncer', machine, ...settings },
-      isRead: lines.includes('[databases]'),
-      hosts,
-    };
+    const isRead = lines.includes('[databases]');
+    return { router: { kind: 'pgbouncer', machine, ...settings }, isRead, hosts };
   });
 }
 
@@ -75,6 +72,8 @@ function parsePgbouncerConfig(
 function parseHaproxyConfig(lines: readonly string[]): Record<string, unknown> {
   const sockets = lines.filter((line) => /^stats\s+socket\s+\//.test(line));
   const admin = sockets.filter((line) => /\slevel\s+admin\b/.test(line));
+  // Matches a mode such as `mode 600`. The octal digits 0, 1, 4 and 5 lack the write bit that a connection
+  // needs.
   const isOwnerOnly = (line: string): boolean => /\smode\s+0?[0-7][0145]{2}\b/.test(line);
   const chosen = admin.find((line) => !isOwnerOnly(line)) ?? admin[0] ?? sockets[0] ?? '';
   const socket = chosen.split(/\s+/)[2];

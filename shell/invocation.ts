@@ -27,11 +27,8 @@ export function buildInvocation(
       const options = sshOptions.flatMap((option) => ['-o', option]);
       // SSH passes one command line to the login shell. See https://man.openbsd.org/ssh#DESCRIPTION.
       const line = argv.map(quoted).join(' ');
-      return {
-        program: 'ssh',
-        args: [...config, '-T', ...options, connection.destination, line],
-        env: process.env,
-      };
+      const args = [...config, '-T', ...options, connection.destination, line];
+      return { program: 'ssh', args, env: process.env };
     }
     case 'command': {
       const [program = '', ...args] = connection.command;

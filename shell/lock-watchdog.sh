@@ -5,7 +5,10 @@ set_watchdog_dir; file=$dir/$1; shift
 # Retry, because an exiting watchdog may remove the lock file or the directory at the same time.
 locked=
 for _ in 1 2 3 4 5 6 7 8 9; do
+  # The directory can be in /var/tmp, so an existing one must belong to this user and must not be a link.
   mkdir -m 700 "$dir" || { [ -O "$dir" ] && ! [ -L "$dir" ]; } || continue
+  # `command` keeps a failed redirection from ending the shell. `-ef` detects that the locked file was
+  # removed.
   command exec 9>"$file.lock" && flock -w 1 9 && [ "$file.lock" -ef /proc/self/fd/9 ] && locked=yes && break
 done 2>/dev/null
 [ -n "$locked" ] || { echo "could not lock $file.lock (check that $dir is owned by $(id -un))" >&2; exit 1; }

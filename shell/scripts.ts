@@ -142,6 +142,8 @@ export function createScripts(): (connection: HostConnection) => Scripts {
             ? withSshHint(error, connection.destination)
             : error;
         } finally {
+          // A canceled script keeps running, so its shell returns to the pool only when the script has
+          // finished.
           void shell.free.then(() => release(pool, user, shell));
         }
       };

@@ -12,16 +12,21 @@ export const AbsolutePath = z
     'an absolute path that is not / and does not contain ".."',
   );
 
+/** A user name, such as `postgres`. As with `useradd`, the name can end in `$`. */
 export const UserName = z.string().regex(/^[A-Za-z_][A-Za-z0-9_.-]*\$?$/, 'a user name');
 
 /**
- * A command argument that cannot be mistaken for an option. Control characters are checked separately,
- * because some JSON Schema validators compile patterns without the `u` flag, which `\p{Cc}` needs.
+ * A name that rollgate passes to a command as one argument, such as a systemd unit, a package or an SSH
+ * destination. A leading `-` is rejected, because the command would read the name as an option.
+ *
+ * The regex is published in the JSON Schema of the cluster file. Control characters (`\p{Cc}`) are checked
+ * outside it, because some schema validators do not support that syntax.
  */
-export const Word = z
+export const NameArgument = z
   .string()
   .regex(/^[^\s-]\S*$/, 'a value that contains no spaces and does not start with "-"')
   .refine((word) => !/\p{Cc}/u.test(word), 'a value without control characters');
+/** An executable followed by its arguments, such as `[docker, exec, -i, db-1]`. */
 export const Command = z.array(z.string().min(1)).min(1);
 
 /** The `machine` setting, which specifies how the worker connects to a host. */
@@ -29,7 +34,7 @@ export const HostConnection = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('local').describe('Run commands directly on the worker host.') }),
   z.strictObject({
     kind: z.literal('ssh').describe("Connect with OpenSSH, using the worker's SSH configuration and keys."),
-    destination: Word.describe(
+    destination: NameArgument.describe(
       'SSH destination: a host name, user@host, or an alias from the SSH configuration.',
     ),
     config: AbsolutePath.optional().describe('SSH configuration file to use instead of the default files.'),

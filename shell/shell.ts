@@ -113,6 +113,7 @@ export function openShell({ program, args, env }: Invocation): Shell {
         return result;
       };
       const setArgs = ['set', '--', ...args.map(quoted)].join(' ');
+      // The script reads from /dev/null, because the shell's own input carries the following scripts.
       child.stdin.write(
         `echo ${marker} begin; echo ${marker} begin >&2
 (\n${setArgs}\n${script}\n) </dev/null; printf '\\n%s end %d\\n' ${marker} $?; echo ${marker} end >&2\n`,

@@ -8,6 +8,7 @@ set_watchdog_dir() {
   home=$(getent passwd "$(id -u)" | cut -d : -f 6); [ -w "$home" ] || home=/var/tmp
   dir=$home/.rollgate-$(id -u)
 }
+# /proc/uptime has two decimals, so 12.34 becomes 12340. Changes to the system clock do not affect it.
 uptime_ms() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0"; }
 # `is_armed NAME` guards a change that only the watchdog would undo. A script from a suspended worker can
 # arrive after the watchdog has fired.

@@ -8,6 +8,8 @@ import type { ScriptResult } from './shell.js';
  * unless a worker cancels it in time. A temporary change is therefore undone even if every worker fails.
  */
 
+type ScriptContext = Parameters<RunScript>[2];
+
 const actionRunningCode = 45;
 
 const armScript = loadScript(import.meta.url, './arm-watchdog.sh');
@@ -24,12 +26,10 @@ export const logoutCheckScript = loadScript(import.meta.url, './lasts.sh');
 export async function armWatchdog(
   run: RunScript,
   { name, afterMs, script, args }: Watchdog,
-  ctx: Parameters<RunScript>[2],
+  ctx: ScriptContext,
 ): Promise<boolean> {
-  return wasApplied(
-    name,
-    await run(armScript, [name, String(Math.round(afterMs)), timerScript, script, ...args], ctx),
-  );
+  const armArgs = [name, String(Math.round(afterMs)), timerScript, script, ...args];
+  return wasApplied(name, await run(armScript, armArgs, ctx));
 }
 
 /**
@@ -37,11 +37,7 @@ export async function armWatchdog(
  * @returns false if the action is currently running.
  * @throws Error if the script fails or the host does not respond.
  */
-export async function cancelWatchdog(
-  run: RunScript,
-  name: string,
-  ctx: Parameters<RunScript>[2],
-): Promise<boolean> {
+export async function cancelWatchdog(run: RunScript, name: string, ctx: ScriptContext): Promise<boolean> {
   return wasApplied(name, await run(cancelScript, [name], ctx));
 }
 

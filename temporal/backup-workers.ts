@@ -78,14 +78,18 @@ export function attemptStatusOf(ownId: number, pending: readonly Pending[], work
   if (switchover?.state === scheduled) return 'queued';
   if (switchover?.state !== started || switchover.attempt !== 1 || switchover.lastWorkerIdentity === worker)
     return 'over';
+  // A backup task in the process that runs the switchover cannot take over, so its heartbeats do not count.
   const backups = earlier.filter(
     (a) => a.activityType?.name === 'standBy' && a.lastWorkerIdentity !== switchover.lastWorkerIdentity,
   );
   return {
+    // `silent` is the worker that would be replaced, and `by` is the one that would take over.
     workers: { silent: workerName(switchover.lastWorkerIdentity), by: workerName(worker) },
     heardAt: Math.max(
       ...[switchover, ...backups].flatMap((a) => [toMs(a.lastStartedTime), toMs(a.lastHeartbeatTime)]),
     ),
+    // Tokens are timestamps in milliseconds. Adding the difference of the activity IDs gives each backup
+    // worker a distinct token, in scheduling order, just after the start of the first attempt.
     token: toMs(switchover.lastStartedTime) + ownId - Number(switchover.activityId),
   };
 }

@@ -44,12 +44,8 @@ export function asRollgateError(error: unknown, subject: string): RollgateError 
   if (rootMessage(error).startsWith('Unknown encoding')) return missingCodec(error, subject);
   const status = grpcErrorIn(error)?.code;
   if (status === grpcCode.notFound) return notFound(subject, error);
-  if (
-    status === grpcCode.unavailable ||
-    status === grpcCode.deadlineExceeded ||
-    status === grpcCode.cancelled
-  )
-    return noResponse(error, subject);
+  const noResponseCodes = [grpcCode.unavailable, grpcCode.deadlineExceeded, grpcCode.cancelled];
+  if (noResponseCodes.some((code) => code === status)) return noResponse(error, subject);
   if (status === grpcCode.permissionDenied || status === grpcCode.unauthenticated)
     return accessDenied(error, subject);
   return fallbackError(error, subject);

@@ -31,10 +31,8 @@ export const createNotify =
       });
       await response.body?.cancel();
     } catch (error) {
-      const reason = messageOf(error instanceof Error ? (error.cause ?? error) : error).replaceAll(
-        url,
-        '[redacted URL]',
-      );
+      const cause = error instanceof Error ? (error.cause ?? error) : error;
+      const reason = messageOf(cause).replaceAll(url, '[redacted URL]');
       // Omit the cause, because it can contain the URL, which is a secret.
       throw new Error(`could not reach ${describeReceiver(to)}: ${reason}`);
     }

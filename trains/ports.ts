@@ -6,9 +6,9 @@ import { createMetric } from './prometheus.js';
 import { createTrainRuns } from './runs.js';
 
 /**
- * Creates the ports through which release train activities control runs, query metrics and send
- * notifications. The worker supplies the Temporal client, because the client in the activity context is
- * experimental.
+ * Creates the dependencies with which a release train (an upgrade of many clusters in waves) controls runs,
+ * queries metrics and sends notifications. The worker supplies the Temporal client, because the client in the
+ * activity context is experimental.
  */
 export const createTrainPorts = ({
   secrets,

@@ -43,13 +43,11 @@ export const createMetric =
     try {
       const base = check.prometheus.replace(/\/+$/, '');
       const token = check.token === undefined ? undefined : await secrets.resolve(check.token);
-      const response = await fetch(
-        `${base}/api/v1/query?${new URLSearchParams({ query: check.query }).toString()}`,
-        {
-          headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-          signal: AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]),
-        },
-      );
+      const url = `${base}/api/v1/query?${new URLSearchParams({ query: check.query }).toString()}`;
+      const response = await fetch(url, {
+        headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
+        signal: AbortSignal.any([signal, AbortSignal.timeout(requestTimeoutMs)]),
+      });
       const text = await response.text();
       const body = QueryResponse.safeParse(text.startsWith('{') ? JSON.parse(text) : undefined).data;
       const verdict = body
@@ -57,11 +55,8 @@ export const createMetric =
         : unknown(`${base} did not return a valid Prometheus response (HTTP status ${response.status})`);
       return { ...verdict, observed: secrets.redact(verdict.observed) };
     } catch (error) {
-      return unknown(
-        secrets.redact(
-          `could not query Prometheus: ${messageOf(error instanceof Error ? (error.cause ?? error) : error)}`,
-        ),
-      );
+      const cause = error instanceof Error ? (error.cause ?? error) : error;
+      return unknown(secrets.redact(`could not query Prometheus: ${messageOf(cause)}`));
     }
   };
 
@@ -85,6 +80,7 @@ function evaluate(
       `the query returned ${samples.length} series instead of one; aggregate them with max() or sum()`,
     );
   const [seconds = 0, text = 'no numeric value'] = samples[0] ?? [];
+  // Prometheus writes infinite values as `+Inf` and `-Inf`.
   const value = Number(text.replace('Inf', 'Infinity'));
   if (Number.isNaN(value) || text.trim() === '') return unknown(`the query returned ${text}`);
   if (Date.now() - seconds * 1000 > maxAgeMs)

@@ -27,7 +27,7 @@ const isMarked = (run: Pick<WorkflowExecutionInfo, 'memo'>, { trainId, attempt }
   markOf(run).trainId === trainId && markOf(run).attempt === attempt;
 
 /**
- * Creates the port through which a release train observes (`look`), starts and controls (`steer`) its runs.
+ * Creates the interface through which a release train observes (`look`), starts and controls (`steer`) its runs.
  * The train recognizes a run by a mark in its memo, and also adopts an open run of an earlier train with the
  * same name and target version.
  *
@@ -67,6 +67,7 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
     look: ({ cluster, runId, since }, mark) =>
       withTimeout(async (): Promise<RunObservation> => {
         const latest = await describe(cluster);
+        // `busy` means that an unrelated run is in progress on the cluster.
         const noTrainRun = { kind: latest && isOpen(latest) ? 'busy' : 'none' } as const;
         if (runId !== undefined) {
           const known = latest && firstRunIdOf(latest) === runId ? latest : await describe(cluster, runId);
@@ -127,14 +128,8 @@ async function observeRun(client: Client, run: WorkflowExecutionDescription): Pr
   const state = await readState<RunState>(client, run);
   if (state?.status.kind !== 'ended') {
     const reason = `the workflow ended abnormally (Temporal status: ${run.status.name.toLowerCase()}) and may have left a node stopped`;
-    return {
-      kind: 'ended',
-      runId,
-      startedAt,
-      endedAt: (run.closeTime ?? new Date()).toISOString(),
-      outcome: 'cut-off',
-      why: reason,
-    };
+    const endedAt = (run.closeTime ?? new Date()).toISOString();
+    return { kind: 'ended', runId, startedAt, endedAt, outcome: 'cut-off', why: reason };
   }
   const { status, writes, plan } = state;
   return {
@@ -158,12 +153,9 @@ function describeWait(state: RunState): RunWait | undefined {
   const phase = phaseOf(state);
   if (!waitingPhases.includes(phase)) return undefined;
   const approval = awaitedApproval(state);
+  if (approval) return { phase, why: `the run is waiting for approval: ${approval.title}` };
   const failure = phase === 'blocked' ? currentFailure(state) : undefined;
-  const reason = approval
-    ? `the run is waiting for approval: ${approval.title}`
-    : failure
-      ? `the run is blocked: ${failure.code}: ${failure.message}`
-      : (awaitedWindow(state)?.text ??
-        `the run is ${phase === 'waiting-for-caller' ? 'waiting for a node to rejoin' : phase}`);
-  return { phase, why: reason };
+  if (failure) return { phase, why: `the run is blocked: ${failure.code}: ${failure.message}` };
+  const activity = phase === 'waiting-for-caller' ? 'waiting for a node to rejoin' : phase;
+  return { phase, why: awaitedWindow(state)?.text ?? `the run is ${activity}` };
 }

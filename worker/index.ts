@@ -112,6 +112,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
   installRuntime(logger, options.metrics);
   const taskQueue = options.taskQueue ?? defaultTaskQueue;
   const { connection, namespace } = await connectTemporal();
+  // The SDK's workers cannot use a client connection, so they need a second, native one.
   let native: NativeConnection | undefined;
   try {
     const missing = await ensureSearchAttributes(connection, namespace, logger);
@@ -119,6 +120,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
     const deps = {
       ...wireDependencies({ artifacts: options.artifacts ?? 'artifacts', plugins, temporal }),
       workflows: createWorkflowLookup(connection, namespace),
+      // Lists the task queues of the backup workers.
       standBys: () => listBackupQueues(connection, namespace, taskQueue),
     };
     const dataConverter = payloadCodecs && {
@@ -136,6 +138,7 @@ export async function runWorker(options: WorkerOptions = {}): Promise<void> {
       interceptors: options.interceptors,
       maxConcurrentActivityTaskExecutions: maxConcurrentActivities,
       shutdownGraceTime: shutdownGrace,
+      // The SDK delays heartbeats by default. Backup workers need recent ones to detect a crash.
       maxHeartbeatThrottleInterval: '500ms',
       defaultHeartbeatThrottleInterval: '500ms',
     } as const;

@@ -10,27 +10,36 @@ import { writeArtifacts } from '../report/write-artifacts.js';
 import { createSecretResolver } from '../registry/secrets.js';
 
 interface WiringOptions {
+  /** The output directory for reports, probe journals and backups. It is unrelated to `spec.artifacts`. */
   readonly artifacts: string;
-  /** The ID of the Temporal namespace. See {@link ActivityDependencies.temporal}. */
+  /**
+   * The ID of the Temporal namespace. Node locks record it to distinguish runs of different Temporal servers.
+   */
   readonly temporal: string;
   readonly plugins?: Plugins;
   /**
-   * The path of the binary built from `lab/programs/linearizability`. The default is
+   * The path of an optional binary that checks the probe's recorded operations for linearizability. It is
+   * built from `lab/programs/linearizability`. The default is the environment variable
    * `ROLLGATE_HISTORY_CHECKER`.
    */
   readonly historyChecker?: string;
 }
 
 /**
- * Creates the dependencies of the activities: the system, host and router adapters, the runner of the write
- * probe, and the storage for reports and backups.
+ * Creates the dependencies of all Temporal activities when a worker starts. `system`, `host` and `router`
+ * look up the adapters for a cluster's database, a node's host, and the proxy in front of a cluster. `probe`
+ * controls the write probe, a separate process that writes to the cluster during a run to detect downtime and
+ * lost writes.
  */
 export function wireDependencies(options: WiringOptions): ActivityDependencies {
   const directory = resolve(options.artifacts);
   const checker = options.historyChecker ?? process.env['ROLLGATE_HISTORY_CHECKER'] ?? '';
   const secrets = createSecretResolver();
   const { plugins } = options;
+  // Backups of remote nodes are verified in temporary copies in this directory.
   const scratch = join(directory, 'copies');
+  // Adapters are shared by all activities. `effect` gives them the context of the calling activity, whose
+  // fencing token prevents a superseded attempt from making changes.
   const { system, host, router } = createAdapters({ secrets, plugins, scratch, effect: effectInProgress });
   return {
     system: (cluster) => system(cluster.system),
@@ -39,6 +48,7 @@ export function wireDependencies(options: WiringOptions): ActivityDependencies {
     probe: createProbeRunner({
       system,
       directory,
+      // The probe process starts from this module, and loads the plugins again.
       entry: fileURLToPath(new URL('../probe/main.js', import.meta.url)),
       plugins: plugins?.modules,
       history: createHistoryChecker({ program: checker === '' ? undefined : resolve(checker) }),
@@ -46,6 +56,8 @@ export function wireDependencies(options: WiringOptions): ActivityDependencies {
     secrets,
     temporal: options.temporal,
     writeArtifacts: (state) => writeArtifacts(state, directory),
+    // Returns the path for a new backup. The directory is private, because backups contain the cluster's
+    // data.
     backupFile: async (runId, name) => {
       const backups = join(directory, runId, 'backups');
       await mkdir(backups, { recursive: true, mode: 0o700 });

@@ -137,34 +137,21 @@ export function rootCommands(
   }
   for (const timer of upgradeTimers(installer))
     commands.push(['systemctl', 'stop', timer], ['systemctl', 'start', timer]);
+  const packageSets = Object.values(artifacts).flatMap(({ packages }) => (packages ? [{ packages }] : []));
   if (installer.kind === 'dnf') {
-    for (const { packages } of Object.values(artifacts)) {
-      if (packages)
-        commands.push(
-          installCachedRpms({ packages }),
-          installCachedRpms({ packages }, '--test'),
-          tryRpms({ packages }),
-        );
-    }
+    for (const rpms of packageSets)
+      commands.push(installCachedRpms(rpms), installCachedRpms(rpms, '--test'), tryRpms(rpms));
   }
-  if (installer.kind === 'apt') {
-    commands.push(repairCommand);
-    for (const { packages } of Object.values(artifacts)) {
-      if (packages) commands.push(installCommand({ packages }));
-    }
-  }
+  if (installer.kind === 'apt') commands.push(repairCommand, ...packageSets.map(installCommand));
+  const directories = Object.values(artifacts).flatMap(({ path }) => path ?? []);
   if (installer.kind === 'directory') {
     const { link } = installer;
-    for (const { path } of Object.values(artifacts)) {
-      if (path !== undefined) commands.push(['ln', '-sfn', path, newLink(link)]);
-    }
+    for (const path of directories) commands.push(['ln', '-sfn', path, newLink(link)]);
     commands.push(['mv', '-fT', newLink(link), link]);
   }
   if (installer.kind === 'file') {
-    for (const { path } of Object.values(artifacts)) {
-      if (path !== undefined)
-        commands.push(replaceBinaries(installer.path, path), ...saveBinaries(installer.path, path));
-    }
+    for (const path of directories)
+      commands.push(replaceBinaries(installer.path, path), ...saveBinaries(installer.path, path));
   }
   return commands;
 }
@@ -197,6 +184,7 @@ export function sudoers(
   const pinning = holdCommands(installer, packageNames(artifacts));
   const commands = [
     ...rootCommands(settings, artifacts),
+    // Only the apt and dnf installers have a package `name`.
     ...('name' in installer ? [...staging, ...pinning] : perVersion),
   ];
   const root = [...new Map(commands.map((command) => [command.join(' '), command])).values()].map(

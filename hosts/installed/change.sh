@@ -8,5 +8,6 @@
 journal=$3 line=$4; shift 4
 append_journal() {
   [ -z "$(tail -c 1 "$journal" 2>/dev/null | tr -d '\0')" ] || echo >>"$journal"
+  # `${1%?}` drops the closing brace of the JSON object, so that a field can be added.
   printf '%b,"clock":%s}\n' "${1%?}" "$(date +%s)" >>"$journal" && flush "$journal"
 }

@@ -8,7 +8,7 @@ import type { InstalledNode } from './node.js';
 import { requireStopped } from './service/run.js';
 import { requireSuccess, unknownHost } from './errors.js';
 
-/* Measures, creates and renames the data directory on an installed host (the `NodeData` port). */
+/* Measures, creates and renames the data directory on an installed host (the `NodeData` interface). */
 
 const planMoveScript = loadScript(import.meta.url, './plan-move-aside.sh');
 const moveScript = loadScript(import.meta.url, './move-aside.sh');

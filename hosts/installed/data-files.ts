@@ -173,12 +173,8 @@ export function lockFileOf(host: InstalledNode): LockFile {
     path: holder,
     read: () => readLockFile(host),
     async swap(expected = '', content = '') {
-      const result = await host.asOwner(swapScript, [
-        holder,
-        token,
-        encodeBytes(expected),
-        encodeBytes(content),
-      ]);
+      const args = [holder, token, encodeBytes(expected), encodeBytes(content)];
+      const result = await host.asOwner(swapScript, args);
       if (result.code === contentDiffers) return false;
       requireSuccess(host, `update lock file ${holder}`, result);
       return true;

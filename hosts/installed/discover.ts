@@ -77,6 +77,8 @@ export async function discoverHost(
     decide.push(
       `version ${node.to} is not available on this host (available versions: ${listed(Object.keys(artifacts)) || 'none'})`,
     );
+  // `apart` is the data directory if its parent is not writable. The state directory (`record`) then goes
+  // inside.
   const [unit, dataDir, user, stateParent] = ['unit', 'data', 'user', 'apart'].map((key) => facts(key)[0]);
   const detected: FoundHost['host'] = {
     kind: 'installed',
@@ -109,6 +111,7 @@ function reviewItems(facts: HostFacts, process: DiscoveredProcess): string[] {
       `${facts('running').length} ${process.program} processes are running on this host, so check that these settings describe the right one`,
     );
   }
+  // `blind` is the name of the SSH user if that user lacks sudo.
   const [patroni, unprivilegedUser, unit, dataDir] = ['patroni', 'blind', 'unit', 'data'].map(
     (key) => facts(key)[0],
   );

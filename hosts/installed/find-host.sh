@@ -49,15 +49,20 @@ if [ -n "$is_privileged" ]; then exe=$(as_owner readlink "/proc/$pid/exe"); else
 exe=${exe% (deleted)}
 # The command line may name the binary through a symbolic link, which no package owns.
 case $exe in /*) exe=$(readlink -m "$exe") ;; esac
+# The cgroup line `0::/system.slice/etcd.service` yields `etcd`.
 unit=$(sed -n 's/^[^:]*:[^:]*:.*\/\([^/]*\)\.service$/\1/p' "/proc/$pid/cgroup" | tail -n 1)
+# If the data directory was not given, derive it from the open files of the server, or else from its settings.
 data=$4
 [ -n "$data" ] || [ -z "$is_privileged" ] || data=$(as_owner ls -l "/proc/$pid/fd" | sed -n "s|.* -> \(/.*\)/$3\$|\1|p" | head -n 1)
 [ -n "$data" ] || [ -z "$6" ] || data=$(print_settings | extract_path "$6" "$7")
 echo "user $owner"
+# The unit counts only if its main process is the server or an expected supervisor.
 main=$(systemctl show -p MainPID --value "$unit" 2>/dev/null)
 if [ -n "$unit" ] && { [ "$main" = "$pid" ] || [ -n "$5" ]; }; then echo "unit $unit"; fi
+# Report Patroni if it is the main process although no supervisor was expected.
 [ -n "$5" ] || ! tr '\0' ' ' <"/proc/${main:-0}/cmdline" 2>/dev/null | grep -q patroni || echo "patroni $unit"
 echo "data $data"
+# State files normally go into the parent directory. Without sudo, its owner indicates whether it is writable.
 [ -z "$data" ] || if [ -n "$is_privileged" ]; then as_owner test -w "$(dirname "$data")"
 else [ "$(stat -L -c %U "$(dirname "$data")")" = "$owner" ]; fi || echo "apart $data"
 start=''
@@ -71,6 +76,7 @@ for path in "$start" "${start:+$(tr '\0' '\n' <"/proc/$pid/cmdline" | head -n 1)
     *) [ ! -L "${path%/*}" ] || directory=${path%/*} ;;
   esac
 done
+# Forget the start command if it is a wrapper instead of the server binary.
 [ "${start##*/}" = "$2" ] || [ "$(readlink -f "$start")" = "$exe" ] || start=''
 if [ -n "$directory" ]; then
   echo "link $directory"

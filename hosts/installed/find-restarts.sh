@@ -17,10 +17,12 @@ for service in apt-daily-upgrade dnf-automatic dnf-automatic-install; do
     active|activating) echo "upgrade $service.service" ;;
   esac
 done
+# /proc/locks identifies files by inode, as in `1: POSIX ADVISORY WRITE 812 08:01:1234 0 EOF` for process 812.
 for lock in $(stat -c %i /var/lib/dpkg/lock-frontend /var/lib/rpm/.rpm.lock 2>/dev/null); do
   pid=$(sed -n "s/.* WRITE \([0-9]*\) [^ ]*:$lock 0 EOF\$/\1/p" /proc/locks | head -n 1)
   [ -z "$pid" ] || echo "upgrade process $pid ($(cat "/proc/$pid/comm"))"
 done
+# For a unit such as postgresql@17-main, list the other active units that match postgresql@17-*.
 case $unit in
   *@*-*) systemctl list-units --plain --no-legend --state=active "${unit%-*}-*" | sed 's/ .*//; s/\.service$//' |
     grep -vxF "$unit" | sed 's/^/other /' ;;

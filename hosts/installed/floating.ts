@@ -4,6 +4,7 @@ import { createScripts } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';
 import { ConnectionLost } from '../../shell/shell.js';
 import type { InstalledNode } from './node.js';
+import { taggedValues } from '../../shell/output.js';
 
 /* Detects nodes that are addressed through a virtual (floating) IP, for preflight checks and discovery. */
 
@@ -26,9 +27,12 @@ async function findFloatingAddress(
   address: string,
 ): Promise<FloatingAddress | undefined> {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
-  const lines = (await run(listAddresses, [host])).stdout.toString().split('\n');
+  const output = (await run(listAddresses, [host])).stdout.toString();
+  const lines = output.split('\n');
   const isListed = (kind: string, ip: string): boolean =>
     lines.some((line) => line.startsWith(`${kind} `) && line.split(/[^\w.:]+/).includes(ip));
+  // A line looks like `assigned 2: eth0    inet 10.0.0.5/24 scope global eth0`. list-addresses.sh describes
+  // the other kinds of lines.
   const assigned = lines.flatMap((line) => {
     const [, device = '', family, ip] = /^assigned \d+: (\S+)\s+(inet6?) ([^\s/]+)/.exec(line) ?? [];
     return ip === undefined ? [] : [{ device, family, ip, line }];
@@ -38,13 +42,12 @@ async function findFloatingAddress(
     if (isListed('static', ip) || line.includes(' dynamic ')) return false;
     // Interfaces commonly have several IPv6 addresses. keepalived adds addresses with the `nodad` flag.
     if (family === 'inet6') return line.includes(' nodad ');
+    // Every IPv4 address after the first one of an interface is secondary.
     return assigned.find((a) => a.device === device && a.family === family)?.ip !== ip;
   });
   const virtualIp = floating.find(({ ip }) => isListed('used', ip));
   if (!virtualIp) {
-    const names = lines
-      .filter((line) => line.startsWith('named '))
-      .flatMap((line) => line.split(/\s+/).slice(1));
+    const names = taggedValues(output, 'named').flatMap((value) => value.trimStart().split(/\s+/));
     return isRoleAlias(host, names)
       ? { floating: host, permanent: assigned.find(({ ip }) => isListed('used', ip))?.ip }
       : undefined;
@@ -98,10 +101,8 @@ export async function findPermanentAddress(
     const run = createScripts()(connection).asLogin();
     const { permanent } =
       (await findFloatingAddress((script, args) => run(script, args, ctx), address)) ?? {};
-    return (
-      permanent &&
-      `${permanent.includes(':') ? `[${permanent}]` : permanent}${address.slice(address.lastIndexOf(':'))}`
-    );
+    const portSuffix = address.slice(address.lastIndexOf(':'));
+    return permanent && `${permanent.includes(':') ? `[${permanent}]` : permanent}${portSuffix}`;
   } catch (error) {
     // Discovery reports an unreachable host when it inspects the node, and the plan repeats this check.
     if (error instanceof ConnectionLost) return undefined;

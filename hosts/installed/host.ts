@@ -81,6 +81,7 @@ export function createInstalledHost({
         async stop(launch, options, ctx) {
           const host = bind(ctx);
           await stopNode(host, launch, options);
+          // `wholly` also stops a supervisor, such as Patroni, that outlives the server.
           if (options.wholly) await stopService(host, options.timeoutMs);
         },
         nextStart: (ctx) => retryOnce(() => readNextStart(bind(ctx))),
@@ -89,9 +90,10 @@ export function createInstalledHost({
           // A node with a custom connection and service is usually a container, which each start may
           // recreate.
           if (host.machine.kind === 'command' && host.service.kind === 'command') return undefined;
-          return (
-            await retryOnce(() => host.queryAsOwner('read the host identity', printIdentity, []))
-          ).trim();
+          const identity = await retryOnce(() =>
+            host.queryAsOwner('read the host identity', printIdentity, []),
+          );
+          return identity.trim();
         },
         async preflight(launch, artifacts, ctx) {
           const host = bind(ctx);
@@ -107,16 +109,15 @@ export function createInstalledHost({
           // Other checks fail if the SSH user cannot act as the data's owner. Report the missing permission
           // instead.
           const ignoreIfDenied = async (error: unknown): Promise<Obstacle[]> => {
-            if (
-              error instanceof ShellUnavailable &&
-              (await permissions).some((o) => o.code === 'HOST_RIGHTS')
-            )
-              return [];
+            if (!(error instanceof ShellUnavailable)) throw error;
+            if ((await permissions).some((o) => o.code === 'HOST_RIGHTS')) return [];
             throw error;
           };
-          return (
-            await Promise.all([permissions, ...checks.map((check) => check.catch(ignoreIfDenied))])
-          ).flat();
+          const results = await Promise.all([
+            permissions,
+            ...checks.map((check) => check.catch(ignoreIfDenied)),
+          ]);
+          return results.flat();
         },
       },
       software: {
@@ -152,6 +153,7 @@ export function createInstalledHost({
         async release(runId, ctx) {
           const host = bind(ctx);
           if ((await readLockHolder(lockFileOf(host)))?.runId !== runId) return;
+          // Restore the timers first, because a retry returns early once the lock is gone.
           await restoreUpgradeTimers(host);
           await releaseLock(lockFileOf(host), runId);
         },

@@ -8,6 +8,7 @@ data=$1 to=$2 part=$2.part record=$4 stays=$5
 entries() { find "$data/" -mindepth 1 -maxdepth 1 ! -name .rollgate ! -name lost+found ! -name "$record" ! -name "$stays" "$@"; }
 [ -e "$data" ] || exit 0
 first_entry=$(entries -print -quit) || exit 1
+# An empty directory needs no move, unless an interrupted move has left its contents in `$part`.
 [ -n "$first_entry" ] || [ -d "$part" ] || exit 0
 [ ! -e "$to" ] && [ ! -L "$to" ] || exit 46
 if [ "$3" = whole ]; then mv -T "$data" "$to" && flush "${to%/*}/" && append_journal "$line"; exit; fi

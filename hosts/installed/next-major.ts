@@ -14,6 +14,7 @@ export function hostForMajor(
   from: number,
   to: number,
 ): HostSettings {
+  // Only a whole number matches, so 14 is not replaced in 114, 1.14 or 14.2.
   const replaceMajor = (name: string): string =>
     name.replaceAll(new RegExp(`(?<![\\d.])${from}(?!\\d|\\.\\d)`, 'g'), String(to));
   const { service, package: software, dataDir, record } = host;

@@ -42,17 +42,15 @@ export async function checkPermissions(
   const commands = await choosePermitted(host, wanted);
   const { node, user } = host;
   const stateDir = dirname(statePaths(host).token);
-  const output = await host.query('check sudo permissions', checkScript, [
-    user,
-    stateDir,
-    ...commands.map(quoteCommand),
-  ]);
+  const args = [user, stateDir, ...commands.map(quoteCommand)];
+  const output = await host.query('check sudo permissions', checkScript, args);
   const [report = '', listing] = output.split('\nrules\n');
   const [first = '', ...lines] = report.trim().split('\n');
   const login = first.replace('login ', '');
   const blocker = (message: string, remedy: string): Obstacle[] => [
     { code: 'HOST_RIGHTS', node, message, remedy },
   ];
+  // The `said` line has the error from switching to the owner of the data.
   const [sudoError = ''] = taggedValues(report.trim(), 'said');
   if (/\btty\b/.test(sudoError)) {
     return blocker(
@@ -71,6 +69,7 @@ export async function checkPermissions(
   const displayed = new Map(
     commands.map((command) => [`missing ${quoteCommand(command)}`, forDisplay(command)]),
   );
+  // If only a password prevents acting as the owner, leave that to the more specific password check below.
   const missing = lines.flatMap((line) =>
     line.startsWith('missing ') && !(needsPassword && line.startsWith('missing any command'))
       ? [displayed.get(line) ?? line.slice('missing '.length)]
@@ -90,15 +89,10 @@ export async function checkPermissions(
       'Install the output of "rollgate host-access" in /etc/sudoers.d under a file name that sorts last, because sudo applies the last matching rule.',
     );
   }
+  // The `record` line means that the state directory is not writable.
   if (!lines.includes('record')) return [];
-  return [
-    {
-      code: 'HOST_RECORD',
-      node,
-      message: `${user} cannot write to ${stateDir} on the host of ${node}, where rollgate stores the node's state files`,
-      remedy: stateDirRemedy(host),
-    },
-  ];
+  const message = `${user} cannot write to ${stateDir} on the host of ${node}, where rollgate stores the node's state files`;
+  return [{ code: 'HOST_RECORD', node, message, remedy: stateDirRemedy(host) }];
 }
 
 /**

@@ -38,11 +38,8 @@ const startTimers = loadScript(import.meta.url, './start-timers.sh');
 export async function stopUpgradeTimers(host: InstalledNode): Promise<void> {
   const timers = upgradeTimers(host.package);
   if (timers.length === 0) return;
-  await host.query(`stop ${timers.join(' and ')}`, stopTimers, [
-    recordTimers,
-    statePaths(host).timers,
-    ...timers,
-  ]);
+  const args = [recordTimers, statePaths(host).timers, ...timers];
+  await host.query(`stop ${timers.join(' and ')}`, stopTimers, args);
 }
 
 /**
@@ -58,15 +55,11 @@ const findScript = loadScript(import.meta.url, './find-restarts.sh');
 
 export async function restartObstacles(host: InstalledNode): Promise<Obstacle[]> {
   const { service, node } = host;
+  // Only apt and dnf, which have a package `name`, restart units during an installation.
   const [unit, name] =
     'name' in host.package && service.kind === 'systemd' ? [service.unit, host.package.name] : ['', ''];
-  const output = await host.query('check for services that might restart the server', findScript, [
-    unit,
-    name,
-    host.dataDir,
-    ...configManagers,
-    ...failoverManagers,
-  ]);
+  const args = [unit, name, host.dataDir, ...configManagers, ...failoverManagers];
+  const output = await host.query('check for services that might restart the server', findScript, args);
   const values = (kind: string): string[] => taggedValues(output, kind);
   const others = [...new Set(values('other'))];
   const active = values('manager').filter((tool) => !failoverManagers.includes(tool));

@@ -87,14 +87,8 @@ export const succeeds = async (host: InstalledNode, { text, args }: Script): Pro
   (await host.asLogin(text, args)).code === 0;
 
 /** Checks that `host.user`, which signals the server and changes its data, owns the process or is root. */
-const ownerObstacles = ({ node, user }: InstalledNode, { pid, command, owner }: ProcessInfo): Obstacle[] =>
-  pid === '0' || owner === user || user === 'root'
-    ? []
-    : [
-        {
-          code: 'HOST_RIGHTS',
-          node,
-          remedy: `Set the node's host.user to ${owner}.`,
-          message: `user ${user} cannot stop ${node}: process ${pid} (${command}) is owned by ${owner}`,
-        },
-      ];
+function ownerObstacles({ node, user }: InstalledNode, { pid, command, owner }: ProcessInfo): Obstacle[] {
+  if (pid === '0' || owner === user || user === 'root') return [];
+  const message = `user ${user} cannot stop ${node}: process ${pid} (${command}) is owned by ${owner}`;
+  return [{ code: 'HOST_RIGHTS', node, remedy: `Set the node's host.user to ${owner}.`, message }];
+}

@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import { AbsolutePath, Command, HostConnection, UserName, Word } from '../../shell/settings.js';
+import { AbsolutePath, Command, HostConnection, UserName, NameArgument } from '../../shell/settings.js';
 
 /** The schema of `host.service`, which starts and stops the server. */
 const ServiceSettings = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('systemd').describe('Manage the server with a systemd unit.'),
-    unit: Word.describe('Name of the systemd unit, for example postgresql@17-main.'),
+    unit: NameArgument.describe('Name of the systemd unit, for example postgresql@17-main.'),
   }),
   z.strictObject({
     kind: z.literal('command').describe('Manage the server with custom commands, which run as the SSH user.'),
@@ -22,11 +22,13 @@ export type ServiceSettings = z.infer<typeof ServiceSettings>;
 const PackageSettings = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('apt').describe('Install Debian packages with apt.'),
-    name: Word.describe("Package that determines the node's version, for example postgresql-17."),
+    name: NameArgument.describe("Package that determines the node's version, for example postgresql-17."),
   }),
   z.strictObject({
     kind: z.literal('dnf').describe('Install RPM packages with dnf (RHEL, Rocky Linux, AlmaLinux).'),
-    name: Word.describe("Package that determines the node's version, for example postgresql17-server."),
+    name: NameArgument.describe(
+      "Package that determines the node's version, for example postgresql17-server.",
+    ),
   }),
   z.strictObject({
     kind: z

@@ -16,6 +16,8 @@ export function parseSudoRules(listing: string): SudoRule[] {
   const rules: SudoRule[] = [];
   let [users, options] = ['', ''];
   for (const line of listing.split('\n')) {
+    // An unindented line starts an entry. Its attributes are indented with spaces, and its commands with a
+    // tab.
     if (/^\S/.test(line)) [users, options] = ['', ''];
     users = /^ +RunAsUsers: (.*)/.exec(line)?.[1] ?? users;
     options = /^ +Options: (.*)/.exec(line)?.[1] ?? options;
@@ -48,6 +50,8 @@ function runsAs(users: string, user: string): boolean {
 const searchPath = ['/usr/bin', '/usr/sbin', '/bin', '/sbin'];
 
 function matchesCommand(rule: string, [binary = '', ...args]: readonly string[]): boolean {
+  // A rule looks like `[sha256:DIGEST] /usr/bin/systemctl start *`. A rule without arguments permits any, and
+  // one with `""` permits none.
   const text = rule.replace(/^(?:sha\d+:\S+ )+/, '');
   if (text === 'ALL') return true;
   const [, path = '', ruleArgs] = /^((?:\\.|[^ ])+)(?: (.*))?$/.exec(text) ?? [];

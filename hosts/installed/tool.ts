@@ -4,7 +4,7 @@ import { loadScript } from '../../shell/load-script.js';
 import type { InstalledNode } from './node.js';
 import { locateRelease } from './package/file.js';
 
-/* Runs tools, such as `pg_controldata` or `etcdutl`, on an installed host (the `NodeExec` port). */
+/* Runs tools, such as `pg_controldata` or `etcdutl`, on an installed host (the `NodeExec` interface). */
 
 const tryBinary = loadScript(import.meta.url, './try-binary.sh');
 const runScript = loadScript(import.meta.url, './run-tool.sh');

@@ -49,10 +49,10 @@ export async function copyData(from: LocalNode, to: LocalNode, launch: LaunchSpe
   }
   from.ctx.signal.throwIfAborted();
   const bytes = await stageCopy(from, to, launch);
+  // Copying takes time. `claim` throws if a newer operation has superseded this one in the meantime.
   await guardedOps(to, to.ctx).claim();
   await commitCopy(to);
-  const detail = { from: from.dataDir, bytes };
-  await appendToJournal(to, { action: 'copy-data', detail });
+  await appendToJournal(to, { action: 'copy-data', detail: { from: from.dataDir, bytes } });
 }
 
 async function stageCopy(from: LocalNode, to: LocalNode, launch: LaunchSpec): Promise<number> {
@@ -206,6 +206,7 @@ export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
       `Move ${to.dataDir} elsewhere first.`,
     );
   }
+  // An earlier attempt completed the move. `adopted` is the renamed source that `moveByCopy` may have left.
   if (isAtTarget) {
     await removeTree(from.adopted);
     return;
@@ -218,8 +219,7 @@ export async function adoptData(from: LocalNode, to: LocalNode): Promise<void> {
   from.ctx.signal.throwIfAborted();
   await guardedOps(to, to.ctx).claim();
   if (!(isAtSource && (await tryRename(from, to)))) await moveByCopy(from, to);
-  const detail = { from: from.dataDir };
-  await appendToJournal(to, { action: 'adopt-data', detail });
+  await appendToJournal(to, { action: 'adopt-data', detail: { from: from.dataDir } });
 }
 
 /** Returns false if the directories are on different file systems. */

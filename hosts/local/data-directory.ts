@@ -12,7 +12,7 @@ import type { LocalNode } from './layout.js';
 import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import { requireStopped } from './running-process.js';
 
-/* Measures, creates and renames the data directory of a local node (the `NodeData` port). */
+/* Measures, creates and renames the data directory of a local node (the `NodeData` interface). */
 
 /** Returns the size and free disk space of the directory, or undefined if it does not exist. */
 export async function inspectDataDirectory(

@@ -11,7 +11,7 @@ import type { Layout, LocalNode } from './layout.js';
 import type { ProcessOwner } from './run-as.js';
 
 /*
- * Reads and writes files in the data directory of a local node (the `NodeFiles` port). The worker may run as
+ * Reads and writes files in the data directory of a local node (the `NodeFiles` interface). The worker may run as
  * root while the server's user controls the directory, so paths are checked for symbolic links.
  */
 

@@ -44,6 +44,7 @@ export interface GuardedOps {
  * checked.
  */
 export function guardedOps(layout: Layout, ctx: EffectContext): GuardedOps {
+  // Returns the reason if the command fails, or undefined if it succeeds.
   const run = async (...argv: string[]): Promise<string | undefined> => {
     ctx.signal.throwIfAborted();
     const args = ['-c', script, 'rollgate', tokenArgument(ctx), ...argv];

@@ -38,7 +38,7 @@ interface LocalHostDeps {
  * outlive the worker, and any later worker can find them. Each node's directory contains the installed
  * version (`current`), the server log (`log/node.log`) and a journal of changes (`rollgate/journal.ndjson`).
  *
- * In addition to the errors of its port, a method throws HOST_UNKNOWN if a system call fails.
+ * In addition to the errors of its interface, a method throws HOST_UNKNOWN if a system call fails.
  */
 export function createLocalHost(deps: LocalHostDeps = {}): HostLookup {
   const now = deps.now ?? (() => new Date());

@@ -42,25 +42,17 @@ export async function signalObstacles(layout: Layout, launch: LaunchSpec): Promi
   const server = await locateProcess(layout, launch).catch(() => undefined);
   if (!server || maySignal(server.pid)) return [];
   const { node } = layout;
-  return [
-    {
-      code: 'HOST_RIGHTS',
-      node,
-      remedy: 'Run the worker as root or as the user that owns the server process.',
-      message: `the worker (UID ${String(process.getuid?.())}) lacks permission to stop ${node} (process ${server.pid})`,
-    },
-  ];
+  const message = `the worker (UID ${String(process.getuid?.())}) lacks permission to stop ${node} (process ${server.pid})`;
+  const remedy = 'Run the worker as root or as the user that owns the server process.';
+  return [{ code: 'HOST_RIGHTS', node, remedy, message }];
 }
 
 /** A missing directory passes, because it is created on demand. */
 async function checkDirectory(path: string): Promise<PathProblem | undefined> {
   const stats = await ifExists(stat(path));
   if (stats && !stats.isDirectory()) {
-    return {
-      path,
-      problem: 'is a file but must be a directory',
-      remedy: `Rename the file: mv ${path} ${path}.file`,
-    };
+    const problem = 'is a file but must be a directory';
+    return { path, problem, remedy: `Rename the file: mv ${path} ${path}.file` };
   }
   return stats && checkAccess(path, constants.W_OK | constants.X_OK);
 }

@@ -62,6 +62,7 @@ export async function inspectProcessWithPs(pid: number): Promise<ProcessFacts | 
       throw error;
     },
   );
+  // The output looks like `Mon Jan  5 10:00:00 2026 Ss postgres -D /data`.
   const match = /^\s*(\w{3} \w{3} +\d+ [\d:]{8} \d{4}) +(\S+) +(.*)$/m.exec(stdout);
   if (!match) {
     if (stdout.trim() === '' && !exists(pid)) return undefined;

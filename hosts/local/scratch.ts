@@ -73,6 +73,7 @@ export async function makeScratchDirectory(local: LocalNode): Promise<void> {
   const owner = await resolveOwner(local);
   if (!owner) return;
   const { mode } = await stat(stateDir);
+  // The node's user needs search (execute) permission on the parent to reach the directory.
   if ((mode & 0o011) !== 0o011) await chmod(stateDir, (mode & 0o777) | 0o011);
   await grantGroupAccess(local.directory, owner);
 }
@@ -116,6 +117,7 @@ export async function removeScratch(local: LocalNode): Promise<void> {
       await removeDurably(removing);
     },
   );
+  // The scratch node's journal is gone, so record the removal in the journal of the node that it belonged to.
   const journal = join(stateDir, basename(local.journal));
   const detail = { directory };
   await appendToJournal({ ...local, record: stateDir, journal }, { action: 'remove-scratch', detail });

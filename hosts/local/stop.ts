@@ -17,9 +17,11 @@ export async function stopNode(local: LocalNode, launch: LaunchSpec, options: St
   if (!target) return;
 
   const guarded = guardedOps(local, local.ctx);
+  // Check the fencing token first, so that a superseded operation writes no journal entry.
   await guarded.claim();
   await journalOnce(local, target, launch);
   await guarded.signal(target, launch.stopSignal);
+  // This `token` encodes the start time of the process, which reveals a reused process ID.
   const { pid, token } = target;
   const details = () => ({ node: local.node, waitingFor: 'stop', pid });
   const [facts, isEnough] = await poll(

@@ -16,7 +16,7 @@ import { inspectProcess } from './process-facts.js';
 import { heartbeating, resolveOwner, type ProcessOwner } from './run-as.js';
 import type { PidRecord } from './running-process.js';
 
-/* Runs tools, such as `pg_controldata` or `etcdutl`, for a local node (the `NodeExec` port). */
+/* Runs tools, such as `pg_controldata` or `etcdutl`, for a local node (the `NodeExec` interface). */
 
 /** The limit for each output stream. Further output is discarded. */
 const maxOutputBytes = 1024 * 1024;
@@ -97,6 +97,7 @@ async function supervise(local: LocalNode, child: ChildProcess, tool: ToolRun): 
     const details = () => ({ node: local.node, tool: tool.executable, pid: child.pid });
     const outcome = await heartbeating(local.ctx, details, () => ended);
     local.ctx.signal.throwIfAborted();
+    // A tool that has an exit code finished before the timeout could kill it, so its result is valid.
     if (limit.signal.aborted && outcome.kind === 'ended' && outcome.code === null)
       throw timeoutError(local, tool);
     return outcome;
@@ -218,6 +219,7 @@ async function runningTools(directory: string): Promise<ToolRecord[]> {
     const text = await ifExists(readFile(join(directory, name), 'utf8'));
     if (text === undefined) continue;
     const record = JSON.parse(text) as ToolRecord;
+    // The token encodes the start time, which reveals a reused process ID.
     if ((await inspectProcess(record.pid))?.token === record.token) running.push(record);
     else await rm(join(directory, name), { force: true });
   }

@@ -46,6 +46,8 @@ export function createHaproxy(
   const name = `HAProxy at ${settings.socket}${machine.kind === 'ssh' ? ` on ${machine.destination}` : ''}`;
   const host = routerHost(name, run);
 
+  // With `guardName`, the commands are sent only while the watchdog of that name is armed. A watchdog is a
+  // timer on the HAProxy host that undoes a temporary change even if every worker fails.
   const send = (commands: readonly string[], ctx: EffectContext, guardName?: string): Promise<string> => {
     const script = guardName === undefined ? sendScript : guardedSendScript;
     const args = [settings.socket, commands.join(';'), guardName ?? ''];
@@ -77,6 +79,9 @@ export function createHaproxy(
   const makeReady = (servers: readonly Server[]): string[] =>
     servers.filter((s) => s.admin !== 'ready').map((s) => set(s, 'state ready'));
 
+  // Reads the server states and arms the watchdog, and returns a function that redirects writes in one
+  // request. A server's `health` is the `backend/name` whose check determines its state, which can be a
+  // tracked server.
   const prepareRelease: NonNullable<Router['prepareRelease']> = async (cluster, primary, ctx) => {
     if (settings.writes.length === 0) return noop;
     const servers = await readServers(cluster, ctx);
@@ -119,19 +124,16 @@ export function createHaproxy(
   return {
     async drain(cluster, node, ctx) {
       const { forNode } = drainableServers(settings, await readServers(cluster, ctx));
-      await change(
-        forNode(node.id)
-          .filter((s) => s.admin === 'ready')
-          .map((s) => set(s, 'state drain')),
-        ctx,
-      );
+      const ready = forNode(node.id).filter((s) => s.admin === 'ready');
+      const commands = ready.map((s) => set(s, 'state drain'));
+      await change(commands, ctx);
     },
 
     async restore(cluster, node, ctx) {
       const startedAt = performance.now();
       let isExpected = false;
       const tryRestore = async (): Promise<boolean> => {
-        const { forNode, left: orphaned } = drainableServers(settings, await readServers(cluster, ctx));
+        const { forNode, orphaned } = drainableServers(settings, await readServers(cluster, ctx));
         const nodeServers = forNode(node.id);
         const timedOut = performance.now() - startedAt >= restoreTimeoutMs;
         // A node can return before HAProxy marks it down. Wait for a passing check, because another failure
@@ -146,13 +148,10 @@ export function createHaproxy(
     },
 
     async state(cluster, node, ctx) {
-      const { forNode, left: orphaned } = drainableServers(settings, await readServers(cluster, ctx));
+      const { forNode, orphaned } = drainableServers(settings, await readServers(cluster, ctx));
       const nodeServers = forNode(node.id);
-      return combineStates(
-        (nodeServers.length > 0 ? nodeServers : orphaned).map((s) =>
-          s.admin === 'ready' ? 'routed' : 'drained',
-        ),
-      );
+      const relevant = nodeServers.length > 0 ? nodeServers : orphaned;
+      return combineStates(relevant.map((s) => (s.admin === 'ready' ? 'routed' : 'drained')));
     },
 
     obstacles: async (cluster, ctx) => {
@@ -173,9 +172,8 @@ export function createHaproxy(
         ...haproxyObstacles(name, settings, cluster, servers, [...new Set(denied)]),
         ...checkProcessSockets(name, settings, cluster, await send(['show info'], ctx)),
       ];
-      return writing.length === 0
-        ? obstacles
-        : [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
+      if (writing.length === 0) return obstacles;
+      return [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
     },
 
     prepareRelease,
@@ -199,7 +197,8 @@ function drainableServers({ writes, backends }: HaproxySettings, servers: readon
     writing,
     all: all.filter((s) => s.node !== undefined),
     forNode: (node: NodeId): readonly NodeServer[] => all.filter((s) => s.node === node),
-    left: all.filter((s) => s.left),
+    // These slots lost their DNS address while drained, so they can no longer be matched to a node.
+    orphaned: all.filter((s) => s.left),
   };
 }
 

@@ -17,6 +17,7 @@ set -f
 # Consume the common arguments, which `scriptArguments` in scripts.ts describes.
 # shellcheck disable=SC2034 # The including scripts use these variables.
 sockets=$1 port=$2 admin=$3 files=$4 writes=$5 login=$6 nodes=$7 rejects_writes_sql=$8 local_node=$9; shift 9
+# `has LIST WORD` succeeds if the space-separated list contains the word.
 has() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; }
 console() { at=$1; shift; "$psql" -XAq -P footer=off -F '|' "host=$at port=$port user=$admin dbname=pgbouncer connect_timeout=2" "$@"; }
 # `query_process SOCKET [PSQL_OPTION...]` runs the given commands, and prints the resulting state as:
@@ -57,6 +58,8 @@ lacks() { case $output in *"entry $1 "*) return 1 ;; esac; }
 query_all() {
   snapshot=$(for socket in $sockets; do {
     output=$(query_process "$socket" "$@")
+    # Query again while entries are missing. `$@` collects the RECONNECT commands, and awk merges the results,
+    # keeping the latest line for each entry, pool and process.
     for _ in 1 2 3 4; do
       set --
       for db in $names; do
@@ -70,6 +73,7 @@ query_all() {
     done
     flock 6; echo "$output"
     for db in $names; do
+      # Report an entry that is still hidden as unpaused, with the address and pool mode of `*`.
       [ "$db" = '*' ] || ! lacks "$db" || echo "$output" | awk -v any=$any -v db="$db" '$1 == "entry" && $2 == any { print $1, db, $3, 0, $5 }'
     done
   } 6</bin/sh & done; wait)
@@ -91,10 +95,12 @@ try_refresh() {
   query_all "$@" || return 1
   if [ -z "$declared" ]; then
     roots=$(config_roots); declared=$(read_files own | tr '\n' ' ')
+    # The fallback is in use if a write entry is `*` or is undeclared, and the configuration declares `*`.
     for db in $writes; do [ "$db" != '*' ] && has "$declared" "$db" || uses_fallback=$declared; done
     has "$uses_fallback" '*' || uses_fallback=
   fi
   [ -n "$uses_fallback" ] || return 0
+  # Rebuild `$names` from the write entries and every undeclared database that PgBouncer currently lists.
   before=$names names=; has "$writes" '*' && names=$any
   for db in $writes $(echo "$snapshot" | awk '$1 != "process" { print $2 }' | sort -u); do
     case $db in '*' | *'?'* | "$any") continue ;; esac
@@ -113,6 +119,7 @@ drop_unreachable() {
   done
   sockets=$reachable
 }
+# Unlike `try_refresh`, the next two functions exit the script if they fail.
 refresh() { try_refresh "$@" || { drop_unreachable; try_refresh "$@"; } || { echo "could not reach the admin console of every PgBouncer process: $sockets" >&2; exit 1; }; }
 require_all_reached() { [ -z "$exited$unresponsive" ] || { echo "could not reach the admin console at$exited$unresponsive" >&2; exit 1; }; }
 paused() { echo "$table" | awk '$3 != 0 { print $1 }'; }

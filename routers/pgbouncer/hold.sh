@@ -30,6 +30,7 @@ for socket in $sockets; do
   set --; for db in $names; do if has "$busy" "$db"; then pause "$socket" -c "PAUSE \"$db\""; else set -- "$@" -c "PAUSE \"$db\""; fi; done
   [ $# = 0 ] || pause "$socket" "$@"
 done
+# `$failed` becomes 124, the exit code of timeout(1), if the transactions do not finish in time.
 failed=0 holding=1
 if [ -n "$has_sessions" ]; then
   end=$(awk -v from="$(uptime_ms)" -v within="$within" 'BEGIN { printf "%d", from + within * 1000 }')
@@ -40,6 +41,7 @@ if [ -n "$has_sessions" ]; then
   kill $pids 2>/dev/null
 else for pid in $pids; do wait "$pid" || failed=$?; done; fi
 if [ "$failed" = 0 ]; then
+  # Keep the pause only if the watchdog is still armed. Otherwise, a worker crash would leave clients paused.
   ! is_armed "$watchdog" || exit 0
   echo 'the client pause was canceled because the watchdog timer that limits it had already expired' >&2
 fi

@@ -71,6 +71,7 @@ export function pgbouncerObstacles(
 
 function checkEntries(inspection: Inspection): void {
   const { settings, nodes, aliases, rows, add } = inspection;
+  // Each process (socket) reports its own row: `NAME ADDRESS PAUSED POOL_MODE`, with `-` for an unset mode.
   const entries = rows('entry');
   for (const name of [...settings.writes, ...settings.reads]) {
     if (entries.filter(([entry]) => entry === name).length >= settings.sockets.length) continue;
@@ -92,6 +93,7 @@ function checkEntries(inspection: Inspection): void {
     }
     checkWriteTarget(inspection, entry, address);
     checkPoolMode(inspection, entry, mode);
+    // `holding` means that a run has armed the watchdog for a pause.
     if (paused !== '0' && rows('holding').length > 0) {
       const remedy =
         'Wait for the run to resume the clients. If its worker has crashed, the watchdog on the PgBouncer host resumes them as soon as a node accepts writes.';
@@ -169,16 +171,8 @@ function checkPoolMode({ settings, config, rows, add }: Inspection, entry: strin
   }
 }
 
-function checkInstance({
-  settings,
-  nodes,
-  config,
-  aliases,
-  here: localNode,
-  migrates,
-  rows,
-  add,
-}: Inspection): void {
+function checkInstance(inspection: Inspection): void {
+  const { settings, nodes, config, aliases, here: localNode, migrates, rows, add } = inspection;
   if (settings.beside !== undefined && localNode === undefined) {
     add(
       'ROUTER_LACKS_NAME',
@@ -193,6 +187,7 @@ function checkInstance({
       'Remove this PgBouncer from routing, and arrange for its clients to connect to the target cluster after cutover.',
     );
   }
+  // `other` rows are the entries that the routing settings do not cover.
   const unlisted = new Set(
     rows('other').flatMap(([entry = '', address = '']) =>
       nodes.includes(address) || aliases.has(address) ? [`${entry} (at ${address})`] : [],
@@ -221,6 +216,8 @@ function checkConfigFiles({ settings, add }: Inspection, output: string): void {
   // These lines are separated by tabs, because file names can contain spaces.
   for (const line of output.split('\n')) {
     const [kind, entry = '', reason = ''] = line.split('\t');
+    // A `stuck` entry cannot be redirected. Its name is `-` for a permission problem and `/` for a syntax
+    // error.
     if (kind !== 'stuck') continue;
     if (entry === '-') {
       const remedy = `In routing.files, list the files that contain PgBouncer's [databases] entries, and make them writable by ${settings.user}.`;
@@ -240,6 +237,7 @@ function checkConfigFiles({ settings, add }: Inspection, output: string): void {
 const perNodeHint =
   'If each node has its own PgBouncer, set routing.beside to the ID of the local node instead.';
 
+/** Matches a Unix socket address, whose host is empty (`:5432`), a directory, or an abstract `@name`. */
 const isSocket = (address: string): boolean => /^(:|\/|@)/.test(address);
 
 /**

@@ -7,6 +7,7 @@
 . ../../shell/watchdog-files.sh
 primary=$1 tries=$2
 ! is_armed "$3" || holding=1
+# Nothing is left to do if no entry is paused or points to another node.
 refresh; [ -n "$(paused)$(misdirected)" ] || { require_all_reached; exit 0; }
 while wrong=$(unwritable_targets); [ -n "$wrong" ]; do
   tries=$((tries - 1)); [ "$tries" -gt 0 ] || { echo "no writable node is reachable at $(echo "$wrong" | tr '\n' ' ')" >&2; exit 1; }

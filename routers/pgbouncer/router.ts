@@ -52,13 +52,8 @@ export function createPgbouncer(
   const query = (script: string, cluster: ClusterSpec, args: readonly string[], ctx: EffectContext) =>
     host.query(script, [...commonArgs(cluster), ...args], ctx);
   const arm = (cluster: ClusterSpec, ctx: EffectContext): Promise<boolean> => {
-    const watchdog = {
-      name: timerName(cluster),
-      afterMs: limit,
-      script: scripts.watchdog,
-      args: commonArgs(cluster),
-    };
-    return host.armWatchdog(watchdog, ctx);
+    const action = { script: scripts.watchdog, args: commonArgs(cluster) };
+    return host.armWatchdog({ name: timerName(cluster), afterMs: limit, ...action }, ctx);
   };
   /** A watchdog that has already fired resumes the clients too, so callers ignore the result. */
   const disarm = (cluster: ClusterSpec, ctx: EffectContext) => host.cancelWatchdog(timerName(cluster), ctx);
@@ -114,17 +109,11 @@ export function createPgbouncer(
     state: () => Promise.resolve('not-managed'),
 
     async obstacles(cluster, ctx, migrates) {
-      const output = await query(
-        scripts.inspect,
-        cluster,
-        [settings.reads.join(' '), timerName(cluster)],
-        ctx,
-      );
+      const args = [settings.reads.join(' '), timerName(cluster)];
+      const output = await query(scripts.inspect, cluster, args, ctx);
       const nodes = cluster.nodes.map(addressOf);
-      const obstacles = pgbouncerObstacles(name, settings, nodes, output, {
-        migrates,
-        here: localAddress(cluster),
-      });
+      const options = { migrates, here: localAddress(cluster) };
+      const obstacles = pgbouncerObstacles(name, settings, nodes, output, options);
       return [...obstacles, ...(await checkWatchdogSupport(name, run, ctx))];
     },
 
@@ -135,12 +124,8 @@ export function createPgbouncer(
     async waiting(cluster, ctx) {
       const paused = await query(scripts.held, cluster, [], ctx);
       if (paused === '') return [];
-      return [
-        {
-          key: `${name} ${paused}`,
-          what: `clients of ${paused.replaceAll(' ', ', ')} are paused by ${name}`,
-        },
-      ];
+      const description = `clients of ${paused.replaceAll(' ', ', ')} are paused by ${name}`;
+      return [{ key: `${name} ${paused}`, what: description }];
     },
 
     async prolong(cluster, ctx) {

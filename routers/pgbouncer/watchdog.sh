@@ -12,5 +12,6 @@ find_primary() {
 successes=0
 while [ "$successes" -lt 3 ]; do
   primary=$(find_primary)
+  # `refresh` exits on failure, so the attempt runs in a subshell.
   if [ -n "$primary" ] && (refresh; [ -z "$(unwritable_targets)" ] && redirect && resume_clients && restore_login_retry && [ -z "$unresponsive" ]); then successes=$((successes + 1)); sleep 1; else successes=0; sleep 0.3; fi
 done

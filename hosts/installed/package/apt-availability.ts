@@ -23,7 +23,10 @@ export interface PackageSources {
   readonly withdrawn: readonly string[];
 }
 
-/** Whether the packages are on the host or can be downloaded. Otherwise, the reason why they are unavailable. */
+/**
+ * `there` means that the packages are on the host, and `to-fetch` that a run can download or rebuild them.
+ * Any other value explains why they are unavailable.
+ */
 type Availability = 'there' | 'to-fetch' | ArtifactState;
 
 /**

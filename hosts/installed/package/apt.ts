@@ -105,11 +105,8 @@ async function inspect(
       'Add a repository that provides these packages to the host, or correct the package versions in spec.artifacts',
     );
   }
-  const output = requireSuccess(
-    host,
-    `check the availability of ${wanted.join(' ')}`,
-    result,
-  ).stdout.toString();
+  const action = `check the availability of ${wanted.join(' ')}`;
+  const output = requireSuccess(host, action, result).stdout.toString();
   const lines = outputLines(output);
   const kilobytes = (key: string): number[] => taggedValues(output, key).map(Number);
   const needed = kilobytes('size').reduce((sum, size) => sum + size, 0);
@@ -118,15 +115,19 @@ async function inspect(
     const problem = `installing ${wanted.join(' ')} requires ${needed} kB in /usr and /var, but only ${free} kB is free`;
     return unavailable(problem, 'Free up disk space on the host, for example with "apt-get clean"');
   }
+  // apt prints each package's URI in quotes, such as `'http://…'`. Only `file:` and `copy:` are local. The
+  // script prints `kept` if rollgate has cached the packages, and `stale` if the host's package lists are
+  // outdated.
   const sources = {
     installed: await isInstalled(host, artifact),
     cached: lines.includes('kept'),
     remote: lines.includes('stale') || lines.some((line) => /^'(?!file:|copy:)/.test(line)),
     withdrawn: lines.flatMap((line) => /^Reinstallation of (\S+) is not possible/.exec(line)?.[1] ?? []),
   };
+  // The sudoers rules are generated from the declared versions, so they may not cover a detected one.
   if (artifact !== declared) {
-    const wanted = [installCommand(artifact), ...(sources.remote ? fetchCommands(artifact) : [])];
-    const denied = await checkPermissions(host, wanted);
+    const commands = [installCommand(artifact), ...(sources.remote ? fetchCommands(artifact) : [])];
+    const denied = await checkPermissions(host, commands);
     if (denied.length > 0) return { kind: 'undeclared', remedy: declareRemedy(version, artifact) };
   }
   const availability = await checkAvailability(host, artifact, sources);
@@ -152,6 +153,7 @@ async function findPackages(
   for (const lists of ['', 'fresh']) {
     const output = await host.query(action, versionsScript, [name, lists], 120_000);
     const exact = taggedValues(output, 'offered').find((candidate) => upstreamVersion(candidate) === version);
+    // `bound` packages require the exact version of the server package.
     const names = [name, ...taggedValues(output, 'bound')];
     if (exact !== undefined) return { packages: Object.fromEntries(names.map((pkg) => [pkg, exact])) };
   }

@@ -97,20 +97,18 @@ export async function runListing(
 ): Promise<readonly DigestedEntry[] | undefined> {
   const result = await host.asLogin(script, args, 600_000);
   if (result.code === absentCode) return undefined;
-  const entries = parseListing(requireSuccess(host, `read ${path}`, result).stdout.toString('utf8'));
-  if (typeof entries === 'string')
-    throw unknownHost(
-      host.node,
-      `could not compute the digest of ${path} because of an unsupported entry: ${entries}`,
-    );
-  return entries;
+  return parseListing(host, path, requireSuccess(host, `read ${path}`, result).stdout.toString('utf8'));
 }
 
-/** Parses the output of `list.sh`. Returns a description instead if an entry is not supported. */
-function parseListing(text: string): DigestedEntry[] | string {
+/** Parses the output of `list.sh`. @throws HOST_UNKNOWN if an entry is not supported. */
+function parseListing({ node }: InstalledNode, root: string, text: string): DigestedEntry[] {
+  const unsupported = (entry: string): Error =>
+    unknownHost(node, `could not compute the digest of ${root} because of an unsupported entry: ${entry}`);
   const entries = new Map<string, DigestedEntry>();
   let link = '';
   for (const line of text.split('\n')) {
+    // Examples are `file SHA256  ./bin/etcd` and `directory  ./bin`. An `executable` line follows the file's
+    // `file` line, and `target` and `outside` lines describe the preceding `link`.
     const [, kind = '', sum = '', name = ''] = /^(\w+) ([0-9a-f]*) [ *]?(.*)$/.exec(line) ?? [];
     const path = name.replace(/^\.\//, '');
     if (line === '' || (kind === 'directory' && path === '.')) continue;
@@ -132,14 +130,16 @@ function parseListing(text: string): DigestedEntry[] | string {
         break;
       case 'outside':
         if (name === 'other')
-          return `symbolic link ${link}, whose target is outside the directory and is not a regular file`;
+          throw unsupported(
+            `symbolic link ${link}, whose target is outside the directory and is not a regular file`,
+          );
         if (name !== '') {
           const target = entries.get(link)?.content ?? '';
           entries.set(link, { kind: 'link', path: link, content: `${target}\0${name}` });
         }
         break;
       default:
-        return JSON.stringify(line);
+        throw unsupported(JSON.stringify(line));
     }
   }
   return [...entries.values()];

@@ -48,18 +48,11 @@ export function cacheRpms(artifact: PackageArtifact): readonly RootCommand[] {
   // File names do not include the epoch.
   const names = exactRpms(artifact).map((rpm) => rpm.replace(/-\d+:/, '-'));
   const move = ['-exec', 'mv', '-t', rpmCacheDir(artifact), '{}', '+'];
+  const byName = nameMatches(`(${names.map(asPattern).join('|')}).${architectures}.rpm`);
   const globs = names.flatMap((name) => ['-o', '-name', `${name}.*.rpm`]).slice(1);
   return [
     ['mkdir', '-p', rpmCacheDir(artifact)],
-    withLegacy(
-      [
-        'find',
-        downloadDir,
-        ...nameMatches(`(${names.map(asPattern).join('|')}).${architectures}.rpm`),
-        ...move,
-      ],
-      ['find', downloadDir, '(', ...globs, ')', ...move],
-    ),
+    withLegacy(['find', downloadDir, ...byName, ...move], ['find', downloadDir, '(', ...globs, ')', ...move]),
   ];
 }
 
@@ -87,17 +80,8 @@ export const installRpmrebuild = dnf('install', 'rpmrebuild');
  * Installs the cached packages over any version, including the duplicates from an interrupted installation.
  */
 export function installCachedRpms(artifact: PackageArtifact, ...test: readonly '--test'[]): RootCommand {
-  const install = [
-    '-exec',
-    'rpm',
-    '-U',
-    ...test,
-    '--oldpackage',
-    '--replacepkgs',
-    '--replacefiles',
-    '{}',
-    '+',
-  ];
+  const rpm = ['rpm', '-U', ...test, '--oldpackage', '--replacepkgs', '--replacefiles'];
+  const install = ['-exec', ...rpm, '{}', '+'];
   return withLegacy(
     ['find', rpmCacheDir(artifact), ...nameMatches('.+rpm'), ...install],
     ['find', rpmCacheDir(artifact), '-name', '*.rpm', ...install],

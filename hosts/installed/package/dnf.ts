@@ -64,6 +64,8 @@ export const dnf = (host: InstalledNode, { name }: Extract<PackageSettings, { ki
     // The cache may have been cleared since the packages were staged.
     if (!(await isCached(host, artifact))) await fetch(host, name, version, artifact);
     const names = Object.keys(artifact.packages).join(' ');
+    // `offline` is the third word of the version lock command: the option that disables all repositories, in
+    // the form that sudo permits on this host.
     const [restore = [], [, , offline = ''] = []] = await choosePermitted(host, [
       installCachedRpms(artifact),
       ...lockCommands([name]),
@@ -113,6 +115,7 @@ async function inspect(
   if (listedVersion !== version) return wrongVersion(name, version, listedVersion);
   const incomplete = checkDependents(name, await listSiblings(host, name), artifact);
   if (incomplete) return incomplete;
+  // The sudoers rules are generated from the declared versions, so they may not cover a detected one.
   if (artifact !== declared) {
     const denied = await checkPermissions(host, [installCachedRpms(artifact), tryRpms(artifact)]);
     if (denied.length > 0) return { kind: 'undeclared', remedy: declareRemedy(version, artifact) };
@@ -144,10 +147,13 @@ async function planStaging(
     return { kind: 'unknown', reason: `could not run dnf on the host: ${output}` };
   const dependencies = undeclaredDependencies(artifact, result.stdout.toString('utf8'));
   if (dependencies) return dependencies;
+  // The trial runs with `--cacheonly`. An error about that option only means that a download is needed.
   const isOffered =
     // For installed packages, query the repositories, which may have dropped them since the last refresh.
     (subcommand === 'install' && (result.code === 0 || /cache-?only/i.test(output))) ||
     (!cached && (await areOffered(host, artifact)));
+  // Staging cannot help if the cached packages failed the trial, or if there is nothing to download or
+  // rebuild.
   if (cached || (!isOffered && subcommand === 'install')) {
     return unavailable(
       `${wanted} cannot be installed on the host: ${output}`,
@@ -179,6 +185,7 @@ async function planRebuild(
   const script = 'command -v rpmrebuild || dnf repoquery -q rpmrebuild';
   const tool = (await host.asLogin(script, [], dnfTimeoutMs)).stdout.toString('utf8').trim();
   if (tool === '') return undefined;
+  // A path means that rpmrebuild is installed. Other output is the name of an available package.
   return [...(tool.startsWith('/') ? [] : [installRpmrebuild]), ...rebuildRpms(artifact)];
 }
 
@@ -187,6 +194,7 @@ const dnfTimeoutMs = 120_000;
 async function isCached(host: InstalledNode, artifact: PackageArtifact): Promise<boolean> {
   const script =
     'place=$1; shift; for name; do find "$place" -name "$name.*.rpm" 2>/dev/null | grep -q . || exit; done';
+  // File names omit the epoch, such as `1:` in `name-1:17.10-1`.
   const files = exactRpms(artifact).map((rpm) => rpm.replace(/-\d+:/, '-'));
   return (await host.asLogin(script, [rpmCacheDir(artifact), ...files])).code === 0;
 }

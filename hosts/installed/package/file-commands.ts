@@ -33,11 +33,8 @@ export function replaceBinaries(binary: string, release: string): RootCommand {
     ['cp', '--attributes-only', '--preserve=mode,ownership', old, temporary],
     ['mv', '-fT', temporary, old],
   ];
-  return findBinaries(
-    release,
-    binary,
-    steps.flatMap((step) => ['-execdir', ...step, ';']),
-  );
+  const actions = steps.flatMap((step) => ['-execdir', ...step, ';']);
+  return findBinaries(release, binary, actions);
 }
 
 /** Saves the installed binaries in the directory `release` for a rollback. */

@@ -39,6 +39,8 @@ export const binaryInstaller = (
   const installed = () => readVersion(host, path);
   const name = basename(path);
 
+  // The sources are tried in this order: the release directory, a trial download, and the installed binaries.
+  // In the result, `fetch` means that a run must still create the release directory.
   const inspect: Installer['inspect'] = async (version, artifact) => {
     const isInstalled = (await installed()) === version;
     const declared = artifact?.path === undefined ? undefined : artifact;
@@ -132,6 +134,8 @@ export const binaryInstaller = (
       if ((await installed()) !== version) await fetch(version, declared);
       requireVerified(host.node, version, declared, await inspect(version, declared));
       const release = await listBinaries(host, join(declared.path, name));
+      // Compare the companion tools too, because an interrupted installation may have replaced only some
+      // binaries.
       const matchesRelease = async (): Promise<boolean> => {
         if ((await installed()) !== version) return false;
         const binaries = await listBinaries(host, path);

@@ -17,6 +17,7 @@ export async function packagePinObstacles(
   artifacts: Readonly<Record<string, ArtifactSpec>>,
 ): Promise<Obstacle[]> {
   const { package: installer } = host;
+  // Only the apt and dnf installers have a package `name`.
   const names = 'name' in installer ? packageNames(artifacts) : [];
   if (names.length === 0) return [];
   const [script, listCommand] =

@@ -31,6 +31,7 @@ export async function readNextStart(host: InstalledNode): Promise<NextStart | un
  * https://www.freedesktop.org/software/systemd/man/latest/systemd.exec.html#EnvironmentFile=.
  */
 function parseEnvFile(text: string): Record<string, string> {
+  // In `NAME="a b" c`, the groups are `NAME`, `"a b"` and `c`. `[^]` also matches a line break.
   const line =
     /^[ \t]*([A-Za-z_]\w*)[ \t]*=((?:[ \t]*(?:'[^']*'|"(?:\\[^]|[^"\\])*"))*)[ \t]*((?:\\[^]|[^\n\\])*)$/gm;
   return Object.fromEntries(

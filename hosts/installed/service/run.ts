@@ -24,6 +24,9 @@ import type { Script } from './service.js';
 /*
  * Finds, stops and starts the server process on an installed host. A supervisor, such as Patroni, may run
  * between the service and the server. It is `active` if it controls the server, and `idle` if it is paused.
+ *
+ * The `token` of a process is `BOOT_ID/START_TICKS`, which distinguishes processes with the same PID. It is
+ * unrelated to the fencing token, which stops a superseded worker from changing the node.
  */
 
 const describeProcess = loadScript(import.meta.url, './describe-process.sh');
@@ -46,11 +49,8 @@ async function locate(host: InstalledNode, launch: LaunchSpec): Promise<ProcessI
     await requireIdle(host, launch);
     return undefined;
   }
-  return parseProcess(
-    host,
-    launch,
-    requireSuccess(host, 'look up the server process', result).stdout.toString(),
-  );
+  const { stdout } = requireSuccess(host, 'look up the server process', result);
+  return parseProcess(host, launch, stdout.toString());
 }
 
 /** Returns the ID of the service's main process, or 0 if it has none. */
@@ -62,6 +62,7 @@ async function requireIdle(host: InstalledNode, { supervisor }: LaunchSpec): Pro
   if ((await servicePid(host)) === 0) return;
   // On a joining node, the supervisor runs before it creates the data directory.
   const mode = supervisor && (await readMode(host))?.mode;
+  // These two modes mean that a run is still adding the node to the cluster.
   if (mode === 'preparing' || mode === 'seeded') return;
   throw unknownHost(
     host.node,
@@ -76,6 +77,8 @@ function parseProcess(host: InstalledNode, launch: LaunchSpec, output: string): 
   const pid = Number(field('pid'));
   const [bootTime = '', bootId = ''] = (field('boot') ?? '').split(' ');
   const server = parseProcStat(pid, stat, bootTime, bootId);
+  // A PID from the service is current. A PID file can be stale, so its process must also run the expected
+  // binary in the data directory.
   if (!server || launch.pidFile === undefined) return server;
   const exe = basename((field('exe') ?? '').replace(/ \(deleted\)$/, ''));
   if (exe !== '' && exe !== basename(launch.executable)) return undefined;
@@ -88,6 +91,7 @@ function parseProcess(host: InstalledNode, launch: LaunchSpec, output: string): 
 
 /** Returns true if rollgate stopped the server and nothing has started it since. */
 async function wasStoppedByRollgate(host: InstalledNode, launch: LaunchSpec): Promise<boolean> {
+  // The server writes this file at every start. If the system has none, `-` names a file that does not exist.
   const startFile = `${host.dataDir}/${launch.startFile ?? '-'}`;
   const args = [statePaths(host).journal, startFile];
   const output = await host.queryAsOwner('read the .rollgate-journal file', lastStop, args);
@@ -96,6 +100,7 @@ async function wasStoppedByRollgate(host: InstalledNode, launch: LaunchSpec): Pr
   return stoppedAt !== undefined && Number(taggedValues(output, 'started')[0] ?? '') * 1000 <= stoppedAt;
 }
 
+/** Reports whether the server is running. `ours` is true if rollgate stopped it. */
 export async function readStatus(host: InstalledNode, launch: LaunchSpec): Promise<HostStatus> {
   const [server, ours] = await Promise.all([locate(host, launch), wasStoppedByRollgate(host, launch)]);
   if (!server) return { kind: 'stopped', ours };
@@ -140,6 +145,7 @@ export async function stopNode(
   if (stopsService) await runStopStep(journalScript, []);
   const failures: RollgateError[] = [];
   const stopFailed = (reason: string) => unknownHost(host.node, `could not stop the service: ${reason}`);
+  // The stop command can block until the server exits, so it runs concurrently with the polling below.
   const stopping = stopsService
     ? runGuarded(host, manager.stop, timeoutMs).then(
         ({ code, stdout, stderr }) => {
@@ -271,6 +277,7 @@ export async function startNode(host: InstalledNode, launch: LaunchSpec): Promis
       return;
     }
     const starting = await isStarting(host);
+    // The final lookup catches a server that appeared while the service was being queried.
     const hasFailed =
       !starting &&
       performance.now() >= graceDeadline &&
