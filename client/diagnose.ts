@@ -35,13 +35,8 @@ export async function diagnose(sessions: SessionSource): Promise<readonly Check[
     return [failedCheck('temporal', error)];
   }
   const address = session.connection.options.address;
-  const checks: Check[] = [
-    {
-      name: 'temporal',
-      ok: true,
-      observed: `connected to ${address === '' ? temporalAddress() : address}`,
-    },
-  ];
+  const observed = `connected to ${address === '' ? temporalAddress() : address}`;
+  const checks: Check[] = [{ name: 'temporal', ok: true, observed }];
   const namespace = await runCheck('namespace', () => checkNamespace(session));
   checks.push(namespace);
   if (!namespace.ok) return checks;

@@ -26,7 +26,7 @@ export interface RejoinOptions extends WaitOptions, Pick<ControlInput, 'by' | 'r
  */
 export async function drainNode(
   { cluster, node }: StartDrainInput,
-  runs: { begin(): Promise<RunHandle>; get(cluster: string): Promise<RunHandle> },
+  runs: { start(): Promise<RunHandle>; get(cluster: string): Promise<RunHandle> },
   options?: WaitOptions,
 ): Promise<RunHandle> {
   if (!cluster.nodes.some((n) => n.id === node)) {
@@ -37,7 +37,7 @@ export async function drainNode(
       `Specify one of these nodes: ${names}.`,
     );
   }
-  const handle = await runs.begin().catch(async (error: unknown) => {
+  const handle = await runs.start().catch(async (error: unknown) => {
     if (!hasCode(error, 'RUN_ALREADY_RUNNING')) throw error;
     const existing = await runs.get(cluster.name);
     const state = await existing.status();
@@ -69,6 +69,7 @@ export async function rejoinNode(
     const drainsNode =
       'upgrade' in state.spec ? usesExternalUpdater(state.spec.upgrade) : isDrainOf(state, node);
     const progress = state.nodes.find((n) => n.id === node);
+    // `withCaller` is set while the node is handed over to the caller for maintenance.
     return drainsNode && progress?.status === 'complete' && progress.withCaller === undefined;
   };
   // Skip the request if the node has already rejoined, so that repeating the call succeeds.

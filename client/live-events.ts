@@ -4,7 +4,7 @@ import type { NodeChange, RunState, TimelineEvent } from '../core/index.js';
 import { changeText } from '../core/run/wording.js';
 
 /**
- * Add the events of a switchover in progress to the timeline. A single activity performs the whole switchover, so the
+ * Adds the events of a switchover in progress to the timeline. A single activity performs the whole switchover, so the
  * workflow records its events only afterward. Until then, they are available from the activity's heartbeats.
  */
 export async function withLiveEvents(
@@ -12,28 +12,22 @@ export async function withLiveEvents(
   { raw }: Pick<WorkflowExecutionDescription, 'raw'>,
   { payloadCodecs, payloadConverter }: LoadedDataConverter,
 ): Promise<RunState> {
+  // `settlePrimary` is the stored name of the switchover activity.
   const activity = raw.pendingActivities?.find(({ activityType }) => activityType?.name === 'settlePrimary');
   let payloads = activity?.heartbeatDetails?.payloads;
   if (!payloads?.length) return state;
+  // The description contains raw payloads. Codecs decode in the reverse order of encoding.
   for (const codec of payloadCodecs.toReversed()) payloads = await codec.decode(payloads);
   const events = payloads
     .flatMap(
       (payload) =>
         payloadConverter.fromPayload<{ changes?: NodeChange[] } | undefined>(payload)?.changes ?? [],
     )
-    .flatMap((change): TimelineEvent[] =>
-      change.at === undefined
-        ? []
-        : [
-            {
-              at: change.at,
-              kind: 'switchover',
-              step: state.step,
-              node: change.node,
-              text: changeText(change),
-            },
-          ],
-    )
+    .flatMap((change): TimelineEvent[] => {
+      const { at, node } = change;
+      if (at === undefined) return [];
+      return [{ at, kind: 'switchover', step: state.step, node, text: changeText(change) }];
+    })
     // The activity may have finished between the description and the status query.
     .filter(({ text }) => !state.timeline.some((recorded) => recorded.text === text));
   return { ...state, timeline: [...state.timeline, ...events] };

@@ -320,6 +320,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     });
 
   const get: RollgateClient['get'] = async (clusterOrWorkflowId, runId) => {
+    // A workflow ID is `rollgate/<cluster>`, and a cluster name cannot contain a slash.
     const workflowId = clusterOrWorkflowId.includes('/')
       ? clusterOrWorkflowId
       : workflowIdOf(clusterOrWorkflowId);
@@ -330,7 +331,9 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
       .describe()
       .catch(rethrowFor(subject));
     if (!kindsOfRuns.has(description.type)) throw notARun(subject, description.type);
+    // A run that started without search attributes has the cluster name in its workflow ID.
     const cluster = attributeOf(description, 'cluster') ?? workflowId.slice(workflowIdOf('').length);
+    // A release train records its name in the memo of each run that it starts.
     const { train } = (description.memo?.['train'] ?? {}) as Partial<RunMark>;
     const handle = createRunHandle(sessions, { cluster, workflowId, runId: firstRunIdOf(description) });
     return train === undefined ? handle : { ...handle, train };
@@ -338,9 +341,10 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
 
   const plan: RollgateClient['plan'] = (cluster, upgrade) => {
     const input: RunInput = { cluster, upgrade };
-    return request<Plan>('plan', `plan the ${cluster.system} upgrade to ${upgrade.to}`, input);
+    return request('plan', `plan the ${cluster.system} upgrade to ${upgrade.to}`, input);
   };
 
+  // Temporal reports whether a workflow is open, so this check needs no worker.
   async function isBusy(cluster: string): Promise<boolean> {
     const { client } = await sessions.open();
     const handle = client.workflow.getHandle(workflowIdOf(cluster));
@@ -358,34 +362,26 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     startMigration: (input) => start(runStartOf(input)),
     startGrowth: (input) => start(runStartOf(input)),
     startStorageChange: (input) => start(runStartOf(input)),
-    planGrowth: (input) => request<Plan>('planGrowth', 'plan adding or rebuilding nodes', input),
-    planStorageChange: (input) => request<Plan>('planStorageChange', 'plan the storage change', input),
+    planGrowth: (input) => request('planGrowth', 'plan adding or rebuilding nodes', input),
+    planStorageChange: (input) => request('planStorageChange', 'plan the storage change', input),
 
     planSwitch: (input) =>
-      request<Plan>(
+      request(
         'planSwitch',
         `plan the ${input.cluster.system} version switch to feature level ${input.versionSwitch.to}`,
         input,
       ),
     planMigration: (input) =>
-      request<Plan>(
-        'planMigration',
-        `plan the major upgrade to target cluster ${input.destination.name}`,
-        input,
-      ),
+      request('planMigration', `plan the major upgrade to target cluster ${input.destination.name}`, input),
     planPipeline: (input) =>
-      request<PipelinePlan>(
-        'planPipeline',
-        `plan pipeline stages ${input.pipeline.stages.join(', ')}`,
-        input,
-      ),
+      request('planPipeline', `plan pipeline stages ${input.pipeline.stages.join(', ')}`, input),
     planFormation: (cluster, formation, stages) => {
       const input: FormationInput = { cluster, formation, stages };
       const summary = `plan the cluster formation from ${formation.seed} (${stages.join(', ')})`;
-      return request<Plan>('planFormation', summary, input);
+      return request('planFormation', summary, input);
     },
 
-    drain: (input, options) => drainNode(input, { begin: () => start(drainRun(input)), get }, options),
+    drain: (input, options) => drainNode(input, { start: () => start(drainRun(input)), get }, options),
     rejoin: async (cluster, node, options) => rejoinNode(await get(cluster), node, options),
 
     get,
@@ -398,7 +394,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
         idPrefix: `rollgate-validate/${handle.cluster}`,
         input,
         summary: `${handle.cluster}: compare the source and target clusters`,
-        timeout: '7d',
+        timeout: dataOperationTimeout,
       });
     },
 
@@ -409,7 +405,7 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
         idPrefix: `rollgate-discard/${cluster.name}`,
         input: { cluster, destination, migration } satisfies MigrationInput,
         summary: `${cluster.name}: clean up the major upgrade to target cluster ${destination.name}`,
-        timeout: '7d',
+        timeout: dataOperationTimeout,
       });
     },
 
@@ -418,23 +414,17 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     planTrain: (input) => planTrain(input, { plan, isBusy }),
     startTrain: async (input) => {
       const documents = validateAndPack(input);
-      return createTrainHandle(
-        sessions,
-        input.train.name,
-        await startTrain(await sessions.open(), documents),
-      );
+      const runId = await startTrain(await sessions.open(), documents);
+      return createTrainHandle(sessions, input.train.name, runId);
     },
     getTrain: (name, runId) => getTrain(sessions, name, runId),
     listTrains: async ({ limit = 50 } = {}) => listTrains(await sessions.open(), limit),
 
-    inspect: (cluster) => request<ClusterView>('inspect', 'inspect all nodes', { cluster }),
+    inspect: (cluster) => request('inspect', 'inspect all nodes', { cluster }),
     inspectFormation: (cluster, formation) => {
       const input = { cluster, formation };
-      return request<FormationView>(
-        'inspectFormation',
-        `inspect seed node ${formation.seed} and the cluster members`,
-        input,
-      );
+      const summary = `inspect seed node ${formation.seed} and the cluster members`;
+      return request('inspectFormation', summary, input);
     },
 
     workers: () => sessions.open().then(listWorkers).catch(rethrowFor('the list of workers')),
@@ -442,6 +432,12 @@ export function createRollgateClient(options: RollgateClientOptions = {}): Rollg
     close: () => sessions.close(),
   };
 }
+
+/**
+ * The Temporal execution timeout (seven days) for validating or discarding a major upgrade. The default
+ * of 20 minutes is sized for plans and inspections, whereas a validation reads every replicated row.
+ */
+const dataOperationTimeout = '7d';
 
 const notARun = (subject: string, type: string): RollgateError =>
   new RollgateError(

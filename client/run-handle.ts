@@ -221,9 +221,11 @@ export async function executeWorkflow<T>(
     const result = handle.result();
     const abandoned = detectStall(session, handle, finished.signal).then(async (error) => {
       if (finished.signal.aborted || !error) return;
+      // Record the reason first, because termination rejects `result` with a generic error.
       stall.error = error;
       await handle.terminate(error.message);
     });
+    // The second branch propagates a failure of the stall monitor. Only `result` supplies the value.
     return await Promise.race([result, abandoned.then(() => result)]);
   } catch (error) {
     if (stall.error) throw stall.error;

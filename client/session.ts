@@ -44,17 +44,12 @@ export function createSessionSource(options: {
 
   async function connect(): Promise<Session> {
     const payloadCodecs = options.codec === undefined ? undefined : await loadCodec(options.codec);
-    const given = options.connection;
-    const { connection, namespace } = given
-      ? { connection: given, namespace: 'default' }
+    const { connection, namespace: defaultNamespace } = options.connection
+      ? { connection: options.connection, namespace: 'default' }
       : await connectTemporal();
-    const chosen = options.namespace ?? namespace;
-    return {
-      client: new Client({ connection, namespace: chosen, dataConverter: { payloadCodecs } }),
-      connection,
-      namespace: chosen,
-      taskQueue,
-    };
+    const namespace = options.namespace ?? defaultNamespace;
+    const client = new Client({ connection, namespace, dataConverter: { payloadCodecs } });
+    return { client, connection, namespace, taskQueue };
   }
 
   return {

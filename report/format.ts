@@ -23,6 +23,12 @@ export const formatValue = (value: string): string => (value === '' ? '(empty)' 
 
 export const msBetween = (from: string, to: string): number => Math.max(0, Date.parse(to) - Date.parse(from));
 
+/** An interval between two times in ISO 8601 format. */
+export interface Span {
+  readonly from: string;
+  readonly to: string;
+}
+
 export const formatElapsed = (from: string, to: string): string => formatMs(msBetween(from, to));
 
 /** The times of a run, pipeline, train or step. `endedAt` is absent while it is in progress. */

@@ -40,6 +40,8 @@ export function describeEvidence({ migration, writes }: Summary): (readonly [str
   const { source, cuts, switches, sourceVerifiedBy, asynchronousSince, foreignWrites = [] } = migration;
   const completed = switches.filter((s) => s.result === 'done');
   const cutoverEvidence = completed.map(({ direction }, i): readonly [string, string] => {
+    // Completed cutovers and rollbacks alternate, and each pair shares a number. The validation that
+    // follows each one is stored as `cutover-N` or `cut-back-N`.
     const number = Math.floor(i / 2) + 1;
     const [name, label] =
       direction === 'forward'

@@ -8,9 +8,12 @@ import { alarm, joinBlocks, labeled, periodLine, renderText } from './text.js';
 
 /*
  * The text report of a pipeline (a sequence of runs called stages), and the parts that it shares with the
- * HTML report. A chapter is the report of one executed stage or of its rollback.
+ * HTML report. A chapter is the report of one executed stage or of its rollback, printed as "Part N".
+ * Stages are numbered in planned order and chapters in execution order, so a stage that completed and was
+ * later rolled back has two chapters. `summary.json` refers to a chapter by its run ID.
  */
 
+/** The columns of the text table. The untitled column contains the stage number. */
 const stageColumns = [
   '',
   'Stage',
@@ -26,7 +29,6 @@ const stageColumns = [
 /** Renders a pipeline's `summary.txt`: an overview, then the full run report of each chapter. */
 export function renderPipelineText(pipeline: PipelineSummary): string {
   const rows = stageRows(pipeline);
-  const started = rows.filter((r) => r.chapter !== undefined).length;
   const head = [
     alarms(rows),
     heading(pipeline),
@@ -37,9 +39,7 @@ export function renderPipelineText(pipeline: PipelineSummary): string {
     [formatOnFailure(pipeline)],
     pipeline.resumeHint === '' ? [] : labeled('Next', [pipeline.resumeHint]),
   ];
-  const chapters = rows.flatMap((row) =>
-    row.chapter ? [chapterText(row, row.chapter, pipeline, started)] : [],
-  );
+  const chapters = rows.map((row) => chapterText(row, pipeline));
   return joinBlocks([...head, ...chapters]);
 }
 
@@ -62,16 +62,21 @@ function heading(pipeline: PipelineSummary): string[] {
 /** Anchors are numbered so that they never contain user input. */
 export const chapterAnchor = (number: number): string => `chapter-${number}`;
 
+/**
+ * Returns the CSS class that colors an outcome, such as `e-not-started`. In `html/styles/status.css`, the
+ * prefix `e-` separates stage outcomes from other statuses with the same name.
+ */
 export const outcomeClass = (outcome: StageRow['outcome']): string => `e-${outcome.replace(' ', '-')}`;
 
 /** Describes the stage table of the text and HTML reports. */
 export const stageTable = (stages: readonly StageRow[]): Row[] =>
-  stages.map(({ number, name, kind, to, outcome, chapter }) => {
+  stages.map(({ stageNumber, name, kind, to, outcome, chapter }) => {
     const summary = chapter?.summary;
     const writes = summary?.writes;
+    // A dash means that the stage has started but has no measurement. Other stages get empty cells.
     const unmeasured = chapter && '-';
     return {
-      '': number,
+      '': stageNumber,
       Stage: { ...bold(name), anchor: chapter && chapterAnchor(chapter.number) },
       Outcome: chip(outcomeClass(outcome), outcome),
       Target: to,
@@ -85,6 +90,7 @@ export const stageTable = (stages: readonly StageRow[]): Row[] =>
   });
 
 const failureLines = ({ name, chapter }: StageRow): string[] => {
+  // After a successful automatic rollback, only `cause` records the failure that triggered it.
   const failure = chapter?.summary.failure ?? chapter?.summary.cause;
   return failure ? [`${name}: ${failure.code}: ${failure.message}`] : [];
 };
@@ -92,13 +98,12 @@ const failureLines = ({ name, chapter }: StageRow): string[] => {
 const waitingLines = ({ name, chapter }: StageRow): string[] => {
   const { waiting, waitingForWindow } = chapter?.summary ?? {};
   if (waitingForWindow) return [`${name}: ${waitingForWindow.text}`];
-  return waiting
-    ? [
-        `for approval of ${stepName(waiting.step)} (${waiting.title}) in stage ${name} until ${formatTime(waiting.expiresAt)} UTC`,
-      ]
-    : [];
+  if (!waiting) return [];
+  const step = `${stepName(waiting.step)} (${waiting.title})`;
+  return [`for approval of ${step} in stage ${name} until ${formatTime(waiting.expiresAt)} UTC`];
 };
 
+/** Describes the results of the write probe, a test client that writes throughout each stage. */
 function totals(pipeline: PipelineSummary): string[] {
   const { writes } = pipeline;
   const missing = unmeasuredLines(pipeline);
@@ -110,21 +115,19 @@ function totals(pipeline: PipelineSummary): string[] {
   ];
 }
 
-function chapterText(
-  { number, name, kind }: StageRow,
-  { number: chapter, summary }: NonNullable<StageRow['chapter']>,
-  { stages }: PipelineSummary,
-  chapters: number,
-): string[] {
+/** Renders the chapter of a row under a title. Returns no lines if the stage has not started. */
+function chapterText(row: StageRow, { stages, chapters }: PipelineSummary): string[] {
+  const { stageNumber, name, kind, chapter } = row;
+  if (!chapter) return [];
   const border = '='.repeat(72);
-  const title = `Part ${chapter} of ${chapters}: stage ${number} of ${stages.length}, ${kindTitle(kind)} ${name}`;
-  return [border, title, border, '', renderText(summary).trimEnd()];
+  const title = `Part ${chapter.number} of ${chapters.length}: stage ${stageNumber} of ${stages.length}, ${kindTitle(kind)} ${name}`;
+  return [border, title, border, '', renderText(chapter.summary).trimEnd()];
 }
 
 /** A row of the stage table: an executed stage, a rollback, or a stage that has not started. */
 export interface StageRow {
   /** The stage number, starting at 1. */
-  readonly number: number;
+  readonly stageNumber: number;
   /** The display name, such as `orders-17.10` or `orders-17.10 (rollback)`. */
   readonly name: string;
   readonly kind: Summary['run']['kind'];
@@ -141,14 +144,15 @@ export interface StageRow {
 export function stageRows(pipeline: PipelineSummary): StageRow[] {
   const { stages, chapters, run, direction } = pipeline;
   const started = chapters.map((summary, i) => chapterRow(pipeline, summary, i + 1));
+  // The remaining stages are pending only while neither the pipeline nor its current stage is rolling
+  // back.
   const willContinue =
     run.outcome === 'running' && direction === 'forward' && chapters.at(-1)?.direction === 'forward';
-  const others = stages.flatMap(({ name, kind, to, chapters: runIds }, i): StageRow[] =>
-    runIds.length > 0
-      ? []
-      : [{ number: i + 1, name, kind, to, outcome: willContinue ? 'pending' : 'not started' }],
+  const outcome = willContinue ? 'pending' : 'not started';
+  const unstarted = stages.flatMap(({ name, kind, to, chapters: runIds }, i): StageRow[] =>
+    runIds.length > 0 ? [] : [{ stageNumber: i + 1, name, kind, to, outcome }],
   );
-  return [...started, ...others];
+  return [...started, ...unstarted];
 }
 
 /** Returns the row for a chapter. `number` is the chapter number, starting at 1. */
@@ -156,13 +160,14 @@ function chapterRow({ stages }: PipelineSummary, summary: Summary, number: numbe
   const { id, outcome, name, target } = summary.run;
   const index = stages.findIndex((s) => s.chapters.includes(id));
   const stage = stages[index];
-  const rollback = stage !== undefined && stage.runId !== id;
+  // The rollback of a completed stage is a separate run, so its ID differs from that of the stage.
+  const isRollback = stage !== undefined && stage.runId !== id;
   return {
-    number: index + 1,
-    name: `${stage?.name ?? name}${rollback ? ' (rollback)' : ''}`,
+    stageNumber: index + 1,
+    name: `${stage?.name ?? name}${isRollback ? ' (rollback)' : ''}`,
     kind: summary.run.kind,
-    to: rollback ? `back to ${rollbackTarget(summary)}` : (stage?.to ?? target),
-    isRollback: rollback,
+    to: isRollback ? `back to ${rollbackTarget(summary)}` : (stage?.to ?? target),
+    isRollback,
     outcome,
     chapter: { number, summary },
   };
@@ -196,16 +201,16 @@ export const formatStages = ({ stages }: PipelineSummary): string =>
 /** Explains why the pipeline has no write totals, or which periods the totals omit. */
 export function unmeasuredLines(pipeline: PipelineSummary): string[] {
   const { unmeasured, writes } = pipeline;
-  const name = (chapter: string): string => nameOfChapter(pipeline, chapter);
+  const name = (runId: string): string => nameOfChapter(pipeline, runId);
   return [
-    ...unmeasured.map(({ chapter, measurement }) => {
+    ...unmeasured.map(({ chapter: runId, measurement }) => {
       switch (measurement) {
         case 'pending':
-          return `the totals do not include stage ${name(chapter)} yet; its probe writes are verified when the stage ends`;
+          return `the totals do not include stage ${name(runId)} yet; its probe writes are verified when the stage ends`;
         case 'off':
-          return `no pipeline totals are available because the write probe did not run in stage ${name(chapter)}`;
+          return `no pipeline totals are available because the write probe did not run in stage ${name(runId)}`;
         case 'missing':
-          return `no pipeline totals are available because the probe results for stage ${name(chapter)} are missing`;
+          return `no pipeline totals are available because the probe results for stage ${name(runId)} are missing`;
       }
     }),
     ...(writes?.between ?? []).map(
@@ -221,6 +226,6 @@ export function formatLongestGap(
   { longestGapMs, longestGapDuring }: NonNullable<PipelineSummary['writes']>,
 ): string {
   if (longestGapMs === null || longestGapDuring === null) return 'unknown';
-  const { chapter, step, group } = longestGapDuring;
-  return `${Math.round(longestGapMs)} ms (${nameOfChapter(pipeline, chapter)}, ${formatDuring(step, group)})`;
+  const { chapter: runId, step, group } = longestGapDuring;
+  return `${Math.round(longestGapMs)} ms (${nameOfChapter(pipeline, runId)}, ${formatDuring(step, group)})`;
 }

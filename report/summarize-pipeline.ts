@@ -52,24 +52,17 @@ export function summarizePipeline(state: StageState): PipelineSummary {
     stages: pipeline.stages.map(({ name, kind, to, runId, outcome }, i) => {
       const stageRuns = states.filter((s) => findChapterStage(s, pipeline).stage === i);
       const latest = stageRuns.at(-1);
-      return {
-        name,
-        kind,
-        to,
-        runId,
-        outcome: latest ? outcomeOf(latest) : outcome,
-        chapters: stageRuns.map(idOf),
-      };
+      const latestOutcome = latest ? outcomeOf(latest) : outcome;
+      return { name, kind, to, runId, outcome: latestOutcome, chapters: stageRuns.map((s) => s.run.id) };
     }),
     pointOfNoReturn: pipeline.pointOfNoReturn,
     unmeasured,
+    // Omit the totals if a stage will never have results, because a partial sum could hide lost writes.
     writes: unmeasured.every((u) => u.measurement === 'pending') ? totalWrites(chapters) : undefined,
     resumeHint: hasEnded ? '' : state.resumeHint,
     chapters,
   };
 }
-
-const idOf = ({ run }: RunState): string => run.id;
 
 /**
  * A run without steps was refused or had nothing to do. It cannot have affected clients, so it needs no

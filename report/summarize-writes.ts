@@ -12,7 +12,7 @@ import {
   type WriteLedger,
 } from '../core/index.js';
 import { checkedIndexes } from '../core/kinds/major-upgrade/state.js';
-import { betweenSteps, msBetween } from './format.js';
+import { betweenSteps, msBetween, type Span } from './format.js';
 import type { MigrationSummary, Summary } from './summary-schema.js';
 
 /*
@@ -145,11 +145,11 @@ function gapDuring(
   if (isUnobserved(span, writes)) return undefined;
   const gap = longest(writes.writeGaps.filter((g) => overlapMs(g, span) > 0));
   if (gap) return gap.ms;
-  const ended = writes.buckets.filter((bucket, i) => {
+  const overlapping = writes.buckets.filter((bucket, i) => {
     const next = writes.buckets[i + 1]?.at ?? writes.endedAt;
     return overlapMs({ from: bucket.at, to: next }, span) > 0;
   });
-  return ended.length === 0 ? undefined : Math.max(...ended.map((b) => b.longestGapMs));
+  return overlapping.length === 0 ? undefined : Math.max(...overlapping.map((b) => b.longestGapMs));
 }
 
 /**
@@ -182,15 +182,9 @@ export function summarizeMigration(state: RunState, asOf: string): MigrationSumm
 }
 
 function summarizeCopy({ copy }: MigrationState): MigrationSummary['copy'] {
-  return (
-    copy && {
-      rows: copy.rows,
-      bytes: copy.bytes,
-      ranges: copy.ranges,
-      done: copy.done,
-      ms: copy.endedAt === undefined ? undefined : msBetween(copy.startedAt, copy.endedAt),
-    }
-  );
+  if (!copy) return undefined;
+  const { rows, bytes, ranges, done, startedAt, endedAt } = copy;
+  return { rows, bytes, ranges, done, ms: endedAt === undefined ? undefined : msBetween(startedAt, endedAt) };
 }
 
 export function summarizeValidation(v: Validation): MigrationSummary['cuts'][number] {
@@ -222,17 +216,12 @@ function summarizeCutover(
   };
 }
 
-interface Span {
-  /** The start time, in ISO 8601 format. */
-  readonly from: string;
-  readonly to: string;
-}
-
 /** Returns the ID of the step that overlaps the span the most. A step in progress extends to `asOf`. */
 function findStep(span: Span, steps: readonly StepProgress[], asOf: string): string {
   let best: { id: string; overlap: number } | undefined;
   for (const step of steps) {
     const overlap = overlapMs(span, { from: step.startedAt, to: step.endedAt ?? asOf });
+    // A span of zero length has no positive overlap, even if it is within the step.
     const inside = overlap > 0 || (overlap === 0 && span.from === span.to);
     if (inside && (best === undefined || overlap > best.overlap)) best = { id: step.id, overlap };
   }

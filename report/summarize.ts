@@ -20,6 +20,7 @@ import type { Summary } from './summary-schema.js';
 export function summarize(state: RunState): Summary {
   const { run, plan } = state;
   const asOf = latestTime(state);
+  // These are version switches (feature level changes), not switchovers (changes of primary).
   const switches = state.switches.map((s) => ({
     ...s,
     from: s.from === '' ? 'unknown' : s.from,
@@ -55,6 +56,7 @@ export function summarize(state: RunState): Summary {
     nodes: state.nodes.map((n) => ({ ...n, roleAfter: roleAfter(n, state) })),
     switchovers: state.switchovers.map((s) => ({
       ...s,
+      // `means` records the methods that the plan selected.
       how: plan?.means?.switchover,
       fencePosition: s.fencePosition?.text,
       candidatePosition: s.candidatePosition?.text,
@@ -76,6 +78,7 @@ export function summarize(state: RunState): Summary {
     borrowed: state.borrowed,
     leftUndone: state.leftUndone,
     followUps: state.followUps,
+    // These are acknowledged risks, not maintenance windows.
     windows: plan?.windows ?? [],
     failure: currentFailure(state),
     cause: state.cause,

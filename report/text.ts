@@ -51,7 +51,31 @@ export function labeled(label: string, lines: readonly string[]): string[] {
  * run.
  */
 export function renderText(summary: Summary): string {
-  const blocks = [
+  const evidence = describeEvidence(summary).map(([scope, statement]) => `${scope}: ${statement}`);
+  const switchovers = summary.switchovers.flatMap((s) => switchoverLines(s, summary));
+  const unmetGates = summary.gates
+    .filter((g) => g.verdict !== 'pass')
+    .map(
+      (g) =>
+        `${g.name}${g.node === undefined ? '' : ` on ${g.node}`} ${verdictLabels[g.verdict]}: ${g.observed} (required: ${g.required})`,
+    );
+  const acknowledgedRisks = summary.windows.map((w) => `${w.name} (acknowledged): ${w.risk}`);
+  const requests = summary.decisions.map(
+    (d) =>
+      `${formatClock(d.at)} ${d.action}${d.step === undefined ? '' : ` ${stepName(d.step)}`} by ${d.by}${d.reason === '' ? '' : `: ${d.reason}`}${d.accepted ? '' : ` (request rejected${d.note === undefined ? '' : `: ${d.note}`})`}`,
+  );
+  const injectedFaults = summary.faults.map((f) => `${formatClock(f.at)} ${f.kind} during ${f.during}`);
+  const overrides =
+    summary.borrowed.length === 0
+      ? ['no temporary changes remain']
+      : summary.borrowed.map(
+          (b) => `${describeChange(b.id) ?? b.name}: ${formatValue(b.value)}. Manual cleanup: ${b.giveBack}`,
+        );
+  const failedUndoActions = summary.leftUndone.flatMap((l) => [
+    `ACTION REQUIRED: ${describeLeftUndone(l.what)}${l.error === '' ? '' : ` (${l.error})`}`,
+    `  Fix: ${l.command}`,
+  ]);
+  return joinBlocks([
     alarm(summary),
     heading(summary),
     labeled('WRITES', stallLines(summary)),
@@ -65,62 +89,21 @@ export function renderText(summary: Summary): string {
     labeled('Upgrade', migrationLines(summary)),
     labeled('Validation', validationLines(summary)),
     labeled('Cutover', cutoverLines(summary)),
-    labeled(
-      'Evidence',
-      describeEvidence(summary).map(([scope, statement]) => `${scope}: ${statement}`),
-    ),
-    labeled(
-      'Switchover',
-      summary.switchovers.flatMap((s) => switchoverLines(s, summary)),
-    ),
-    labeled('Level', switchLines(summary)),
+    labeled('Evidence', evidence),
+    labeled('Switchover', switchovers),
+    labeled('Level', versionSwitchLines(summary)),
     labeled('Backups', backupLines(summary)),
     labeled('Writes', writeLines(summary)),
     textTable(shardTable(summary), shardColumns),
-    labeled(
-      'Gates',
-      summary.gates
-        .filter((g) => g.verdict !== 'pass')
-        .map(
-          (g) =>
-            `${g.name}${g.node === undefined ? '' : ` on ${g.node}`} ${verdictLabels[g.verdict]}: ${g.observed} (required: ${g.required})`,
-        ),
-    ),
-    labeled(
-      'Risks',
-      summary.windows.map((w) => `${w.name} (acknowledged): ${w.risk}`),
-    ),
-    labeled(
-      'Requests',
-      summary.decisions.map(
-        (d) =>
-          `${formatClock(d.at)} ${d.action}${d.step === undefined ? '' : ` ${stepName(d.step)}`} by ${d.by}${d.reason === '' ? '' : `: ${d.reason}`}${d.accepted ? '' : ` (request rejected${d.note === undefined ? '' : `: ${d.note}`})`}`,
-      ),
-    ),
-    labeled(
-      'Faults',
-      summary.faults.map((f) => `${formatClock(f.at)} ${f.kind} during ${f.during}`),
-    ),
-    labeled(
-      'Temporary',
-      summary.borrowed.length === 0
-        ? ['no temporary changes remain']
-        : summary.borrowed.map(
-            (b) =>
-              `${describeChange(b.id) ?? b.name}: ${formatValue(b.value)}. Manual cleanup: ${b.giveBack}`,
-          ),
-    ),
-    labeled(
-      'Cleanup',
-      summary.leftUndone.flatMap((l) => [
-        `ACTION REQUIRED: ${describeLeftUndone(l.what)}${l.error === '' ? '' : ` (${l.error})`}`,
-        `  Fix: ${l.command}`,
-      ]),
-    ),
+    labeled('Gates', unmetGates),
+    labeled('Risks', acknowledgedRisks),
+    labeled('Requests', requests),
+    labeled('Faults', injectedFaults),
+    labeled('Temporary', overrides),
+    labeled('Cleanup', failedUndoActions),
     labeled('To do', summary.followUps?.flatMap(({ what, command }) => [`${what}:`, `  ${command}`]) ?? []),
     summary.resumeHint === '' ? [] : labeled('Next', [summary.resumeHint]),
-  ];
-  return joinBlocks(blocks);
+  ]);
 }
 
 /** Joins blocks of lines, with a blank line between them. Empty blocks are skipped. */
@@ -207,22 +190,17 @@ function switchoverLines(s: Summary['switchovers'][number], summary: Summary): s
   const gap = measured === undefined ? '' : `  write gap ${measured}`;
   const waited =
     s.clientsWaitedMs === undefined ? '' : `  clients paused for at most ${s.clientsWaitedMs} ms`;
-  const positions =
-    s.fencePosition === undefined
-      ? wasFenced(s) || s.promotedAt === undefined
-        ? []
-        : [
-            `leadership transferred at ${formatClock(s.promotedAt)} (${s.how === 'transfer' ? 'no node was stopped' : managedSwitchoverLabel})`,
-          ]
-      : [
-          `old primary fenced at ${s.fencePosition}; ${s.candidatePosition === undefined ? "the promotion candidate's position is unknown" : `the promotion candidate had replayed up to ${s.candidatePosition}`}`,
-        ];
-  const takeover = s.takeover ? [takeoverText(s.takeover)] : [];
-  return [
-    `${formatSwitchover(s, summary)}  ${switchoverLabels[s.result]}${epoch}${gap}${waited}`,
-    ...positions,
-    ...takeover,
-  ];
+  const lines = [`${formatSwitchover(s, summary)}  ${switchoverLabels[s.result]}${epoch}${gap}${waited}`];
+  if (s.fencePosition !== undefined) {
+    lines.push(
+      `old primary fenced at ${s.fencePosition}; ${s.candidatePosition === undefined ? "the promotion candidate's position is unknown" : `the promotion candidate had replayed up to ${s.candidatePosition}`}`,
+    );
+  } else if (!wasFenced(s) && s.promotedAt !== undefined) {
+    const method = s.how === 'transfer' ? 'no node was stopped' : managedSwitchoverLabel;
+    lines.push(`leadership transferred at ${formatClock(s.promotedAt)} (${method})`);
+  }
+  if (s.takeover) lines.push(takeoverText(s.takeover));
+  return lines;
 }
 
 function writeLines(summary: Summary): string[] {
@@ -275,7 +253,7 @@ function formationLines(summary: Summary): string[] {
 /**
  * Describes the status and preconditions of each version switch (a change of the cluster's feature level).
  */
-function switchLines(summary: Summary): string[] {
+function versionSwitchLines(summary: Summary): string[] {
   return summary.switches.flatMap((s) => [
     `${formatLevels(s, summary)}  ${levelStatus(s, summary)}`,
     `${switchMethodLabels[s.how]}, ${s.clearedAt === undefined ? 'preconditions not met' : `preconditions met at ${formatClock(s.clearedAt)}`}${s.position === undefined ? '' : `, log position ${s.position}`}`,

@@ -31,6 +31,12 @@ export const pluginOption = (): Option =>
 export const durationOption = (flags: string, description: string): Option =>
   new Option(flags, description).argParser(parseDurationMs);
 
+/** The operator name and reason that a control request records in the history. */
+export interface AuditOptions {
+  readonly by: string;
+  readonly reason?: string;
+}
+
 export const byOption = (noun: 'run' | 'train' = 'run'): Option =>
   new Option('--by <name>', `Operator name to record in the ${noun} history`).default(
     currentUser(),
@@ -62,6 +68,7 @@ export const stageOption = (): Option =>
     .argParser<readonly FormationStage[]>((text, previous) => {
       const stage = formationStages.find((s) => s === text);
       if (!stage) throw new InvalidArgumentError(`Expected one of: ${formationStages.join(', ')}.`);
+      // Commander passes the default as `previous` for the first flag, which must replace the default.
       const selected = previous === formationStages ? [] : previous;
       return formationStages.filter((s) => s === stage || selected.includes(s));
     });

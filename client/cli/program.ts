@@ -119,6 +119,7 @@ export function buildProgram(context: CliContext): { program: Command; cli: Cli 
  * Finds the output format in the raw arguments, because errors need it even if Commander cannot parse them.
  */
 function findOutputFormat(argv: readonly string[]): OutputFormat {
+  // The patterns match `-ojson` and `--output=json`, or a flag whose value is the next argument.
   const values = argv.map(
     (arg, i) =>
       /^(?:-o|--output)(?:=?(.+))?$/.exec(arg)?.[1] ??

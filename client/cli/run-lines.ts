@@ -10,16 +10,13 @@ import { stepName } from '../../core/plan/step-name.js';
 /** Returns all events of a run, including those of earlier pipeline stages. */
 export const timelineOf = (state: RunState): TimelineEvent[] => chaptersOf(state).flatMap((c) => c.timeline);
 
+/** An event of a run or release train, or a progress message of the CLI. */
+type PrintableEvent = Omit<TimelineEvent, 'kind'> & { readonly kind: string };
+
 const eventLabels: Readonly<Record<string, string>> = { migration: 'upgrade', compensation: 'cleanup' };
 
 /** Formats an event with the time at which it happened, which can be earlier than the time at which it is printed. */
-export function eventLine({
-  at,
-  kind,
-  step,
-  node,
-  text,
-}: Omit<TimelineEvent, 'kind'> & { readonly kind: TimelineEvent['kind'] | 'progress' }): string {
+export function eventLine({ at, kind, step, node, text }: PrintableEvent): string {
   const scope = step === undefined ? [] : [stepName(step)];
   if (node !== undefined && step?.endsWith(`/${node}`) !== true) scope.push(node);
   return `${at}  ${(eventLabels[kind] ?? kind).padEnd(10)}  ${scope.length === 0 ? '' : `[${scope.join(' ')}] `}${text}`;
@@ -48,9 +45,9 @@ export function outcomeLine(state: RunState): string {
  * Returns a function that selects the events that it has not returned before. Events are identified by
  * content instead of by index, because a long timeline drops events from its middle.
  */
-export function createEventTracker<
-  E extends Omit<TimelineEvent, 'kind'> & { readonly kind: string } = TimelineEvent,
->(): (timeline: readonly E[]) => E[] {
+export function createEventTracker<E extends PrintableEvent = TimelineEvent>(): (
+  timeline: readonly E[],
+) => E[] {
   const reported = new Map<string, number>();
   return (timeline) => {
     const occurrences = new Map<string, number>();

@@ -102,6 +102,7 @@ function eventStream(run: Invocation, role: EventRole): RunDisplay {
       for (const event of newEvents(timelineOf(state))) printEvent(run, role, event, eventLine(event));
       const at = new Date().toISOString();
       const progress = kindOf(state).progress?.(state, at);
+      // Print only when `part` changes, so that polling does not flood the log.
       if (progress && progress.part !== lastProgress) {
         lastProgress = progress.part;
         run.log(eventLine({ at, kind: 'progress', text: progress.text }));

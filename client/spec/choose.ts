@@ -31,26 +31,23 @@ function selectDocument<D>(
 ): D {
   const { option = '', example = '' } = documentKinds[kind];
   const names = [...documents.keys()];
-  const wanted = name ?? (names.length === 1 ? names[0] : undefined);
-  if (wanted === undefined) {
-    throw names.length === 0
-      ? new RollgateError(
-          'USAGE',
-          `the input files contain no ${kindName(kind)} document`,
-          `Also pass a file that contains a ${kindName(kind)} document. For an example, see docs/examples/${example}.${hint}`,
-        )
-      : new RollgateError(
-          'USAGE',
-          `the input files contain ${names.length} ${kindName(kind)} documents: ${names.join(', ')}`,
-          `Select one document with ${option} NAME.`,
-        );
+  const selectedName = name ?? (names.length === 1 ? names[0] : undefined);
+  if (selectedName === undefined) {
+    const isMissing = names.length === 0;
+    const message = isMissing
+      ? `the input files contain no ${kindName(kind)} document`
+      : `the input files contain ${names.length} ${kindName(kind)} documents: ${names.join(', ')}`;
+    const remedy = isMissing
+      ? `Also pass a file that contains a ${kindName(kind)} document. For an example, see docs/examples/${example}.${hint}`
+      : `Select one document with ${option} NAME.`;
+    throw new RollgateError('USAGE', message, remedy);
   }
-  const document = documents.get(wanted);
+  const document = documents.get(selectedName);
   if (!document) {
     throw new RollgateError(
       'USAGE',
-      `the input files do not define ${kindName(kind)} "${wanted}" (available: ${names.join(', ') || 'none'})`,
-      didYouMean(wanted, names) ?? 'Specify the name of a document in the input files.',
+      `the input files do not define ${kindName(kind)} "${selectedName}" (available: ${names.join(', ') || 'none'})`,
+      didYouMean(selectedName, names) ?? 'Specify the name of a document in the input files.',
     );
   }
   return document;

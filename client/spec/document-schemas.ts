@@ -81,17 +81,8 @@ function makeSchemas(plugins: Plugins) {
   const labels = Labels.optional().describe(
     'Labels that a release train uses to assign the cluster to a wave.',
   );
-  return {
-    Cluster: documentSchema(
-      'Cluster',
-      'Describes the nodes of a cluster and how to connect to them.',
-      cluster,
-      {
-        labels,
-      },
-    ),
-    ...runSchemas,
-  };
+  const description = 'Describes the nodes of a cluster and how to connect to them.';
+  return { Cluster: documentSchema('Cluster', description, cluster, { labels }), ...runSchemas };
 }
 
 const runSchemas = {

@@ -122,6 +122,7 @@ export function withStoredSpellings(document: unknown): { value: unknown; confli
       }
       const stored = key[key.stored];
       const { [stored === current ? former : current]: aliased, ...rest } = map;
+      // `rest` comes last, so a value that already has the stored spelling takes precedence.
       return { [stored]: aliased, ...rest };
     });
   }

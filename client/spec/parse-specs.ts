@@ -52,6 +52,7 @@ function collectSpecs(
     trains: new Map(),
   };
   const problems: SpecProblem[] = [];
+  // Maps `<kind> <name>` to its location. Unlike `specs`, this map includes invalid documents.
   const definitions = new Map<string, SpecProblem>();
   const references: {
     document: SourceDocument;
@@ -61,16 +62,16 @@ function collectSpecs(
     checkAgainst: (cluster: ClusterSpec) => SpecProblem[];
   }[] = [];
   const fleetChecks: (() => SpecProblem[])[] = [];
-  let complete = allFilesRead;
+  let allDocumentsRead = allFilesRead;
   for (const source of sources) {
     const read = readDocuments(source);
     problems.push(...read.problems);
-    if (read.problems.length > 0) complete = false;
+    if (read.problems.length > 0) allDocumentsRead = false;
     for (const document of read.documents) {
       const kind = readKind(document);
       if (typeof kind !== 'string') {
         problems.push(...kind);
-        complete = false;
+        allDocumentsRead = false;
         continue;
       }
       const errors = [
@@ -96,15 +97,15 @@ function collectSpecs(
     }
   }
   // An unreadable document might define the cluster, so report missing clusters only if all were read.
-  if (complete) problems.push(...references.flatMap((r) => missingCluster(r, [...definitions.keys()])));
-  problems.push(
-    ...references.flatMap((reference) => {
-      const cluster = specs.clusters.get(reference.cluster);
-      return cluster ? reference.checkAgainst(cluster) : [];
-    }),
-  );
+  if (allDocumentsRead)
+    problems.push(...references.flatMap((r) => missingCluster(r, [...definitions.keys()])));
+  for (const reference of references) {
+    const cluster = specs.clusters.get(reference.cluster);
+    if (cluster) problems.push(...reference.checkAgainst(cluster));
+  }
+  // An invalid cluster is absent from `specs`, so checks of the whole fleet would report false problems.
   const declaredClusters = [...definitions.keys()].filter((key) => key.startsWith('Cluster '));
-  if (complete && declaredClusters.length === specs.clusters.size)
+  if (allDocumentsRead && declaredClusters.length === specs.clusters.size)
     problems.push(...fleetChecks.flatMap((check) => check()));
   return { specs, problems };
 }
@@ -150,10 +151,8 @@ function readKind(document: SourceDocument): Kind | SpecProblem[] {
 }
 
 function schemaProblems(document: SourceDocument, schema: ZodType): SpecProblem[] {
-  const parsed = schema.safeParse(document.value);
-  return parsed.success
-    ? []
-    : parsed.error.issues.flatMap((issue) => problemsOfIssue(document, schema, issue));
+  const issues = schema.safeParse(document.value).error?.issues ?? [];
+  return issues.flatMap((issue) => problemsOfIssue(document, schema, issue));
 }
 
 /** Records where a name is defined, and returns a problem if the name is already taken for this kind. */
@@ -171,13 +170,8 @@ function registerName(
     definitions.set(key, location);
     return [];
   }
-  return [
-    {
-      ...location,
-      message: `${kindName(kind)} "${name}" is already defined at ${first.file}:${first.line}`,
-      remedy: 'Remove or rename one of the two documents.',
-    },
-  ];
+  const message = `${kindName(kind)} "${name}" is already defined at ${first.file}:${first.line}`;
+  return [{ ...location, message, remedy: 'Remove or rename one of the two documents.' }];
 }
 
 function missingCluster(

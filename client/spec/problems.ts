@@ -43,6 +43,7 @@ export function problemsOfIssue(
 const mergeKey = '<<';
 
 function unknownKey(document: SourceDocument, schema: ZodType, parent: Path, key: string): SpecProblem {
+  // YAML parses `port:5432` or `port=5432` as a single key.
   const lacksSpace = /^[A-Za-z0-9_.-]+[:=]/.test(key);
   return problemAt(document, [...parent, key], {
     onKey: true,
@@ -248,13 +249,10 @@ function selectBranch(schema: Schema, value: unknown): Schema {
   const options = (schema.oneOf ?? schema.anyOf ?? []).filter((o) => typeof o === 'object');
   if (options.length === 0) return schema;
   const match = options.find((option) => {
-    const constants = Object.entries(option.properties ?? {}).filter(
-      ([, p]) => typeof p === 'object' && p.const !== undefined,
+    const constants = Object.entries(option.properties ?? {}).flatMap(([key, p]) =>
+      typeof p === 'object' && p.const !== undefined ? [{ key, expected: p.const }] : [],
     );
-    return (
-      constants.length > 0 &&
-      constants.every(([key, p]) => typeof p === 'object' && p.const === valueAt(value, [key]))
-    );
+    return constants.length > 0 && constants.every(({ key, expected }) => expected === valueAt(value, [key]));
   });
   return match ?? options.find((o) => o.properties !== undefined) ?? schema;
 }
@@ -297,6 +295,8 @@ const normalize = (word: string): string => word.toLowerCase().replaceAll(/[-_]/
 
 /** Counts the insertions, deletions, substitutions and adjacent transpositions that turn `a` into `b`. */
 function editDistance(a: string, b: string): number {
+  // Entry `j` of row `i` is the distance between the prefixes of length `i` and `j`. Only the two
+  // previous rows are needed.
   let beforeLast: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, j) => j);
   for (let i = 1; i <= a.length; i++) {

@@ -59,16 +59,8 @@ export async function readFiles(
     const count = await read(path, true);
     if (entries > maxEntries) {
       const message = `the directory and its subdirectories contain more than ${maxEntries} files`;
-      return {
-        sources: [],
-        unreadable: [
-          {
-            ...fileProblem(path),
-            message,
-            remedy: 'Specify a directory that contains only your rollgate configuration files.',
-          },
-        ],
-      };
+      const remedy = 'Specify a directory that contains only your rollgate configuration files.';
+      return { sources: [], unreadable: [{ ...fileProblem(path), message, remedy }] };
     }
     if (count === 0) {
       const message = 'the directory and its subdirectories contain no .yaml, .yml or .json files';

@@ -30,6 +30,7 @@ function windowProblems({ spec, fleet }: TrainDocuments): FleetProblem[] {
     const openness = opennessAt([{ windows: spec.windows }, { windows }], Date.now());
     return openness.kind === 'closed' && !openness.next;
   });
+  // `calendar` is an index into `fleet.calendars`. A cluster without a calendar never matches.
   const names = fleet.clusters.filter((c) => neverOpens[c.calendar ?? -1]).map((c) => c.name);
   if (names.length === 0) return [];
   return [

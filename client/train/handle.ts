@@ -83,6 +83,8 @@ export function createTrainHandle(sessions: SessionSource, name: string, runId: 
         `The release train continues in the background. To watch it, use: rollgate train watch ${name}`,
         options,
       ).catch(async (error: unknown) => {
+        // A terminated workflow has no result (`INTERNAL`), but `status` can still derive its final
+        // state.
         if (!hasCode(error, 'INTERNAL')) throw error;
         const train = await status();
         if (train.progress.endedAt === undefined) throw error;
@@ -125,6 +127,7 @@ const listRemedy = 'Use "rollgate train list" to list the release trains in this
 
 /** Marks a train as aborted after its workflow was closed externally. The runs that it started continue. */
 function markTerminated(train: Train, { status, closeTime }: WorkflowExecutionDescription): Train {
+  // `wanted` contains the state that operators requested, and `progress` the actual state.
   const { wanted, progress } = train;
   if (progress.endedAt !== undefined) return train;
   const at = (closeTime ?? new Date()).toISOString();

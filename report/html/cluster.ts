@@ -37,6 +37,7 @@ export function gatesSection({ gates }: Summary): Content {
   return rows.length > 0 && section('Gates', caption(explanation), table(rows, ['Observed', 'Required']));
 }
 
+/** Describes how a step is rolled back, keyed by its stored `reversibility` value. */
 const rollbackMethods = {
   free: 'cleanup only',
   're-roll': 'reverse the step',

@@ -46,7 +46,7 @@ const maxExpanded = 4;
 
 /** Renders the report of one stage or rollback, if it has started. */
 function chapterSection(row: StageRow, states: readonly RunState[], stageCount: number): Content {
-  const { number, name, kind, to, isRollback, chapter } = row;
+  const { stageNumber, name, kind, to, isRollback, chapter } = row;
   const state = chapter && states[chapter.number - 1];
   if (!state) return undefined;
   const { summary } = chapter;
@@ -54,7 +54,7 @@ function chapterSection(row: StageRow, states: readonly RunState[], stageCount: 
   return html`<article class="chapter" id="${chapterAnchor(chapter.number)}">
     <details${open && html` open`}>
       <summary>
-        <span class="kicker">Part ${chapter.number} · stage ${number} of ${stageCount} · ${kindNamed(kind)?.title}</span>
+        <span class="kicker">Part ${chapter.number} · stage ${stageNumber} of ${stageCount} · ${kindNamed(kind)?.title}</span>
         <h2>${name} <span class="versions">${isRollback ? to : formatGoal(summary)}</span></h2>
       </summary>
       ${statusLines(summary)} ${runSections(summary, state)}

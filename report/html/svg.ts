@@ -1,5 +1,6 @@
 import { scaleLinear } from 'd3-scale';
 import { type Content, element, html, type Markup } from './markup.js';
+import type { Span } from '../format.js';
 
 /*
  * SVG primitives for the charts in the HTML reports. Coordinates are in viewBox units, and colors come from
@@ -31,11 +32,10 @@ interface Box {
 }
 
 /** Returns the horizontal extent of an interval. `minWidth` keeps short intervals visible. */
-export const extent = (
-  x: TimeToX,
-  { from, to }: { from: string; to: string },
-  minWidth: number,
-): Pick<Box, 'x' | 'width'> => ({ x: x(from), width: Math.max(minWidth, x(to) - x(from)) });
+export const extent = (x: TimeToX, { from, to }: Span, minWidth: number): Pick<Box, 'x' | 'width'> => ({
+  x: x(from),
+  width: Math.max(minWidth, x(to) - x(from)),
+});
 
 export const tooltip = (text?: string): Content => text && html`<title>${text}</title>`;
 

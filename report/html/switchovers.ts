@@ -50,27 +50,16 @@ function switchoverChart(s: Summary['switchovers'][number], summary: Summary): C
   const x = stripScale(s.startedAt, end);
   // Where the time of the promotion is unknown, the phase before it is drawn up to the end.
   const lacksPromotionTime = s.result === 'done' && s.promotedAt === undefined;
+  const recordedName = s.promotedAt === undefined ? 'Fencing' : 'Fencing and promotion';
+  const fencingName = lacksPromotionTime ? 'Fencing, promotion and final steps' : recordedName;
+  const transferName = lacksPromotionTime ? 'Transfer and verification' : 'Preparation and transfer';
   const fencePhases = [
     { name: 'Preparation', kind: 'ready', from: s.startedAt, to: s.fencedAt ?? end },
-    {
-      name: lacksPromotionTime
-        ? 'Fencing, promotion and final steps'
-        : s.promotedAt === undefined
-          ? 'Fencing'
-          : 'Fencing and promotion',
-      kind: 'fenced',
-      from: s.fencedAt,
-      to: s.promotedAt ?? end,
-    },
+    { name: fencingName, kind: 'fenced', from: s.fencedAt, to: s.promotedAt ?? end },
     { name: 'After promotion', kind: 'promoted', from: s.promotedAt, to: end },
   ];
   const transferPhases = [
-    {
-      name: lacksPromotionTime ? 'Transfer and verification' : 'Preparation and transfer',
-      kind: 'ready',
-      from: s.startedAt,
-      to: s.promotedAt ?? end,
-    },
+    { name: transferName, kind: 'ready', from: s.startedAt, to: s.promotedAt ?? end },
     { name: 'Verification', kind: 'promoted', from: s.promotedAt, to: end },
   ];
   const phases = (wasFenced(s) ? fencePhases : transferPhases).flatMap((p) =>

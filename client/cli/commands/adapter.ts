@@ -86,6 +86,7 @@ const resultLabels: Readonly<Record<Tried['kind'], string>> = {
   'not-put-back': 'not restored',
 };
 
+/** Formats a test result. `claim` is the expected behavior, and `seen` is the observed behavior. */
 function resultLines(result: Tried, paint: Paint): string[] {
   const mark = {
     holds: paint('green', 'ok  '),

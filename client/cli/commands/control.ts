@@ -102,6 +102,7 @@ export function controlCommand(cli: Cli, action: PlainControl): Command {
         if (!ended) throw error;
         return buildDowngrade(ended);
       });
+      // If the run had already finished, `reply` is the input of a downgrade instead of a response.
       if ('upgrade' in reply) return confirmAndUpgrade(run, reply, options);
       run.data({ action, cluster: handle.cluster, ...reply }, acceptedText(action, reply));
       return exitCodes.done;

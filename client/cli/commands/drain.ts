@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { checkCluster, loadSpecs } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
-import { byOption, durationOption, fileOption, timeoutOption } from '../options.js';
+import { type AuditOptions, byOption, durationOption, fileOption, timeoutOption } from '../options.js';
 import { exitCodeOf, exitCodes } from '../print-error.js';
 
 /*
@@ -9,12 +9,16 @@ import { exitCodeOf, exitCodes } from '../print-error.js';
  * node.
  */
 
-interface DrainOptions {
-  readonly file: readonly string[];
+/** The time limits in milliseconds for the node (`within`) and for the whole command (`timeout`). */
+interface TimeLimits {
   readonly within?: number;
+  readonly timeout?: number;
+}
+
+interface DrainOptions extends TimeLimits {
+  readonly file: readonly string[];
   readonly poll?: number;
   readonly accept?: readonly string[];
-  readonly timeout?: number;
 }
 
 export function drainCommand(cli: Cli): Command {
@@ -57,15 +61,7 @@ export function drainCommand(cli: Cli): Command {
  * Returns the timeout of the command, so that an unattended script never waits forever for a worker. The
  * default is the node's time limit plus ten minutes for the rest of the run.
  */
-const commandTimeoutMs = ({ timeout, within = 60_000 }: { timeout?: number; within?: number }): number =>
-  timeout ?? within + 600_000;
-
-interface RejoinOptions {
-  readonly within?: number;
-  readonly timeout?: number;
-  readonly by: string;
-  readonly reason?: string;
-}
+const commandTimeoutMs = ({ timeout, within = 60_000 }: TimeLimits): number => timeout ?? within + 600_000;
 
 export function rejoinCommand(cli: Cli): Command {
   return new Command('rejoin')
@@ -79,7 +75,7 @@ export function rejoinCommand(cli: Cli): Command {
     .addOption(byOption())
     .addOption(timeoutOption())
     .action(
-      cli.action(async (run, cluster: string, node: string, options: RejoinOptions) => {
+      cli.action(async (run, cluster: string, node: string, options: TimeLimits & AuditOptions) => {
         const { within: withinMs, by, reason } = options;
         const timeoutMs = commandTimeoutMs(options);
         const state = await run.client.rejoin(cluster, node, { withinMs, timeoutMs, by, reason });

@@ -10,10 +10,11 @@ import { formationFrame, formationStatus, isConclusive, type ObservedRun } from 
 import { launch, type LaunchOptions, printPlan } from '../launch.js';
 import {
   addFollowOptions,
+  type AuditOptions,
   byOption,
   fileOption,
-  type FollowOptions,
   type FileOptions,
+  type FollowOptions,
   planHashOption,
   stageOption,
   verboseOption,
@@ -107,11 +108,6 @@ async function loadClusterName(
   );
 }
 
-interface RollbackOptions extends FileOptions, FollowOptions {
-  readonly by: string;
-  readonly reason?: string;
-}
-
 /**
  * Creates `form rollback`. It rolls back the run in progress, or starts a run that only performs the
  * rollback.
@@ -124,7 +120,7 @@ function rollbackFormationCommand(cli: Cli): Command {
     .option('--reason <text>', 'Reason to record in the history of the run in progress')
     .addOption(byOption());
   return addFollowOptions(command).action(
-    cli.gracefulAction(async (run, options: RollbackOptions) => {
+    cli.gracefulAction(async (run, options: FileOptions & FollowOptions & AuditOptions) => {
       const { cluster, formation } = await loadFormation(run, options);
       const active = await activeRun(run.client.get, cluster.name);
       if (!active) {

@@ -6,15 +6,11 @@ import { documentKinds } from '../../spec/document-kinds.js';
 import { kindName } from '../../spec/former-spellings.js';
 import { loadSpecs } from '../../spec/index.js';
 import type { Cli } from '../cli.js';
-import { byOption, fileOption } from '../options.js';
+import { type AuditOptions, byOption, fileOption } from '../options.js';
 import { exitCodes } from '../print-error.js';
 import { acceptedText } from '../run-lines.js';
 
-interface RescheduleOptions {
-  readonly file: readonly string[];
-  readonly by: string;
-  readonly reason?: string;
-}
+type RescheduleOptions = AuditOptions & { readonly file: readonly string[] };
 
 /**
  * Creates `rollgate reschedule`. A run has two calendars of maintenance windows and change freezes: one from

@@ -107,20 +107,11 @@ const listCommand = (cli: Cli): Command =>
     )
     .action(
       cli.action(async (run, options: { readonly limit: number }) => {
-        run.table(
-          await run.client.listTrains(options),
-          ['TRAIN', 'SYSTEM', 'TARGET', 'CLUSTERS', 'STATUS', 'STARTED', 'FINISHED', 'ID'],
-          (t) => [
-            t.name,
-            t.system,
-            t.to,
-            `${t.clusters}`,
-            statusOf(t),
-            t.startedAt,
-            t.endedAt ?? '',
-            t.runId,
-          ],
-        );
+        const head = ['TRAIN', 'SYSTEM', 'TARGET', 'CLUSTERS', 'STATUS', 'STARTED', 'FINISHED', 'ID'];
+        run.table(await run.client.listTrains(options), head, (train) => {
+          const { name, system, to, clusters, startedAt, endedAt, runId } = train;
+          return [name, system, to, `${clusters}`, statusOf(train), startedAt, endedAt ?? '', runId];
+        });
         return exitCodes.done;
       }),
     );

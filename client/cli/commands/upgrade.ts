@@ -39,15 +39,8 @@ export function upgradeCommand(cli: Cli): Command {
         );
       }
       const { to, accept = [], approveBefore: before = [], downgrade, restart } = options;
-      const fields = {
-        name: `to-${to}`,
-        cluster: cluster.name,
-        to,
-        accept,
-        approvals: { before },
-        downgrade,
-        restart,
-      };
+      const name = `to-${to}`;
+      const fields = { name, cluster: cluster.name, to, accept, approvals: { before }, downgrade, restart };
       return confirmAndUpgrade(run, { cluster, upgrade: RollingUpgradeSpec.parse(fields) }, options);
     }),
   );

@@ -5,6 +5,8 @@ import { counted } from '../../../core/format.js';
 import { clipText, shortList } from '../../../core/train/text.js';
 import type { PlannedCluster, TrainPlan } from '../../train/plan.js';
 
+const headlines = { possible: 'Ready to start', done: 'Nothing to do', refused: 'Refused' } as const;
+
 const verdicts: Readonly<Record<PlannedCluster['verdict'], { readonly label: string; readonly tone: Tone }>> =
   {
     possible: { label: 'ready', tone: 'plain' },
@@ -57,10 +59,7 @@ export function viewOfTrainPlan(
           `Plan for release train ${plan.train}: upgrade ${counted(clusters.length, `${plan.system} cluster`)} to ${to}`,
           'title',
         ),
-        line(
-          `${plan.kind === 'done' ? 'Nothing to do' : plan.kind === 'refused' ? 'Refused' : 'Ready to start'}: ${tally.join(', ')}`,
-          plan.kind === 'refused' ? 'bad' : 'good',
-        ),
+        line(`${headlines[plan.kind]}: ${tally.join(', ')}`, plan.kind === 'refused' ? 'bad' : 'good'),
         ...(plan.kind === 'done' ? [] : [completion]),
         ...noteLines(plan, limit),
       ],
@@ -120,10 +119,7 @@ function noteLines({ clusters, deadline = '', leftOut }: TrainPlan, limit: numbe
 
 /** Groups identical failed checks, so that each appears once with the clusters that it affects. */
 function failedCheckLines(clusters: readonly PlannedCluster[], limit: number): ViewLine[] {
-  const groups = new Map<
-    string,
-    { readonly names: string[]; readonly reason: string; readonly remedy: string }
-  >();
+  const groups = new Map<string, { names: string[]; reason: string; remedy: string }>();
   for (const { name, refusals } of clusters) {
     for (const { code, message, remedy } of refusals) {
       const reason = `${code}: ${message}`;

@@ -1,6 +1,13 @@
 import { type ScaleTime, scaleUtc } from 'd3-scale';
 import { stepName } from '../../../core/plan/step-name.js';
-import { formatClock, formatElapsed, formatTime, switchoverLabels, wasFenced } from '../../format.js';
+import {
+  formatClock,
+  formatElapsed,
+  formatTime,
+  type Span,
+  switchoverLabels,
+  wasFenced,
+} from '../../format.js';
 import type { Summary } from '../../summary-schema.js';
 import { type Content, html, type Markup } from '../markup.js';
 import {
@@ -70,20 +77,13 @@ export const separator = (y: number, classes = 'lane'): Markup =>
 
 export function stepBar(step: Summary['steps'][number], x: TimeToX, end: string): Markup {
   const { id, startedAt: from, endedAt: to = end, result } = step;
-  const box = {
-    x: x(from),
-    y: stepsTop,
-    width: Math.max(2, x(to) - x(from) - 1.5),
-    height: barHeight,
-    rx: 4,
-  };
+  const barWidth = Math.max(2, x(to) - x(from) - 1.5);
+  const box = { x: x(from), y: stepsTop, width: barWidth, height: barHeight, rx: 4 };
   const title = `${stepName(id)}: ${step.title}, ${result ?? 'in progress'}, ${formatElapsed(from, to)}`;
   return labeledBar(`step ${result ?? 'running'}`, box, stepName(id), title);
 }
 
-interface StatusSpan {
-  readonly from: string;
-  readonly to: string;
+interface StatusSpan extends Span {
   readonly label: string;
   /** A class from `styles/status.css`. */
   readonly color: string;

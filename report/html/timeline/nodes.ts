@@ -1,7 +1,7 @@
 import { scaleLinear } from 'd3-scale';
 import { area, curveMonotoneX } from 'd3-shape';
 import type { NodeStatus, RunState } from '../../../core/index.js';
-import { msBetween } from '../../format.js';
+import { msBetween, type Span } from '../../format.js';
 import { withStructuredFields } from '../../legacy-events.js';
 import { type Content, html, type Markup } from '../markup.js';
 import { svgText, type TimeToX } from '../svg.js';
@@ -11,11 +11,7 @@ import { barHeight, laneHeight, left, right, statusLane } from './axis.js';
  * Draws one node's lane in the timeline of the HTML report: a bar of its statuses above a curve of its
  * replication lag.
  */
-export function nodeLane(
-  state: RunState,
-  node: string,
-  layout: { top: number; x: TimeToX; end: string; maxLag: number },
-): Content {
+export function nodeLane(state: RunState, node: string, layout: LaneLayout): Content {
   const spans = nodeSpans(state, node, layout.end).map(({ status, from, to }) => ({
     from,
     to,
@@ -30,11 +26,7 @@ export function nodeLane(
  * Draws a node's lag, in the system's own unit and on the same scale as other nodes. The curve breaks where
  * sampling paused for much longer than usual. The peak is labeled if it exceeds 15% of the scale.
  */
-function lagCurve(
-  state: RunState,
-  node: string,
-  { top, x, maxLag }: { top: number; x: TimeToX; maxLag: number },
-): Content {
+function lagCurve(state: RunState, node: string, { top, x, maxLag }: LaneLayout): Content {
   const samples = state.samples.filter((s) => s.node === node);
   const floor = top + laneHeight - 12;
   const y = scaleLinear()
@@ -51,10 +43,7 @@ function lagCurve(
       segment.push(sample);
     else segments.push([sample]);
   }
-  const peak = samples.reduce<(typeof samples)[number] | undefined>(
-    (a, b) => (a && a.lag >= b.lag ? a : b),
-    undefined,
-  );
+  const [peak] = samples.toSorted((a, b) => b.lag - a.lag);
   const shape = area<{ at: string; lag: number }>()
     .x((s) => x(s.at))
     .y0(floor)
@@ -71,6 +60,14 @@ function lagCurve(
   ];
 }
 
+/** `end` is the last time on the chart, and `maxLag` is the highest lag of any node. */
+interface LaneLayout {
+  readonly top: number;
+  readonly x: TimeToX;
+  readonly end: string;
+  readonly maxLag: number;
+}
+
 const peakLabel = (lag: number, x: number, y: number): Markup =>
   svgText(`lag ${formatLag(lag)}`, Math.min(right - 70, x + 14), y + 9, 'start', 'note halo');
 
@@ -85,12 +82,7 @@ function median(numbers: readonly number[]): number {
   return sorted[Math.floor(sorted.length / 2)] ?? 0;
 }
 
-interface NodeSpan {
-  readonly status: NodeStatus;
-  /** The start time, in ISO 8601 format. */
-  readonly from: string;
-  readonly to: string;
-}
+type NodeSpan = Span & { readonly status: NodeStatus };
 
 /**
  * Derives the periods that a node spent in each status from the run's events. The last period extends to

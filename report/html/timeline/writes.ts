@@ -1,7 +1,7 @@
 import { scaleLinear } from 'd3-scale';
 import { area, curveStepAfter } from 'd3-shape';
 import { type ProbeBucket, receiverOf, type RunState, type Side } from '../../../core/index.js';
-import { formatClock, formatDuring, msBetween } from '../../format.js';
+import { formatClock, formatDuring, msBetween, type Span } from '../../format.js';
 import { phaseSpans } from '../../migration-text.js';
 import type { WriteGap } from '../../shards.js';
 import type { MigrationSummary, Summary } from '../../summary-schema.js';
@@ -115,12 +115,7 @@ export function migrationLanes(migration: MigrationSummary, x: TimeToX, start: s
   return [statusLane(phases, x, lanesTop), statusLane(sides, x, lanesTop + migrationLaneHeight)];
 }
 
-interface ActiveSpan {
-  readonly side: Side;
-  /** The start time, in ISO 8601 format. */
-  readonly from: string;
-  readonly to: string;
-}
+type ActiveSpan = Span & { readonly side: Side };
 
 /**
  * Returns the periods in which each cluster accepted writes. The source is active first, and each completed

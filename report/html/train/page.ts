@@ -176,6 +176,7 @@ function clusterRow(train: Train, cluster: ShownCluster): Record<string, Content
   return {
     Cluster: name,
     Wave: wave,
+    // The `e-` classes in `styles/status.css` are the colors of stage outcomes.
     Status: html`${chip(`e-${toneColors[tone]}`, clusterStatusLabels[status])} ${detail}`,
     Started: startedAt && time(startedAt),
     Duration: tookMs !== undefined && formatMs(tookMs),

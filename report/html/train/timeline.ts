@@ -114,6 +114,7 @@ function buildLanes({ spec, progress }: Train, clusters: readonly ShownCluster[]
         .filter((c) => c.wave === name)
         .flatMap((c) => {
           const clusterSpans = spans.filter((span) => span.cluster === c.name);
+          // `runBars` draws the latest attempt, so only earlier failed attempts are taken from the spans.
           const failed = clusterSpans.filter((span) => span.kind === 'failed' && span.from !== c.startedAt);
           const bars = [...failed, ...runBars(c), ...clusterSpans.filter((span) => span.kind !== 'failed')];
           const isNamed = !isCompact || bars.some(({ kind }) => kind === 'failed' || kind === 'blocked');

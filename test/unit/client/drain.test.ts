@@ -56,7 +56,7 @@ const serves = withOutcome(state(running('rejoining'), 'complete'), 'completed')
 const notDrained = withOutcome(state(running('draining'), 'pending', { cause: held }), 'rolled-back');
 
 const runs = (looks: Parameters<typeof fakeRun>[0]) => ({
-  begin: () => Promise.resolve(fakeRun(looks)),
+  start: () => Promise.resolve(fakeRun(looks)),
   get: () => Promise.reject(new Error('not asked for')),
 });
 
@@ -89,15 +89,15 @@ describe('R-ROLL-4: drain', () => {
 
   it('attaches to an active drain only if it is for the same node', async () => {
     const busyCluster = new RollgateError('RUN_ALREADY_RUNNING', 'orders has a run', 'rollgate watch orders');
-    const begin = () => Promise.reject(busyCluster);
-    const there = { begin, get: () => Promise.resolve(fakeRun([out])) };
+    const start = () => Promise.reject(busyCluster);
+    const there = { start, get: () => Promise.resolve(fakeRun([out])) };
     await expect(drainNode({ cluster, node }, there)).resolves.toMatchObject({ cluster: 'orders' });
     await expect(drainNode({ cluster, node: 'pg-1' }, there)).rejects.toBe(busyCluster);
   });
 
   it('R-SPEC-2: rejects an unknown node without starting a run', async () => {
-    const begin = () => Promise.reject(new Error('started'));
-    await expect(drainNode({ cluster, node: 'pg-9' }, { begin, get: begin })).rejects.toMatchObject({
+    const start = () => Promise.reject(new Error('started'));
+    await expect(drainNode({ cluster, node: 'pg-9' }, { start, get: start })).rejects.toMatchObject({
       code: 'USAGE',
     });
   });
