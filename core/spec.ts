@@ -242,6 +242,7 @@ export const FreezeSpec = z
       .optional()
       .describe('The reason to display while a run waits for the change freeze to end.'),
   })
+  // A date without a time has 10 characters and includes the whole day.
   .refine(({ from, to }) => (to.length === 10 ? `${to} 24:00` : to) > from, {
     path: ['to'],
     error: 'a date or time later than "from"',
@@ -301,6 +302,7 @@ export const ClusterSpec = z.strictObject({
 /** A parsed Cluster document, which describes the nodes and how to connect to them. */
 export type ClusterSpec = z.infer<typeof ClusterSpec>;
 
+const parallelism = z.int().min(1).max(64);
 const learnerLag = z.int().min(0).default(100);
 
 /** The settings that all kinds of run share. */
@@ -376,10 +378,7 @@ const runFields = {
         .describe(
           'Whether to send test writes throughout the run and verify them at the end. Default: true.',
         ),
-      writers: z
-        .int()
-        .min(1)
-        .max(64)
+      writers: parallelism
         .default(1)
         .describe('The number of concurrent probe writers. Each shard has at least one writer. Default: 1.'),
       interval: Duration.default(50).describe(
@@ -664,10 +663,7 @@ export const StorageMigrationSpec = z.strictObject({
         .describe(
           'How the target cluster receives its initial data. `rows` copies the rows into an empty cluster that you created. `standby` creates a physical standby of the source and upgrades its data files. Default: rows.',
         ),
-      streams: z
-        .int()
-        .min(1)
-        .max(64)
+      streams: parallelism
         .default(3)
         .describe(
           'The number of table chunks to copy in parallel. With `from: standby`, the number of parallel upgrade jobs. Default: 3.',
@@ -684,10 +680,7 @@ export const StorageMigrationSpec = z.strictObject({
     .describe('Settings for the initial data copy.'),
   validation: z
     .strictObject({
-      streams: z
-        .int()
-        .min(1)
-        .max(64)
+      streams: parallelism
         .default(2)
         .describe('The number of table chunks to hash in parallel on each cluster. Default: 2.'),
       mismatches: z

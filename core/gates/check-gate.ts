@@ -177,6 +177,7 @@ function checkNoObstacles(
   view: ClusterView,
   { accepted, primaryStays }: Extract<Gate, { gate: 'no-obstacles' }>,
 ): Finding {
+  // `primaryStays` means that the run has no switchover, so blockers of a switchover do not apply.
   const blockers = view.obstacles
     .filter((o) => o.acceptAs === undefined || !accepted.includes(o.acceptAs))
     .filter((o) => !(primaryStays && o.switchoverOnly));
@@ -221,6 +222,7 @@ function checkOthersInSync(
   if (!primary) return hold(`cannot check whether the replicas are in sync: ${describePrimaries(group)}`);
   const unreachable = whyUnreachable(primary);
   if (unreachable) return unreachable;
+  // Special-purpose replicas (`aside`), such as delayed replicas, need not be in sync.
   const others = group.nodes.filter((n) => n.id !== primary.id && !except.includes(n.id) && !n.aside);
   if (others.length === 0) return pass(`${primary.id} has no other replica that must be in sync`);
   const objections = others.flatMap(

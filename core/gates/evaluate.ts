@@ -1,4 +1,4 @@
-import { type GateContext, notKnown, type Observation } from './checks.js';
+import { type Finding, type GateContext, notKnown, type Observation } from './checks.js';
 import { type Gate, type GateVerdict, requirement } from './gate.js';
 import { checkGate } from './check-gate.js';
 
@@ -12,10 +12,12 @@ export function evaluateGates(
   view: Observation | undefined,
   ctx: GateContext,
 ): GateVerdict[] {
-  const freshness = checkFreshness(view, ctx);
+  const evaluate = (gate: Gate): Finding =>
+    view
+      ? (whyStale(view, ctx) ?? checkGate(gate, view, ctx))
+      : notKnown(`could not read the cluster status: ${ctx.failure ?? 'unknown error'}`);
   return gates.map((gate) => {
-    const finding =
-      freshness.kind === 'fresh' ? checkGate(gate, freshness.view, ctx) : notKnown(freshness.reason);
+    const finding = evaluate(gate);
     return {
       name: gate.gate,
       node: 'node' in gate ? gate.node : undefined,
@@ -39,28 +41,16 @@ export const sameVerdicts = (a: readonly GateVerdict[], b: readonly GateVerdict[
     return left.name === right?.name && left.node === right.node && left.verdict === right.verdict;
   });
 
-type Freshness =
-  | { readonly kind: 'fresh'; readonly view: Observation }
-  | { readonly kind: 'unusable'; readonly reason: string };
-
-function checkFreshness(view: Observation | undefined, ctx: GateContext): Freshness {
-  if (!view) {
-    return {
-      kind: 'unusable',
-      reason: `could not read the cluster status: ${ctx.failure ?? 'unknown error'}`,
-    };
-  }
+/** Returns `undefined` if the observation is recent enough to evaluate. */
+function whyStale(view: Observation, ctx: GateContext): Finding | undefined {
   const age = Date.parse(ctx.now) - Date.parse(view.observedAt);
   // An invalid timestamp yields NaN, which fails this comparison and is therefore never fresh.
-  if (Math.abs(age) <= ctx.maxAgeMs) return { kind: 'fresh', view };
-  if (Number.isNaN(age))
-    return { kind: 'unusable', reason: `the cluster status has an invalid timestamp (${view.observedAt})` };
+  if (Math.abs(age) <= ctx.maxAgeMs) return undefined;
+  if (Number.isNaN(age)) return notKnown(`the cluster status has an invalid timestamp (${view.observedAt})`);
   const limit = `limit: ${ctx.maxAgeMs} ms`;
-  return {
-    kind: 'unusable',
-    reason:
-      age > 0
-        ? `the cluster status is ${age} ms old (${limit})`
-        : `the cluster status is timestamped ${-age} ms in the future (${limit}), which indicates clock skew`,
-  };
+  return notKnown(
+    age > 0
+      ? `the cluster status is ${age} ms old (${limit})`
+      : `the cluster status is timestamped ${-age} ms in the future (${limit}), which indicates clock skew`,
+  );
 }

@@ -28,12 +28,11 @@ export const solePrimary = (group: GroupView): NodeId | undefined =>
   group.primaries.length === 1 ? group.primaries[0] : undefined;
 
 /** Describes which nodes accept writes. */
-export const describePrimaries = (group: GroupView): string =>
-  group.primaries.length === 0
-    ? `no node in group ${group.id} is accepting writes`
-    : group.primaries.length === 1
-      ? `${group.primaries.join('')} is accepting writes`
-      : `multiple nodes (${group.primaries.join(', ')}) are accepting writes`;
+export function describePrimaries({ id, primaries }: GroupView): string {
+  if (primaries.length === 0) return `no node in group ${id} is accepting writes`;
+  if (primaries.length === 1) return `${primaries.join('')} is accepting writes`;
+  return `multiple nodes (${primaries.join(', ')}) are accepting writes`;
+}
 
 /**
  * Checks for exactly one primary. The result is unknown if a node is unreachable or reports no role, because

@@ -9,6 +9,10 @@ import type { Gate, GateName } from './gate.js';
  * Lists the gates (health conditions; see `gate.ts`) of each step. Plans print the gate names and workflows
  * wait for the gates, both from these functions, so they cannot disagree. Plans pass placeholders for values
  * that are known only at run time, such as the start time of a drain.
+ *
+ * A feature level is the cluster-wide version of behavior and formats. A "switch" changes that level, whereas a
+ * switchover changes the primary. `means` holds the system's capabilities, `acceptedWindows` the acknowledged
+ * risks, and `artifact` the check of the installation files.
  */
 
 /** The gates of a step, keyed by phase in execution order. */
@@ -68,8 +72,7 @@ const stopGates = (
 ): Gate[] => [
   ...healthGates(group),
   { gate: 'no-obstacles', group, accepted: accept },
-  { gate: 'quorum-without-node', node, acceptedWindows: accept },
-  { gate: 'others-in-sync', node, maxLag, except: [] },
+  ...leaveGates(node, { accept, maxLag }),
   { gate: 'version-skew', group, versions },
   { gate: 'nothing-else-drained', node },
 ];
@@ -360,6 +363,7 @@ export const storageGates = (
   ({
     ...restartGates(node, group, limits),
     compared: 'storage-equal',
+    // The old and new storage both receive changes for `feedFor` milliseconds, and are then compared again.
     fed: [{ gate: 'soak-held', node, forMs: limits.feedFor }],
     again: [...healthGates(group), ...leaveGates(node, limits), { gate: 'lag-zero', node }],
     wire: 'wire-unchanged',

@@ -7,15 +7,14 @@ import type { PipelinePlan, Plan } from '../plan/plan.js';
 import { setsLevelByCommand } from '../plan/supported-levels.js';
 import { compareVersions, series } from '../plan/version-path.js';
 import type { RollingUpgradeSpec, StorageMigrationSpec, VersionSwitchSpec } from '../spec.js';
-import { known, type NodeView, type Observed, unknown, valueOf } from '../view.js';
+import { known, type NodeView, unknown, valueOf } from '../view.js';
 
-type ClusterFacts = PlanFacts;
 type PairFacts = Omit<MigrationPlanInput, 'migration'>;
 
 /** The document of a stage, with the observed state (`seen`) of the clusters that it changes. */
 export type ObservedStage =
-  | { readonly upgrade: RollingUpgradeSpec; readonly seen: ClusterFacts }
-  | { readonly versionSwitch: VersionSwitchSpec; readonly seen: ClusterFacts }
+  | { readonly upgrade: RollingUpgradeSpec; readonly seen: PlanFacts }
+  | { readonly versionSwitch: VersionSwitchSpec; readonly seen: PlanFacts }
   | { readonly migration: StorageMigrationSpec; readonly seen: PairFacts };
 
 /** The expected state of a cluster after the earlier stages. An omitted field is unchanged. */
@@ -72,7 +71,7 @@ function overallVerdict(kinds: readonly Plan['kind'][]): Plan['kind'] {
  * Projects an observation to the expected version and feature level. The level follows from the version,
  * unless the system sets it by command.
  */
-function projectCluster({ version, level: commanded }: Projection, facts: ClusterFacts): ClusterFacts {
+function projectCluster({ version, level: commanded }: Projection, facts: PlanFacts): PlanFacts {
   if (version === undefined && commanded === undefined) return facts;
   const expected =
     version === undefined || setsLevelByCommand(facts) ? commanded : series(version, facts.rules);
@@ -99,11 +98,7 @@ function projectCluster({ version, level: commanded }: Projection, facts: Cluste
 }
 
 /** Takes the supported feature levels from the version rules, because the version is not running yet. */
-function projectLevels(
-  node: NodeView,
-  version: string,
-  { rules }: ClusterFacts,
-): { understands?: Observed<readonly string[]> } {
+function projectLevels(node: NodeView, version: string, { rules }: PlanFacts): Pick<NodeView, 'understands'> {
   if (!node.understands || valueOf(node.version) === version) return {};
   const levels = rules.understands?.[series(version, rules)];
   const reason = `the supported feature levels are not declared for version ${version}`;

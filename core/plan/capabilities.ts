@@ -33,21 +33,17 @@ export interface Capabilities {
 type BackupSupport = Pick<Capabilities, 'backup' | 'compare'>;
 
 /** Selects the capabilities that are stored in a plan (`Plan.means`) and covered by its hash. */
-export const storedCapabilities = ({
-  switchover,
-  backup,
-  compare,
-  attaches,
-  handsOver,
-  probedGroups,
-}: Capabilities): Capabilities => ({
-  switchover,
-  backup,
-  compare,
-  ...(probedGroups !== undefined && { probedGroups }),
-  ...(attaches && { attaches }),
-  ...(handsOver && { handsOver }),
-});
+export function storedCapabilities(capabilities: Capabilities): Capabilities {
+  const { switchover, backup, compare, attaches, handsOver, probedGroups } = capabilities;
+  return {
+    switchover,
+    backup,
+    compare,
+    ...(probedGroups !== undefined && { probedGroups }),
+    ...(attaches && { attaches }),
+    ...(handsOver && { handsOver }),
+  };
+}
 
 /**
  * Whether the run must ensure that each group has a primary, and restart the nodes that a switchover stopped.

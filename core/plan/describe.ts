@@ -123,6 +123,7 @@ function describeStep(step: PlanStep, index: number, { rollback }: Plan): string
 }
 
 function summary(plan: Plan, verbose: boolean): string[] {
+  // A plan stores its acknowledged risks as `windows`.
   const risks = plan.windows.map((w) => `${w.name}: ${verbose ? w.risk : abridged(w.risk)}`);
   const notes = plan.notes
     .filter((note) => verbose || plan.routineNotes?.includes(note) !== true)

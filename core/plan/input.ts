@@ -67,11 +67,8 @@ export function planNodes({ cluster, change, view }: PlanInput): PlanNode[] {
 }
 
 /** Whether an external updater installs the target version. rollgate always installs it on new members. */
-export const usesExternalUpdater = ({
-  install,
-  strategy,
-}: Pick<RequestedChange, 'install' | 'strategy'>): boolean =>
-  install === 'by-caller' && strategy !== 'by-membership';
+export const usesExternalUpdater = (change: Pick<RequestedChange, 'install' | 'strategy'>): boolean =>
+  change.install === 'by-caller' && change.strategy !== 'by-membership';
 
 /** Adds the blockers from the switchover preflight checks if the plan includes a switchover. */
 export const withSwitchoverPreflight = (input: PlanInput, hasSwitchover: boolean): PlanInput =>

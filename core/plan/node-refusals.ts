@@ -87,6 +87,8 @@ function servingRefusals(node: NodeView): Refusal[] {
 }
 
 function syncRefusals({ change, view }: PlanInput, group: GroupView, node: NodeView): Refusal[] {
+  // A delayed replica (`aside.late`) lags by design. A cascading replica (`aside.follows`) is exempt from the
+  // upstream check below.
   if (group.primaries.includes(node.id) || node.aside?.late) return [];
   const refusals: Refusal[] = [];
   const lag = valueOf(node.lag) ?? Number.NaN;

@@ -46,6 +46,7 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
   return [
     ...restarts(ids.filter((id) => id !== primary)),
     switchover,
+    // Fencing stops the primary, so such a switchover has already restarted it.
     ...restarts(isFenced ? [] : [primary]),
     failback,
   ];

@@ -30,9 +30,22 @@ import { compareVersions, mayBeLaterSeries, series } from './version-path.js';
  * Builds the plan steps of a rolling upgrade, several of which other kinds of run reuse. A step lists its
  * gates (health conditions) and describes its actions (`effects`) for the operator. The workflow selects the
  * actual steps from fresh observations; see `kinds/rolling-upgrade/next-step.ts`.
+ *
+ * The order is `prepare`, then for each replication group its replicas, a switchover and the old primary, and
+ * then `finish`. The stored action `replace` upgrades a node in place. The reversibility `re-roll` means that a
+ * rollback repeats the procedure in reverse, and `free` means that it only cleans up.
+ *
+ * A `switch` step is unrelated to a switchover. It changes the feature level, which is the cluster-wide version
+ * of behavior and formats, such as etcd's cluster version. If `rules.levels` is set, the level rises
+ * automatically once every node runs the new release series. An upgrade therefore has its `switch` step before
+ * the last node, whereas a downgrade must lower the level before the first node.
  */
 
 /** Returns the expected steps of a rolling upgrade, in order. */
+/**
+ * Returns the step that drains a node, upgrades it in place and returns it to service. If `finalLevel` is
+ * set, the whole group must reach that feature level afterward.
+ */
 export function upgradeSteps(input: PlanInput): PlanStep[] {
   return withApprovals(input, [
     draftPrepare(input),
@@ -43,14 +56,15 @@ export function upgradeSteps(input: PlanInput): PlanStep[] {
 
 /** Marks the steps that require approval. */
 export function withApprovals(input: PlanInput, steps: readonly Draft[]): PlanStep[] {
-  const { before } = input.change.approvals;
+  // `approvals.before` lists step IDs, `start` for the first step, or a kind of step.
+  const { before: requested } = input.change.approvals;
   return steps.map((step, i) => ({
     ...step,
     approval:
-      before.includes(step.id) ||
-      (i === 0 && before.includes('start')) ||
-      (step.action.kind === 'switchover' && before.includes('switchover')) ||
-      (step.action.kind === 'switch' && (input.change.switch.approval || before.includes('switch'))),
+      requested.includes(step.id) ||
+      (i === 0 && requested.includes('start')) ||
+      (step.action.kind === 'switchover' && requested.includes('switchover')) ||
+      (step.action.kind === 'switch' && (input.change.switch.approval || requested.includes('switch'))),
   }));
 }
 
@@ -130,32 +144,32 @@ export const cleanupEffects = ({ change }: PlanInput): string[] => [
 const targetsOf = ({ change }: PlanInput, group: GroupView): Record<NodeId, string> =>
   Object.fromEntries(group.nodes.map((n) => [n.id, change.to]));
 
+/** Returns the steps that upgrade one replication group, with the primary last. */
 function groupSteps(input: PlanInput, group: GroupView): Draft[] {
-  const targets = targetsOf(input, group);
-  const order = replacementOrder(group, targets);
+  const order = replacementOrder(group, targetsOf(input, group));
   const level = series(input.change.to, input.rules);
-  const before = input.rules.levels && switchBefore(group, level);
+  const initialChange = input.rules.levels && switchBefore(group, level);
   return [
-    ...(before && order.length > 0 ? [switchFirst(input, group, before.how)] : []),
+    ...(initialChange && order.length > 0 ? [switchFirst(input, group, initialChange.how)] : []),
     ...order.flatMap((id, i) => {
-      const last = i === order.length - 1;
-      const switchover = group.primaries.includes(id);
-      const raised = last && raisesLevel(input, group, id);
+      const isLast = i === order.length - 1;
+      const levelRises = isLast && raisesLevel(input, group, id);
       // If the feature level changes, every node must report the new level after the last node is done.
-      const active = last && (raised || before !== undefined) ? level : undefined;
+      const finalLevel = isLast && (levelRises || initialChange !== undefined) ? level : undefined;
       return [
-        ...(switchover ? [draftSwitchover(input, group, id)] : []),
-        ...(raised ? [switchByLastNode(input, group, id)] : []),
-        upgradeStep(input, group, id, active),
+        ...(group.primaries.includes(id) ? [draftSwitchover(input, group, id)] : []),
+        ...(levelRises ? [switchByLastNode(input, group, id)] : []),
+        upgradeStep(input, group, id, finalLevel),
       ];
     }),
   ];
 }
 
 /** Whether upgrading the last node raises the feature level, which requires that it runs an older series. */
-const raisesLevel = ({ change, rules }: PlanInput, group: GroupView, last: NodeId): boolean =>
+const raisesLevel = ({ change, rules }: PlanInput, group: GroupView, lastNode: NodeId): boolean =>
   rules.levels !== undefined &&
-  switchByLast(group, last, { [last]: change.to }, series(change.to, rules)) !== undefined;
+  // Only this node is given a target, so the others count as upgraded, as they will be by then.
+  switchByLast(group, lastNode, { [lastNode]: change.to }, series(change.to, rules)) !== undefined;
 
 /**
  * Returns the feature levels of the oldest running version and of the target, or `undefined` if no level
@@ -180,7 +194,7 @@ export function plannedLevels({ change, rules, view }: PlanInput): Plan['levels'
  * Returns the checks and approval that precede the last node, whose upgrade raises the feature level
  * automatically.
  */
-export function switchByLastNode(input: PlanInput, group: GroupView, last: NodeId): Draft {
+export function switchByLastNode(input: PlanInput, group: GroupView, lastNode: NodeId): Draft {
   const { change, rules, capabilities } = input;
   const from = activeLevel(group) ?? unknownLabel;
   const to = series(change.to, rules);
@@ -189,16 +203,16 @@ export function switchByLastNode(input: PlanInput, group: GroupView, last: NodeI
   return {
     id: switchStepId('by-last-node', group.id),
     title: `Allow the feature level to rise from ${from} to ${to}`,
-    action: { kind: 'switch', group: group.id, from, to, how: 'by-last-node', last },
+    action: { kind: 'switch', group: group.id, from, to, how: 'by-last-node', last: lastNode },
     reversibility: isReversible ? 're-roll' : 'none',
-    gates: switchGateNames(input, group, { how: 'by-last-node', from, to, last }),
+    gates: switchGateNames(input, group, { how: 'by-last-node', from, to, last: lastNode }),
     effects: [
-      `runs the final checks before ${last}, the last node, is upgraded; ${input.view.system} then raises the feature level automatically`,
+      `runs the final checks before ${lastNode}, the last node, is upgraded; ${input.view.system} then raises the feature level automatically`,
       ...backupEffects(capabilities),
       ...(burnIn > 0 ? [`requires all nodes to stay healthy for ${duration(burnIn)} (burn-in)`] : []),
       isReversible
-        ? `can still be rolled back after ${last} is upgraded, using ${input.view.system}'s downgrade procedure to return to ${from}`
-        : `cannot be rolled back after ${last} is upgraded`,
+        ? `can still be rolled back after ${lastNode} is upgraded, using ${input.view.system}'s downgrade procedure to return to ${from}`
+        : `cannot be rolled back after ${lastNode} is upgraded`,
     ],
   };
 }
@@ -227,6 +241,10 @@ export function switchFirst(input: PlanInput, group: GroupView, how: SwitchKind)
   };
 }
 
+/**
+ * Returns the gates of a feature level change. `last` is the node whose upgrade raises the level, and the
+ * capabilities (`means`) determine whether the data is compared and backed up first.
+ */
 const switchGateNames = (
   input: PlanInput,
   group: GroupView,
@@ -246,9 +264,9 @@ const switchGateNames = (
     ),
   );
 
-function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: string | undefined): Draft {
+function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLevel?: string): Draft {
   const { change, capabilities } = input;
-  const byCaller = usesExternalUpdater(change);
+  const isExternal = usesExternalUpdater(change);
   const { to } = change;
   const observed = group.nodes.find((n) => n.id === node);
   const from = reportedVersion(observed) ?? unknownLabel;
@@ -256,7 +274,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: s
   const level = series(to, input.rules);
   // An older binary cannot open data at a higher feature level, so the node must lower its level first.
   const lowersLevel = input.rules.levels !== undefined && mayBeLaterSeries(reportedVersion(observed), level);
-  const { before, artifact, ...later } = replaceGates(
+  const gates = replaceGates(
     {
       node,
       group: group.id,
@@ -264,6 +282,7 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: s
       versions: [to],
       since: input.view.observedAt,
       level: lowersLevel ? level : undefined,
+      // If a command sets the feature level, the level must be one that the target version supports.
       understood: supportedLevels(input, []),
     },
     change,
@@ -273,18 +292,21 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: s
     title: `${compareVersions(to, from) < 0 ? 'Downgrade' : 'Upgrade'} ${node} from ${from} to ${to}`,
     action: { kind: 'replace', node, from, to },
     reversibility: 're-roll',
-    gates: gateNames(
-      { before, ...(byCaller ? {} : { artifact }), ...later },
-      { active: activeGates(group.id, active) },
-    ),
+    // An external updater supplies its own installation files (`artifact`), so rollgate does not verify them.
+    gates: gateNames(isExternal ? { ...gates, artifact: [] } : gates, {
+      active: activeGates(group.id, finalLevel),
+    }),
     effects: [
       ...riskEffects(input, node),
       drainEffect(input, node),
+      // With `handsOver`, even a replica can lead additional consensus groups, which it gives up when
+      // drained.
       ...(capabilities.handsOver ? [`transfers leadership of every consensus group that ${node} leads`] : []),
       `waits up to ${duration(change.timeouts.drain)} for open transactions to finish${isDelayed ? '' : ' and replication lag to reach zero'}`,
-      byCaller
+      isExternal
         ? `waits for the external updater to install ${change.to} on ${node} and run \`rollgate rejoin\``
         : `shuts down ${node} cleanly, verifies and installs ${change.to}, and starts the node`,
+      // With `attaches`, replicas do not find the primary automatically.
       ...(capabilities.attaches ? [`configures ${node} to replicate from the primary`] : []),
       `waits up to ${duration(change.timeouts.rejoin)} for ${node} to ${isDelayed ? 'accept connections' : 'catch up and receive a canary write'}`,
       ...routingEffects(input, (routers) => `enables ${node} in ${routers}`),
@@ -293,13 +315,15 @@ function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, active: s
   };
 }
 
+/** Returns the step that moves the primary role away from the node `from`. */
 export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId): Draft {
-  const { change, cluster } = input;
+  const { change, cluster, capabilities } = input;
   const routers = routersOf(cluster).join(', ');
+  // Learners (non-voting members) and special-purpose replicas (`aside`) are never promoted.
   const candidates = group.nodes
     .filter((n) => n.id !== from && valueOf(n.role) !== 'learner' && !n.aside)
     .map((n) => n.id);
-  const how = input.capabilities.switchover;
+  const how = capabilities.switchover;
   const move = { group: group.id, from, candidates };
   return {
     id: `switchover/${group.id}`,
@@ -311,11 +335,9 @@ export function draftSwitchover(input: PlanInput, group: GroupView, from: NodeId
       ...riskEffects(input, from),
       `verifies replication with a canary write on ${from}`,
       ...switchoverEffects(input, group, from, [...candidates].sort().join(', ')),
-      ...(input.capabilities.attaches
-        ? ['configures the other nodes to replicate from the new primary']
-        : []),
+      ...(capabilities.attaches ? ['configures the other nodes to replicate from the new primary'] : []),
       routers === ''
-        ? unmanaged
+        ? noProxyEffect
         : `redirects ${routers} to the new primary; a proxy that supports pausing queues client requests during the switchover`,
     ],
   };
@@ -341,6 +363,7 @@ function switchoverEffects(
         'verifies that there is exactly one primary and that the replicas replicate from it',
       ];
     case 'fence':
+    // A plan that needs an unsupported switchover is refused, which discards its steps.
     case undefined:
       return [
         `fences ${from} by shutting it down cleanly, and records its final log position; writes pause here`,
@@ -352,7 +375,8 @@ function switchoverEffects(
   }
 }
 
-const unmanaged = 'does not redirect clients, because no connection pooler or load balancer is configured';
+const noProxyEffect =
+  'does not redirect clients, because no connection pooler or load balancer is configured';
 
 /** Describes a change to the cluster's proxies. The result is empty if none is configured. */
 export function routingEffects({ cluster }: PlanInput, describe: (routers: string) => string): string[] {
@@ -361,9 +385,9 @@ export function routingEffects({ cluster }: PlanInput, describe: (routers: strin
 }
 
 export const drainEffect = (input: PlanInput, node: NodeId): string =>
-  routingEffects(input, (routers) => `disables ${node} in ${routers}`)[0] ?? unmanaged;
+  routingEffects(input, (routers) => `disables ${node} in ${routers}`)[0] ?? noProxyEffect;
 
-/** Describes the acknowledged risk of stopping a node and the temporary overrides that it requires. */
+/** Describes the acknowledged risk of stopping a node and the temporary overrides (`borrow`) that it requires. */
 export function riskEffects(input: PlanInput, node: NodeId): string[] {
   const risk = acceptedStopRisk(input, node);
   if (!risk) return [];

@@ -17,14 +17,8 @@ type VersionPath =
       readonly reason: string;
       readonly source: string;
     }
-  | {
-      readonly kind: 'refused';
-      /** A code from the version rules, or VERSION_KNOWN_BAD, VERSION_DOWNGRADE or VERSION_UNREADABLE. */
-      readonly code: string;
-      readonly reason: string;
-      readonly remedy: string;
-      readonly source: string;
-    };
+  /** The code comes from the version rules, or is VERSION_KNOWN_BAD, VERSION_DOWNGRADE or VERSION_UNREADABLE. */
+  | ({ readonly kind: 'refused' } & VersionRules['beyond']);
 
 type KnownBad = Extract<VersionRow, { kind: 'known-bad' }>;
 type Waypoint = Extract<VersionRow, { kind: 'waypoint' }>;
@@ -90,6 +84,7 @@ function downgradePath(from: string, to: string, rules: VersionRules, allowed: b
   if (!withinReach(from, to, rules)) return { kind: 'refused', ...rules.beyond };
   if (allowed) return { kind: 'direct' };
   if (canLower(from, to, rules)) return badTarget(to, rules) ?? { kind: 'direct' };
+  // A target such as `17` compares as 17.0, so it looks like a downgrade from 17.5.
   if (from.startsWith(`${to}.`)) {
     return {
       kind: 'refused',
@@ -109,7 +104,9 @@ function downgradePath(from: string, to: string, rules: VersionRules, allowed: b
 }
 
 function upgradePath(from: string, to: string, rules: VersionRules): VersionPath {
-  const row = rules.rows.find((r): r is Waypoint => r.kind === 'waypoint' && applies(r, from, to, rules));
+  const row = rules.rows.find(
+    (r): r is Waypoint => r.kind === 'waypoint' && needsWaypoint(r, from, to, rules),
+  );
   if (!row && !withinReach(from, to, rules)) return { kind: 'refused', ...rules.beyond };
   const bad = badTarget(to, rules);
   if (bad) return bad;
@@ -148,19 +145,24 @@ function badTarget(to: string, rules: VersionRules): Extract<VersionPath, { kind
 }
 
 /** Whether a waypoint rule matches the upgrade and its waypoint is strictly between the two versions. */
-const applies = (row: Waypoint, from: string, to: string, rules: VersionRules): boolean =>
+const needsWaypoint = (row: Waypoint, from: string, to: string, rules: VersionRules): boolean =>
   series(to, rules) === row.series &&
   compareVersions(from, row.from) >= 0 &&
   compareVersions(from, row.below) < 0 &&
   compareVersions(row.via, from) > 0 &&
   compareVersions(row.via, to) < 0;
 
+/**
+ * Whether one run can span both versions: they are in the same series or, if the rules allow it, in adjacent
+ * ones. Otherwise, `rules.beyond` is the failed check to report.
+ */
 function withinReach(from: string, to: string, rules: VersionRules): boolean {
   if (series(from, rules) === series(to, rules)) return true;
   if (rules.step === 'same-series') return false;
   const [left, right] = [from, to].map((v) => rules.order?.indexOf(series(v, rules)) ?? -1);
   if (left !== undefined && right !== undefined && left >= 0 && right >= 0)
     return Math.abs(left - right) === 1;
+  // Without a listed order, adjacent series differ by one in their last component only, as 3.5 and 3.6 do.
   const last = rules.seriesDepth - 1;
   const [a, b] = [components(from), components(to)];
   for (let i = 0; i < last; i++) if ((a[i] ?? 0) !== (b[i] ?? 0)) return false;

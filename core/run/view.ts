@@ -149,6 +149,7 @@ function stageLines(state: RunState): ViewLine[] {
   return [
     line(capitalized(text)),
     ...(pipeline.outcome === undefined ? [] : [line(`Pipeline outcome: ${pipeline.outcome}`)]),
+    // A chapter is the stored state of a finished stage or stage rollback.
     ...chapters.flatMap((chapter) => {
       const { writes } = chapter;
       const failed = currentFailure(chapter) ?? chapter.cause;
@@ -307,6 +308,7 @@ function gateLines(state: RunState): ViewLine[] {
     .filter((g) => g.verdict === 'pass')
     .sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
     .slice(-Math.max(0, shownGates - unmet.length));
+  // If no lines remain, `slice(-0)` above keeps every passed gate, so they are dropped here.
   return [...unmet, ...(unmet.length >= shownGates ? [] : passed)].map((g) =>
     line(gateText(g), g.verdict === 'pass' ? 'quiet' : 'attention'),
   );
@@ -348,15 +350,17 @@ const switchMethods: Readonly<Record<SwitchRecord['how'], string>> = {
   cancel: 'canceling a downgrade',
 };
 
+/**
+ * Describes a version switch, which changes the cluster's feature level and is unrelated to a switchover.
+ */
 function switchText({ from, to, how, predicates, clearedAt, at, ...record }: SwitchRecord): string {
   const { nodesAtLevel, position } = record;
-  const status =
-    at !== undefined
-      ? `active on all nodes since ${at}${position ? ` (log position ${position.text})` : ''}`
-      : clearedAt !== undefined
-        ? `preconditions met at ${clearedAt}${nodesAtLevel.length > 0 ? `, active on ${nodesAtLevel.join(', ')}` : ''}`
-        : `pending${predicates.length > 0 ? ` (gates passed so far: ${predicates.map((p) => p.name).join(', ')})` : ''}`;
-  return `Version switch ${from} → ${to} (${switchMethods[how]}): ${status}`;
+  const title = `Version switch ${from} → ${to} (${switchMethods[how]})`;
+  if (at !== undefined)
+    return `${title}: active on all nodes since ${at}${position ? ` (log position ${position.text})` : ''}`;
+  if (clearedAt !== undefined)
+    return `${title}: preconditions met at ${clearedAt}${nodesAtLevel.length > 0 ? `, active on ${nodesAtLevel.join(', ')}` : ''}`;
+  return `${title}: pending${predicates.length > 0 ? ` (gates passed so far: ${predicates.map((p) => p.name).join(', ')})` : ''}`;
 }
 
 export function writesText(writes: NonNullable<RunState['writes']>): string {

@@ -26,6 +26,10 @@
  * fenced primary is restored unless a candidate has already taken over. If the router keeps rejecting the new
  * primary, the goal becomes a failback.
  *
+ * In heartbeats and results, `move` is the requested switchover, `refused` is its failure, and `back` is the
+ * failback. `reported` is the blocker that the workflow has already reported. A guard is the record on a stopped
+ * node that makes it restart as a replica, and a node's `latest` is the latest epoch that it has recorded.
+ *
  * ## Deadlines
  *
  * The switchover deadline, `move.timeoutMs`, spans all attempts. The switchover is given up earlier if the nodes are
@@ -399,6 +403,7 @@ function sleepOrReport(state: SwitchoverState, step: Step): Transition {
 
 function isReportDue({ attempt, now, goal, blocker }: SwitchoverState, primary: NodeId | undefined): boolean {
   if (now >= attempt.timeoutMs * usableShareOfAttempt) return true;
+  // The switchover is still being pursued and has its own deadline, so do not interrupt it to report.
   if (goal && (primary === undefined || primary === goal.from)) return false;
   // While a node accepts writes, there is time for the blocker to clear.
   if (primary !== undefined) return now >= attempt.startMs;

@@ -42,14 +42,9 @@ export function nextStage(
   const joining = formation.expand.find((id) => !voters.includes(id) && !formation.remove.includes(id));
   if (joining !== undefined && stages.includes('expand')) return { stage: 'expand', node: joining };
   const [from] = leaders;
-  const targetLeader = formation.leader;
-  if (
-    targetLeader !== undefined &&
-    from !== undefined &&
-    from !== targetLeader &&
-    stages.includes('transfer-leader')
-  ) {
-    return { stage: 'transfer-leader', node: targetLeader, from };
+  const { leader } = formation;
+  if (leader !== undefined && from !== undefined && from !== leader && stages.includes('transfer-leader')) {
+    return { stage: 'transfer-leader', node: leader, from };
   }
   const leaving = formation.remove.find((id) => members.some((m) => m.node === id));
   if (leaving !== undefined && stages.includes('remove-member')) {

@@ -38,6 +38,7 @@ export function planFormation(input: FormationPlanInput): Plan {
     nodes,
     steps: allSteps,
     refusals,
+    // In a stored plan, `windows` lists the acknowledged risks and `means` the system's capabilities.
     windows: [],
     means: storedCapabilities(input.capabilities),
     notes: notesOf(input),
@@ -101,6 +102,7 @@ function notesOf({ formation, view }: FormationPlanInput): string[] {
 function pendingSteps(input: FormationPlanInput): PlanStep[] {
   const { formation, stages, view } = input;
   const { seed } = formation;
+  // The seed's mode advances from `standalone` through `preparing` and `seeded` (converted) to `cluster`.
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
   const voters = votersOf(view);
   const leader = view.view?.groups[0]?.primaries[0];

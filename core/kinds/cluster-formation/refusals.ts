@@ -102,13 +102,10 @@ const nodesIn = (steps: readonly PlanStep[], ...stages: FormationStage[]): NodeI
 /** Rejects stages whose prerequisite stage is neither complete nor requested. */
 function stageOrderRefusals({ view, stages, formation }: FormationPlanInput): Refusal[] {
   const mode = valueOf(view.mode)?.mode ?? 'standalone';
-  const missing =
-    (mode === 'standalone' || mode === 'preparing') && !stages.includes('init')
-      ? 'init'
-      : mode === 'seeded' && !stages.includes('serve')
-        ? 'serve'
-        : undefined;
-  if (missing === undefined || (mode === 'seeded' && stages.every((s) => s === 'init'))) return [];
+  // The stage `init` converts the data (mode `seeded`), and `serve` starts the first member (mode `cluster`).
+  const missing = mode === 'seeded' ? 'serve' : 'init';
+  const onlyRepeatsInit = mode === 'seeded' && stages.every((s) => s === 'init');
+  if (mode === 'cluster' || stages.includes(missing) || onlyRepeatsInit) return [];
   return [
     {
       code: 'STAGE_TOO_EARLY',
@@ -153,6 +150,7 @@ function nodeRefusals({ cluster, formation }: FormationPlanInput): Refusal[] {
  */
 function tooFewRefusals({ view }: FormationPlanInput, steps: readonly PlanStep[]): Refusal[] {
   const voters = knownMembers(view).filter((m) => m.role === 'voter');
+  // Before the cluster exists, the seed counts as its only member.
   const before = Math.max(1, voters.length) + nodesIn(steps, 'expand').length;
   return nodesIn(steps, 'remove-member').flatMap((node, i) => {
     if (before - i >= 3) return [];

@@ -22,6 +22,7 @@ interface GrowthPlanInput extends JoinersView {
   /** The whole cluster, including the joining nodes. */
   readonly cluster: ClusterSpec;
   readonly growth: ClusterGrowthSpec;
+  /** The existing members and the nodes still to add or rebuild. `begun` lists the partially joined nodes. */
   readonly wanted: GrowthRequest;
   /** The result of the system's preflight checks, or `undefined` if the system cannot add nodes. */
   readonly prospect: GrowthPreflight | undefined;
@@ -40,9 +41,11 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
   const joining = [...wanted.rebuild, ...wanted.add];
   const restartsAll = restartsEveryNode(growth);
   const input = sameVersionInput(
+    // The blockers from the switchover preflight checks (`rehearsed`) matter only if the primary restarts.
     restartsAll ? facts : { ...facts, rehearsed: [] },
     growth,
     [...hostObstacles, ...(prospect?.obstacles ?? [])],
+    // Ignore the blockers on joining nodes and those that adding the nodes resolves (`cures`).
     (o) =>
       !joining.includes(o.node ?? '') &&
       prospect?.cures.includes(o.code) !== true &&
@@ -52,20 +55,20 @@ export function planGrowth(observed: GrowthPlanInput): Plan {
     (id) => (facts.installed[id] && valueOf(facts.installed[id])) !== wanted.version,
   );
   const nodes = nodesOf(input, observed);
+  // A node at checkpoint `admitted` is a full member, but still needs its final restart.
   const isDone =
     joining.length === 0 && Object.values(modes).every((m) => valueOf(m)?.checkpoint !== 'admitted');
   const steps = prospect && !isDone ? buildSteps(input, observed, prospect, install) : [];
   const invalid = documentRefusals(observed);
-  const refusals =
-    invalid.length > 0
-      ? invalid
-      : isDone
-        ? upToDateRefusals(input)
-        : [
-            ...joinerRefusals(observed, install),
-            ...stateRefusals(input, []),
-            ...verificationRefusals(input, nodes, steps, restartsAll),
-          ];
+  const clusterRefusals = (): readonly Refusal[] =>
+    isDone
+      ? upToDateRefusals(input)
+      : [
+          ...joinerRefusals(observed, install),
+          ...stateRefusals(input, []),
+          ...verificationRefusals(input, nodes, steps, restartsAll),
+        ];
+  const refusals = invalid.length > 0 ? invalid : clusterRefusals();
   // Recovery from an interrupted run must observe every node that has data, so skip it if a joining node has
   // any.
   const cutOff =
@@ -121,14 +124,8 @@ function nodesOf(input: PlanInput, { cluster, wanted }: GrowthPlanInput): PlanNo
 /**
  * Checks the request itself. If one of these checks fails, the other checks are meaningless and are skipped.
  */
-function documentRefusals({
-  cluster,
-  growth,
-  wanted,
-  prospect,
-  facts,
-  unlistedEmptyNodes: forgotten,
-}: GrowthPlanInput): Refusal[] {
+function documentRefusals(input: GrowthPlanInput): Refusal[] {
+  const { cluster, growth, wanted, prospect, facts, unlistedEmptyNodes } = input;
   if (!prospect) {
     const message = `adding nodes is not supported for ${cluster.system}`;
     return [
@@ -147,7 +144,7 @@ function documentRefusals({
   );
   return [
     ...unknownNodeRefusals(cluster, [...growth.rebuild, ...growth.add]),
-    ...forgotten.map((node) => ({
+    ...unlistedEmptyNodes.map((node) => ({
       code: 'NODE_UNREACHABLE',
       node,
       message: `${node} is unreachable and has no data, but is not listed as a node to add or rebuild`,
@@ -224,6 +221,7 @@ function buildSteps(
         ? [`stops ${node} and moves its data directory aside without deleting it`]
         : []),
       ...(install.includes(node) ? [`installs ${wanted.version} on ${node}`] : []),
+      // The system describes how a node gets its initial data (`fill`) and becomes a full member (`admit`).
       ...prospect.effects.fill,
       `starts ${node} and waits up to ${duration(growth.catchUp)} for it to catch up`,
       ...prospect.effects.admit,

@@ -179,16 +179,9 @@ export interface PassedValidation {
  * Creates a {@link PassedValidation}, or returns `undefined` if the validation found a difference or had no
  * tables.
  */
-export function passedFrom({
-  id,
-  cut,
-  position,
-  tables,
-  differing,
-  left = 0,
-  mismatches,
-}: Validation): PassedValidation | undefined {
-  if (tables + left === 0 || mismatches > 0 || differing.length > 0) return undefined;
+export function passedFrom(validation: Validation): PassedValidation | undefined {
+  const { id, cut, position, tables, differing, left: deferredTables = 0, mismatches } = validation;
+  if (tables + deferredTables === 0 || mismatches > 0 || differing.length > 0) return undefined;
   return { id, cut, position } as PassedValidation;
 }
 

@@ -18,6 +18,9 @@ import { sideName } from './labels.js';
  *
  * A cut is a pair of matching snapshots of both clusters, which a validation compares. Each cutover uses new
  * cut names, so that a validation cannot authorize two cutovers.
+ *
+ * In the state, `authority` is the cluster that accepts writes, `destination` is the target, `switches` lists
+ * the cutovers and rollbacks, and `standby` is set if the target is built from a physical standby.
  */
 
 /** The phases from which each phase can be entered. See R-MIG 1 in test/RULES.md. */

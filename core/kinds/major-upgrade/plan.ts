@@ -115,6 +115,7 @@ function findRefusals({ pair, migration, view, obstacles }: MigrationPlanInput):
       remedy: `Run the workers closer to both clusters, or set cutover.maxWritePause to ${Math.ceil((2 * neededMs) / 1000)}s.`,
     });
   }
+  // A failed login of the write probe is irrelevant if the probe is disabled.
   const upgradeObstacles = (view?.obstacles ?? []).filter(
     (o) => migration.probe.enabled || o.code !== 'PROBE_LOGIN',
   );
@@ -282,13 +283,9 @@ function buildSteps({ pair, migration }: MigrationPlanInput): PlanStep[] {
   }));
 }
 
-const clientImpactOf = ({
-  pair,
-  migration,
-  redirectsClients: takesClients,
-}: MigrationPlanInput): string[] => [
+const clientImpactOf = ({ pair, migration, redirectsClients }: MigrationPlanInput): string[] => [
   `Writes pause during cutover, and for at most ${duration(migration.cutover.maxWritePause)} at the start of a validation.`,
-  takesClients === true
+  redirectsClients === true
     ? `Clients that use the configured proxies are redirected; others must reconnect to ${pair.destination.name}.`
     : `After cutover, clients must reconnect to ${pair.destination.name}.`,
   migration.observe.synchronousReverse
@@ -297,6 +294,7 @@ const clientImpactOf = ({
   'The inactive cluster is fenced, which can also lock out monitoring and backup tools.',
 ];
 
+/** Returns the acknowledged risks, which a plan stores as `windows`. */
 function risksOf({ migration, view, obstacles }: MigrationPlanInput): Plan['windows'] {
   const blockers = [...(view?.obstacles ?? []), ...obstacles].filter(
     (o) => o.acceptAs !== reverseAsynchronous,

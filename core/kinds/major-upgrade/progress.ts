@@ -25,6 +25,7 @@ export function estimateProgress(progress: Progress, now: string): Estimate | un
   return {
     rowsPerSecond: (rows * 1000) / elapsed,
     ...(bytes > 0 ? { bytesPerSecond: (bytes * 1000) / elapsed } : {}),
+    // `work` is the estimated total in pages, and `worked` is the completed part.
     leftMs: elapsed * (work / worked - 1),
   };
 }
@@ -41,7 +42,7 @@ export function progressText(
     return `Base backup: ${formatBytes(backups.bytes)} of ${formatBytes(backups.totalBytes)} copied`;
   const current = activeOperation(state.migration);
   if (!current) return undefined;
-  const { label, progress, nextWork: then } = current;
+  const { label, progress, nextWork } = current;
   const { rows, bytes, done, ranges, totalBytes } = progress;
   const amounts = [
     `${done} of ${counted(ranges, 'chunk')}`,
@@ -49,13 +50,11 @@ export function progressText(
     ...(bytes > 0 ? [formatBytes(bytes)] : []),
     `total table size ${formatBytes(totalBytes)}`,
   ];
-  if (done >= ranges) return `${label}: ${amounts.join(', ')}; ${then}`;
+  const summary = `${label}: ${amounts.join(', ')}`;
+  if (done >= ranges) return `${summary}; ${nextWork}`;
   // The rate is meaningless while the run is paused or waiting.
   const estimate = phaseOf(state) === 'migrating' ? estimateProgress(progress, now) : undefined;
-  return [
-    `${label}: ${amounts.join(', ')}`,
-    ...(estimate ? [formatRates(estimate), formatRemaining(estimate)] : []),
-  ].join('; ');
+  return estimate ? `${summary}; ${formatRates(estimate)}; ${formatRemaining(estimate)}` : summary;
 }
 
 /** A running copy or validation. */

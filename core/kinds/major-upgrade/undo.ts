@@ -31,6 +31,7 @@ export function explainApproval(state: MigrationRunState): string | undefined {
   if (waiting.step === 'accept') {
     return `Approving finalizes the upgrade to ${destination}. Reverse replication to ${source} stops, and you can no longer roll back.`;
   }
+  // This matches `cutover` and numbered steps such as `cutover/2`.
   if (!/^cutover(\/\d+)?$/.test(waiting.step)) return undefined;
   const lossless = observe.synchronousReverse
     ? 'loses no acknowledged writes'

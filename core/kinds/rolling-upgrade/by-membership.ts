@@ -10,7 +10,7 @@ import {
   type StepGates,
 } from '../../gates/step-gates.js';
 import { completePlan } from '../../plan/hash.js';
-import { unknownLabel, type PlanInput, removed } from '../../plan/input.js';
+import { unknownLabel, removed } from '../../plan/input.js';
 import type { Plan, PlanNode, PlanStep, Refusal } from '../../plan/plan.js';
 import { preconditionRefusals } from '../../plan/preconditions.js';
 import { artifactRefusals, notEmptyRefusals, severalGroupsRefusals } from '../../plan/refusals.js';
@@ -41,9 +41,10 @@ const none = 'none';
 const pairsOf = (replacements: Readonly<Record<NodeId, NodeId>>): Pair[] =>
   Object.entries(replacements).map(([old, fresh]) => ({ old, fresh }));
 
-type Input = PlanInput & { readonly change: RollingUpgradeSpec };
+type Input = Omit<MembershipPlanInput, 'upgrade'> & { readonly change: RollingUpgradeSpec };
 
 export interface MembershipPlanInput extends UpgradePlanInput {
+  /** The observed member list, and whether the data directory of each new node is empty. */
   readonly seen: MembersView;
   /** All nodes in the cluster file. `cluster` and `view` contain only the current members. */
   readonly declared: readonly NodeId[];
@@ -61,6 +62,7 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
   const { change, view, seen: members, declared } = input;
   const [group] = view.groups;
   const states = pairStates(pairsOf(change.replacements), members);
+  // A pair is complete when the new node is a voter (`joined`) and the old one is removed (`left`).
   const pending = states.filter((s) => !s.joined || !s.left);
   const planNode = (id: NodeId, to: string): PlanNode => {
     const node = findNode(view, id);
@@ -114,17 +116,17 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
   const { change, rules } = input;
   const level = series(change.to, rules);
   const active = activeLevel(group);
-  const before = rules.levels && switchBefore(group, level);
+  const initialChange = rules.levels && switchBefore(group, level);
   const raised = rules.levels !== undefined && compareVersions(level, active ?? level) > 0;
-  const changesLevel = raised || before !== undefined;
+  const changesLevel = raised || initialChange !== undefined;
   const newMembers = pending.map((s) => s.fresh);
   const drafts: Draft[] = [
     draftPrepare(input),
-    ...(before ? [switchFirst(input, group, before.how)] : []),
+    ...(initialChange ? [switchFirst(input, group, initialChange.how)] : []),
     ...pending.flatMap(({ old, fresh, joined, left }, i) => [
       ...(joined ? [] : [add(input, fresh)]),
-      ...(group.primaries.includes(old) ? [switchOver(input, group, old, newMembers)] : []),
-      ...(raised && i === pending.length - 1 ? [lastSwitch(input, group, old)] : []),
+      ...(group.primaries.includes(old) ? [transferStep(input, group, old, newMembers)] : []),
+      ...(raised && i === pending.length - 1 ? [levelRiseStep(input, group, old)] : []),
       ...(left ? [] : [remove(input, old, changesLevel && i === pending.length - 1 ? level : undefined)]),
     ]),
     draftFinish(input),
@@ -138,13 +140,14 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
  * Returns the step before the last old member is removed, which raises the feature level. The step is
  * reversible only if members on the older version can join during a downgrade.
  */
-function lastSwitch(input: Input, group: GroupView, old: NodeId): Draft {
+function levelRiseStep(input: Input, group: GroupView, old: NodeId): Draft {
   const draft = switchByLastNode(input, group, old);
   if (input.rules.levels?.joinsWhileDowngrading === true) return draft;
   return {
     ...draft,
     reversibility: 'none',
     effects: [
+      // Replace the last entry, which describes the rollback.
       ...draft.effects.slice(0, -1),
       `cannot be rolled back after ${old} is removed, because members that run the older version cannot join during a downgrade; to downgrade, start a separate run with strategy in-place (${input.rules.levels?.source ?? ''})`,
     ],
@@ -203,7 +206,7 @@ const remove = (input: Input, node: NodeId, active?: string): Draft => ({
   ],
 });
 
-const switchOver = (
+const transferStep = (
   { change }: Input,
   group: GroupView,
   from: NodeId,
@@ -241,7 +244,7 @@ function downgradeRefusals({ change, rules }: Input, group: GroupView | undefine
  * twice.
  */
 function pairRefusals(
-  { change, cluster, view, capabilities, declared }: Input & { declared: readonly NodeId[] },
+  { change, cluster, view, capabilities, declared }: Input,
   states: PairState[],
 ): Refusal[] {
   if (!capabilities.membership) {
@@ -284,10 +287,7 @@ function pairRefusals(
 /**
  * Checks that each new node has an empty data directory and that the target version is available on its host.
  */
-function targetRefusals(
-  { change, artifacts, seen: members }: Input & { seen: MembersView },
-  states: PairState[],
-): Refusal[] {
+function targetRefusals({ change, artifacts, seen: members }: Input, states: PairState[]): Refusal[] {
   return states
     .filter((s) => !membersOf(members).includes(s.fresh))
     .flatMap(({ fresh }) => [

@@ -1,5 +1,5 @@
 import { isNonNegative } from '../../gates/checks.js';
-import type { SwitchKind } from '../../plan/plan.js';
+import type { StepAction, SwitchKind } from '../../plan/plan.js';
 import { compareVersions } from '../../plan/version-path.js';
 import type { NodeProgress } from '../../run/state.js';
 import type { ClusterView, GroupId, GroupView, NodeId, NodeView } from '../../view.js';
@@ -23,13 +23,8 @@ export type NextStep =
       /** Whether this run has already taken the node out of service, so that the step must be resumed. */
       readonly resume: boolean;
     }
-  | {
-      readonly kind: 'switchover';
-      readonly group: GroupId;
-      readonly from: NodeId;
-      /** The replicas that run their target version, in order of preference. */
-      readonly candidates: readonly NodeId[];
-    }
+  /** The candidates are the replicas that run their target version, in order of preference. */
+  | Extract<StepAction, { kind: 'switchover' }>
   | {
       readonly kind: 'switch';
       readonly group: GroupId;
@@ -87,7 +82,7 @@ export function nextStep(input: {
   for (const group of view.groups) {
     const change = input.level === undefined ? undefined : switchBefore(group, input.level);
     if (change) return change;
-    const step = nextInGroup(group, targets, skipped, input.preferredPrimaries);
+    const step = nextInGroup(group, input);
     if (step?.kind === 'replace' && input.level !== undefined && !input.cleared?.includes(group.id)) {
       const raise = switchByLast(group, step.node, targets, input.level);
       if (raise) return raise;
@@ -108,6 +103,7 @@ export function switchBefore(group: GroupView, level: string): Switch | undefine
   const downgrade = valueOf(group.featureLevel.downgrade);
   const step = { kind: 'switch', group: group.id, to: level } as const;
   if (downgrade !== undefined) {
+    // A downgrade is in progress. Cancel it only if it would take the group below the target level.
     return compareVersions(downgrade, level) < 0 ? { ...step, how: 'cancel' } : undefined;
   }
   const above = active !== undefined && compareVersions(active, level) > 0;
@@ -142,6 +138,7 @@ export function switchByLast(
   targets: Readonly<Record<NodeId, string>>,
   level: string,
 ): Switch | undefined {
+  // A node without an entry in `targets` counts as upgraded.
   const old = group.nodes.filter((n) => valueOf(n.version) !== (targets[n.id] ?? valueOf(n.version)));
   const [last] = old;
   if (old.length !== 1 || last?.id !== node) return undefined;
@@ -151,12 +148,8 @@ export function switchByLast(
   return { kind: 'switch', group: group.id, how: 'by-last-node', to: level, last: node };
 }
 
-function nextInGroup(
-  group: GroupView,
-  targets: Readonly<Record<NodeId, string>>,
-  skipped: readonly NodeId[],
-  preferred: readonly NodeId[],
-): NextStep | undefined {
+function nextInGroup(group: GroupView, input: Parameters<typeof nextStep>[0]): NextStep | undefined {
+  const { targets, skipped, preferredPrimaries: preferred } = input;
   const pending = replacementOrder(group, targets).filter((id) => !skipped.includes(id));
   const first = pending[0];
   if (first === undefined) return undefined;

@@ -48,6 +48,8 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
         ...irreversibleRefusals(input, changes),
         ...preconditionRefusals(input, changes, steps),
       ];
+  // A plan stores the groups that an earlier run left stopped as `cutOff`, and acknowledged risks as
+  // `windows`.
   const cutOff = interruptedGroups(input, refusals);
   const windows = applicableRisks(input, changes);
   const plan = decidePlan({ nodes, steps, refusals, windows, cutOff, isDone: onTarget });

@@ -21,7 +21,7 @@ export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' |
     last?.fencedAt !== undefined && last.promotedAt !== undefined
       ? ` (the last switchover took ${Date.parse(last.promotedAt) - Date.parse(last.fencedAt)} ms)`
       : '';
-  const { levels } = state.plan ?? {};
+  const { levels, pointOfNoReturn } = state.plan ?? {};
   const switched =
     levels !== undefined && levels.from !== levels.to && state.nodes.every((n) => n.version === n.to);
   const steps = [
@@ -36,11 +36,7 @@ export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' |
         `reverts ${n.id} to ${n.from}`,
       ]),
   ];
-  const noReturn = state.plan?.pointOfNoReturn;
-  return {
-    steps,
-    ...(noReturn === undefined ? {} : { pointOfNoReturn: noReturn }),
-  };
+  return { steps, ...(pointOfNoReturn !== undefined && { pointOfNoReturn }) };
 }
 
 const isMidUpgrade = (status: NodeProgress['status']): boolean =>

@@ -26,6 +26,8 @@ export function pendingStorageNodes(
     const observed = storages[node.id];
     const storage = observed && valueOf(observed);
     if (!storage) return [];
+    // `serves` is the storage in use, or `neither` after an interrupted cutover. `hasOther` means that the
+    // node also has a second, inactive storage.
     const { serves, hasOther } = storage;
     const cutsOver = serves !== (direction === 'forward' ? 'new' : 'old');
     const isPending =
@@ -34,6 +36,7 @@ export function pendingStorageNodes(
         : (hasOther && !storage.isOldPartial) || serves === 'neither';
     return isPending ? [{ node, storage, cutsOver }] : [];
   });
+  // A node's rank is the index of the first condition that it meets.
   const rank = ({ node, storage, cutsOver }: PendingNode): number =>
     [
       whyUnreachable(node) !== undefined,

@@ -47,6 +47,7 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
     facts,
     storageChange,
     prospect?.obstacles ?? [],
+    // Ignore the blockers that the storage change itself resolves (`cures`).
     (o) => prospect?.cures.includes(o.code) !== true,
   );
   const nodes = planNodes(input).map((n) => {
@@ -74,6 +75,8 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
         ...(clusterRefusals.length > 0 ? clusterRefusals : unknownRefusals(storages)),
       ]
     : [unsupported(facts.cluster.system)];
+  // An interrupted cutover leaves a node on neither storage. A new run recovers such groups (`cutOff`) first,
+  // unless the data is locked (`DATA_HELD`).
   const halfway = pending.filter((o) => o.storage.serves === 'neither').map((o) => o.node);
   const canRecover = halfway.length > 0 && !refusals.some((r) => r.code === 'DATA_HELD');
   const cutOff = canRecover
