@@ -428,13 +428,7 @@ export interface TransferSwitchover {
   transfer(
     cluster: ClusterSpec,
     from: NodeId,
-    options: {
-      candidates: readonly NodeId[];
-      group: GroupId;
-      epoch: number;
-      timeoutMs: number;
-      pollMs: number;
-    },
+    options: Limits & { candidates: readonly NodeId[]; group: GroupId; epoch: number },
     ctx: EffectContext,
   ): Promise<Promotion>;
 }
@@ -555,12 +549,7 @@ export interface MembershipFacet {
    * data is retained. A learner's data is moved aside, so that the node can be added again. Idempotent.
    * @throws `NOT_PRIMARY` if the node is the leader, or `SYSTEM_REFUSED`.
    */
-  removeMember(
-    cluster: ClusterSpec,
-    node: NodeId,
-    options: { timeoutMs: number; pollMs: number },
-    ctx: EffectContext,
-  ): Promise<void>;
+  removeMember(cluster: ClusterSpec, node: NodeId, options: Limits, ctx: EffectContext): Promise<void>;
 }
 
 /** The result of a read-only inspection of a standalone node's data directory. */

@@ -19,7 +19,14 @@ import type {
   TableSize,
 } from '../kinds/major-upgrade/migration.js';
 import type { PipelinePlan, Plan } from '../plan/plan.js';
-import type { Backup, NodeChange, Member, SeedSnapshot, StandaloneView } from '../ports/data-system.js';
+import type {
+  Backup,
+  Limits,
+  Member,
+  NodeChange,
+  SeedSnapshot,
+  StandaloneView,
+} from '../ports/data-system.js';
 import type { DataMode, ModeRecord } from '../ports/node/data.js';
 import type { ProbeLocation } from '../ports/probe.js';
 import type { RoutingState } from '../ports/router.js';
@@ -40,6 +47,7 @@ import type { TemporaryChange, WriteLedger } from './ledger.js';
 import type { NodeChangingActivities, NodeReadingActivities } from './node-activities.js';
 import type { RunState, StageSpec, Stall, Takeover } from './state.js';
 import type { Consumer, FollowUp } from '../ports/consumers.js';
+import type { MigrationFacet } from '../ports/migration.js';
 
 /*
  * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
@@ -272,6 +280,7 @@ export interface ChangingActivities extends NodeChangingActivities {
    * timers.
    */
   releaseData(input: Target & LockScope & { timersOnly?: true }): Promise<readonly SkippedNode[] | undefined>;
+  /** Creates the temporary tables or keys for canary writes and the write probe. */
   createScratch(input: Target): Promise<void>;
   dropScratch(input: Target): Promise<void>;
   /**
@@ -283,7 +292,7 @@ export interface ChangingActivities extends NodeChangingActivities {
   stopProbe(input: Target & { place?: ProbeLocation }): Promise<void>;
   /** Writes a canary on node `from` and reads it on each node in `on`. */
   proveReplication(
-    input: Target & { token: string; from: NodeId; on: readonly NodeId[]; timeoutMs: number; pollMs: number },
+    input: Target & Limits & { token: string; from: NodeId; on: readonly NodeId[] },
   ): Promise<GateVerdict>;
   /**
    * Removes a node from client routing. `timeoutMs` limits the leadership transfer of its additional
@@ -299,9 +308,7 @@ export interface ChangingActivities extends NodeChangingActivities {
   borrowSetting(input: Target & { borrowed: TemporaryChange }): Promise<void>;
   giveBackSetting(input: Target & { borrowed: TemporaryChange }): Promise<void>;
   /** Stops a node if that is safe. `accept` lists the acknowledged risks. */
-  stopNode(
-    input: Target & { node: NodeId; accept: readonly string[]; timeoutMs: number; pollMs: number },
-  ): Promise<void>;
+  stopNode(input: Target & Limits & { node: NodeId; accept: readonly string[] }): Promise<void>;
   /** Downloads the current and target versions for each node, before any node is changed. */
   fetchArtifacts(input: Target & { versions: Readonly<Record<NodeId, readonly string[]>> }): Promise<void>;
   installArtifact(input: Target & { node: NodeId; version: string }): Promise<void>;
@@ -344,7 +351,7 @@ export interface ChangingActivities extends NodeChangingActivities {
       resumeHint: string;
     },
   ): Promise<void>;
-  stopStandalone(input: Target & { seed: NodeId; timeoutMs: number; pollMs: number }): Promise<void>;
+  stopStandalone(input: Target & Limits & { seed: NodeId }): Promise<void>;
   snapshotStandalone(input: Target & { seed: NodeId; version: string }): Promise<SeedSnapshot>;
   restoreSeed(
     input: Target & { seed: NodeId; version: string; snapshot: SeedSnapshot; token: string },
@@ -355,13 +362,11 @@ export interface ChangingActivities extends NodeChangingActivities {
    * Reverts a formation that was not finalized. With `start`, it starts the standalone node and waits for it
    * to respond.
    */
-  restoreStandalone(
-    input: Target & { seed: NodeId; start: boolean; timeoutMs: number; pollMs: number },
-  ): Promise<void>;
+  restoreStandalone(input: Target & Limits & { seed: NodeId; start: boolean }): Promise<void>;
   addLearner(input: Target & { node: NodeId }): Promise<void>;
   startMember(input: Target & { node: NodeId }): Promise<void>;
   promoteLearner(input: Target & { node: NodeId }): Promise<void>;
-  removeMember(input: Target & { node: NodeId; timeoutMs: number; pollMs: number }): Promise<void>;
+  removeMember(input: Target & Limits & { node: NodeId }): Promise<void>;
   startDowngrade(input: Target & { to: string }): Promise<void>;
   cancelDowngrade(input: Target): Promise<void>;
   /** Raises or lowers the feature level by command, unless the level is already active. */
@@ -529,15 +534,8 @@ export interface MigrationChangingActivities {
   finishSchema(input: PairTarget): Promise<void>;
   startStream(input: PairTarget & { direction: Direction; synchronous: boolean }): Promise<void>;
   stopStream(input: PairTarget & { direction: Direction }): Promise<void>;
-  makeCut(
-    input: PairTarget & {
-      name: string;
-      direction?: Direction;
-      export?: ExportCut;
-      maxWritePauseMs: number;
-      timeoutMs: number;
-    },
-  ): Promise<Cut>;
+  /** Takes a cut, which is a pair of matching snapshots of the source and target. */
+  makeCut(input: PairTarget & Parameters<MigrationFacet['cut']>[1]): Promise<Cut>;
   releaseCut(input: PairTarget & { name: string }): Promise<void>;
   fenceSide(
     input: PairTarget & { direction: Direction; maxWritePauseMs: number; timeoutMs: number },
@@ -545,10 +543,13 @@ export interface MigrationChangingActivities {
   unfenceSide(
     input: PairTarget & { direction: Direction },
   ): Promise<{ readonly node: NodeId } & RedirectResult>;
+  /** Enables writes on the receiving cluster of a cutover or rollback. */
   openSide(
     input: PairTarget & { direction: Direction; fence: SideFence; validation: PassedValidation },
   ): Promise<CutoverResult & RedirectResult>;
+  /** Enables writes on the source after the target is permanently lost. */
   openSurvivor(input: PairTarget): Promise<SourceRecovery & RedirectResult>;
+  /** Finalizes the major upgrade. */
   acceptMigration(
     input: PairTarget & { without?: 'source'; compared?: boolean },
   ): Promise<readonly FollowUp[] | undefined>;

@@ -130,10 +130,10 @@ export const countCutovers = ({ switches }: Pick<MigrationState, 'switches'>): n
  * Returns the current replication direction, or `undefined` if no cut can be taken because replication is not
  * ready or a cutover is in progress.
  */
-export function replicationDirection({
-  phase,
-  standby,
-}: Pick<MigrationState, 'phase' | 'standby'>): Direction | undefined {
+export function replicationDirection(
+  state: Pick<MigrationState, 'phase' | 'standby'>,
+): Direction | undefined {
+  const { phase, standby } = state;
   if (phase === 'dual-writing' && standby?.reached === 'checked') return 'forward';
   if (phase === 'observing') return 'back';
   const forward: readonly MigrationPhase[] = ['validating-cutover', 'awaiting-approval', 'cut-back'];

@@ -50,8 +50,10 @@ export function splitIntoRanges(tables: readonly TableSize[], streams = 1): Tabl
 }
 
 /** Estimates the work for each range, in pages. */
-const weigh = (ranges: readonly TableRange[], tables: readonly TableSize[]): number[] =>
-  pagesOf(ranges, tables).map((pages) => Math.max(minRangeWeight, pages));
+function weigh(ranges: readonly TableRange[], tables: readonly TableSize[]): number[] {
+  const sizes = new Map(tables.map((t) => [t.table, t.pages]));
+  return ranges.map((r) => Math.max(minRangeWeight, (r.below ?? sizes.get(r.table) ?? 0) - r.from));
+}
 
 /** Estimates the total work for the ranges, in pages. */
 export const estimateWork = (ranges: readonly TableRange[], tables: readonly TableSize[]): number =>
@@ -60,18 +62,13 @@ export const estimateWork = (ranges: readonly TableRange[], tables: readonly Tab
 /** Estimates the size of the ranges in bytes. The ranges of a table add up to exactly its size. */
 export function estimateBytes(ranges: readonly TableRange[], tables: readonly TableSize[]): number {
   const sizes = new Map(tables.map((t) => [t.table, t]));
-  return pagesOf(ranges, tables).reduce((sum, pages, i) => {
-    const { from, table } = ranges[i] ?? { from: 0, table: '' };
+  return ranges.reduce((sum, { table, from, below }) => {
     const { pages: total, bytes } = sizes.get(table) ?? { pages: 0, bytes: 0 };
+    const end = Math.max(from, below ?? total);
     // Round the boundaries instead of the lengths, so that rounding errors do not accumulate.
     if (total === 0) return sum + bytes;
-    return sum + Math.round((bytes * (from + pages)) / total) - Math.round((bytes * from) / total);
+    return sum + Math.round((bytes * end) / total) - Math.round((bytes * from) / total);
   }, 0);
-}
-
-function pagesOf(ranges: readonly TableRange[], tables: readonly TableSize[]): number[] {
-  const sizes = new Map(tables.map((t) => [t.table, t.pages]));
-  return ranges.map(({ table, from, below }) => Math.max(0, (below ?? sizes.get(table) ?? 0) - from));
 }
 
 /**
@@ -96,6 +93,7 @@ export function groupIntoBatches(
       batches.push(batch);
       [batch, weight, fullRanges] = [[], 0, 0];
     }
+    // A batch takes two thirds of one stream's share of the remaining work.
     if (batch.length === 0)
       maxWeight = streams > 1 ? Math.max(minWeight, remaining / (1.5 * streams)) : Infinity;
     batch.push(range);

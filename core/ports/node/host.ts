@@ -71,6 +71,7 @@ const placeholders = new WeakSet<object>();
 /** Fills in the missing ports with placeholders, so that code need not test for a port that it has declared. */
 export function bindHost(node: NodeSpec, ports: NodePorts): NodeHost {
   const placeholder = (name: PortName): object => {
+    // Every property of the placeholder is a function that throws the error for the missing port.
     const port = new Proxy({}, { get: () => () => requirePorts(host, [name]) });
     placeholders.add(port);
     return port;
