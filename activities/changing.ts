@@ -34,13 +34,8 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
     stopProbe: ({ runId, place }, ctx) => deps.probe.stop(runId, ctx, place),
 
     proveReplication: async ({ cluster, token, from, on: replicas, timeoutMs, pollMs }, ctx) => {
-      const {
-        seenOn,
-        ms,
-        why: reason,
-      } = await deps
-        .system(cluster)
-        .scratch.prove(cluster, { token, from, on: replicas, timeoutMs, pollMs }, ctx);
+      const canary = { token, from, on: replicas, timeoutMs, pollMs };
+      const { seenOn, ms, why: reason } = await deps.system(cluster).scratch.prove(cluster, canary, ctx);
       const missing = replicas.filter((id) => !seenOn.includes(id));
       return {
         name: 'canary-replicated',
@@ -147,14 +142,9 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const switchover = requireSwitchover('fence', deps.system(cluster));
       // The old primary will be restarted as a replica, so check those activities too.
       const restart = ['drainNode', 'stopNode', 'startNode'] as const;
+      const scope = { nodes: candidates, versions: [], staying, accept };
       await Promise.all([
-        requirePreflight(
-          deps,
-          cluster,
-          ['prepareSwitchover'],
-          { nodes: candidates, versions: [], staying, accept },
-          ctx,
-        ),
+        requirePreflight(deps, cluster, ['prepareSwitchover'], scope, ctx),
         requirePreflight(deps, cluster, restart, { nodes: [from], versions: [] }, ctx),
       ]);
       const consumers = await deps.system(cluster).consumers?.list(cluster, from, ctx);

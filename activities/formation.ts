@@ -4,7 +4,6 @@ import {
   type EffectContext,
   type FormationView,
   type NodeHost,
-  type ModeRecord,
   type NodeId,
   nodeSpec,
   type RetryPeriod,
@@ -78,8 +77,7 @@ export function createFormationChanging(deps: ActivityDependencies) {
 
   return changing(deps, {
     writeMode: async ({ cluster, runId, node, to, from, checkpoint, resumeHint }, ctx) => {
-      const spec = nodeSpec(cluster, node);
-      const host = deps.host(spec);
+      const host = deps.host(nodeSpec(cluster, node));
       const record = await host.data.readMode(ctx);
       const mode = record?.mode ?? 'standalone';
       if (mode === to && record?.checkpoint === checkpoint) return;
@@ -92,20 +90,16 @@ export function createFormationChanging(deps: ActivityDependencies) {
       }
       // Whether the standalone node was running can be observed only before the first change, so later
       // records copy it.
-      const wasRunning =
-        to !== 'preparing'
-          ? undefined
-          : record
-            ? record.wasRunning
-            : (await host.lifecycle.status(deps.system(cluster).launch(cluster, node), ctx)).kind ===
-              'running';
+      const isRunning = async (): Promise<boolean> =>
+        (await host.lifecycle.status(deps.system(cluster).launch(cluster, node), ctx)).kind === 'running';
+      let wasRunning: boolean | undefined;
+      if (to === 'preparing') wasRunning = record ? record.wasRunning : await isRunning();
       const at = new Date().toISOString();
       await host.data.writeMode({ mode: to, checkpoint, runId, at, resumeHint, wasRunning }, ctx);
     },
 
     stopStandalone: async ({ cluster, seed, timeoutMs, pollMs }, ctx) => {
-      const spec = nodeSpec(cluster, seed);
-      const host = deps.host(spec);
+      const host = deps.host(nodeSpec(cluster, seed));
       await requirePreparing(host, ctx);
       await host.lifecycle.stop(deps.system(cluster).launch(cluster, seed), { timeoutMs, pollMs }, ctx);
     },
@@ -121,14 +115,12 @@ export function createFormationChanging(deps: ActivityDependencies) {
       at: new Date().toISOString(),
     }),
     finalizeSeed: async ({ cluster, seed, version }, ctx) => {
-      const spec = nodeSpec(cluster, seed);
-      await requirePreparing(deps.host(spec), ctx);
+      await requirePreparing(deps.host(nodeSpec(cluster, seed)), ctx);
       return formation(cluster).finalize(cluster, seed, version, ctx);
     },
 
     restoreStandalone: async ({ cluster, seed, start, ...limits }, ctx) => {
-      const spec = nodeSpec(cluster, seed);
-      const host = deps.host(spec);
+      const host = deps.host(nodeSpec(cluster, seed));
       const mode = (await host.data.readMode(ctx))?.mode;
       if (mode !== undefined && mode !== 'preparing') {
         throw new RollgateError(
@@ -180,22 +172,12 @@ async function requirePreparing(host: NodeHost, ctx: EffectContext): Promise<voi
   );
 }
 
-async function readMode(
-  deps: ActivityDependencies,
-  cluster: ClusterSpec,
-  node: string,
-  ctx: EffectContext,
-): Promise<ModeRecord | undefined> {
-  const spec = nodeSpec(cluster, node);
-  return deps.host(spec).data.readMode(ctx);
-}
-
 async function inspect(
   deps: ActivityDependencies,
   { cluster, formation, patienceMs }: { cluster: ClusterSpec; formation: ClusterFormationSpec } & RetryPeriod,
   ctx: EffectContext,
 ): Promise<FormationView> {
-  const mode = await observed(() => readMode(deps, cluster, formation.seed, ctx), ctx);
+  const mode = await observed(() => deps.host(nodeSpec(cluster, formation.seed)).data.readMode(ctx), ctx);
   if (valueOf(mode)?.mode === 'cluster') {
     return { mode, ...(await observeMembers(deps, cluster, formation.expand, ctx, patienceMs)) };
   }

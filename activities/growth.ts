@@ -142,13 +142,9 @@ async function openJoiner(
 
     retire: async (reason: string, permanently: boolean): Promise<{ readonly kept?: string }> => {
       await reach('clearing');
+      const suffix = `${reason}-${runId.slice(-12)}`;
       try {
-        return await facet.retire(
-          cluster,
-          joining,
-          { suffix: `${reason}-${runId.slice(-12)}`, forGood: permanently, stopMs },
-          ctx,
-        );
+        return await facet.retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx);
       } catch (error) {
         // These errors mean that the node was not changed, so its mode file must allow it to start again.
         if (error instanceof RollgateError && ['PRIMARY_MOVED', 'GATE_HELD'].includes(error.code)) {

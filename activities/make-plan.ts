@@ -35,12 +35,8 @@ export async function makePlan(
   const view = membership.view ?? (await system.observe(cluster, ctx));
   const ids = nodesOf(view).map((n) => n.id);
   const facts = await gatherFacts(deps, cluster, view, [upgrade.to], ctx);
-  const { idle, running } = await inspectServices(
-    deps,
-    cluster,
-    joining.filter((id) => !ids.includes(id)),
-    ctx,
-  );
+  const notJoined = joining.filter((id) => !ids.includes(id));
+  const { idle, running } = await inspectServices(deps, cluster, notJoined, ctx);
   // The service of a node that has yet to join is expected to have no process.
   const obstacles = facts.view.obstacles.filter(
     (o) => o.code !== 'HOST_SERVICE' || !idle.some((id) => id === o.node),
@@ -48,11 +44,8 @@ export async function makePlan(
   // Check the old members too, because a rollback makes them join again.
   const named = Object.entries(upgrade.replacements).flat();
   const declared = cluster.nodes.map((n) => n.id);
-  const joinObstacles =
-    system.membership?.obstacles?.(
-      cluster,
-      declared.filter((id) => named.includes(id)),
-    ) ?? [];
+  const affected = declared.filter((id) => named.includes(id));
+  const joinObstacles = system.membership?.obstacles?.(cluster, affected) ?? [];
   const plan = planByMembership({
     ...facts,
     view: { ...facts.view, obstacles: [...joinObstacles, ...obstacles, ...running] },

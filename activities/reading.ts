@@ -67,8 +67,7 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     },
 
     rehearseRestart: async ({ cluster, node, version }, ctx) => {
-      const spec = nodeSpec(cluster, node);
-      const installed = await deps.host(spec).software.installedVersion(ctx);
+      const installed = await deps.host(nodeSpec(cluster, node)).software.installedVersion(ctx);
       if (installed !== version) {
         throw new RollgateError(
           'REHEARSAL_FAILED',
@@ -82,18 +81,13 @@ export const createReadingActivities = (deps: ActivityDependencies) =>
     readRouting: (input, ctx) =>
       deps.router(input.cluster).state(input.cluster, nodeSpec(input.cluster, input.node), ctx),
 
-    readSetting: async (input, ctx) => {
-      const { node, setting } = input.request;
-      return {
-        formerValue: await deps.system(input.cluster).settings.read(input.cluster, node, setting, ctx),
-      };
-    },
+    readSetting: async ({ cluster, request: { node, setting } }, ctx) => ({
+      formerValue: await deps.system(cluster).settings.read(cluster, node, setting, ctx),
+    }),
 
-    compareCopies: async (input, ctx) => {
-      const { verdict, observed, required } = await requireFacet(
-        deps.system(input.cluster),
-        'backup',
-      ).compare(input.cluster, ctx, input.without);
+    compareCopies: async ({ cluster, without }, ctx) => {
+      const backup = requireFacet(deps.system(cluster), 'backup');
+      const { verdict, observed, required } = await backup.compare(cluster, ctx, without);
       return { name: 'copies-identical', verdict, observed, required, at: new Date().toISOString() };
     },
 

@@ -44,12 +44,8 @@ export async function settlePrimary(
   }
   const attach = async () => timestamped(await system.attach?.(cluster, group, input.leave ?? [], ctx));
   if (!switchover || !move) return { did: await attach() };
-  const { node, epoch, at, warning } = await switchover.transfer(
-    cluster,
-    move.from,
-    { ...move, group, pollMs },
-    ctx,
-  );
+  const options = { ...move, group, pollMs };
+  const { node, epoch, at, warning } = await switchover.transfer(cluster, move.from, options, ctx);
   await clients.sendTo(node);
   return {
     primary: node,

@@ -27,8 +27,7 @@ export function createStorageActivities(deps: ActivityDependencies) {
     { node }: ChangingNode,
     ctx: EffectContext,
   ): Promise<StorageFacet> => {
-    const spec = nodeSpec(cluster, node);
-    await deps.host(spec).lock.claim(ctx);
+    await deps.host(nodeSpec(cluster, node)).lock.claim(ctx);
     return facetOf(cluster);
   };
 

@@ -87,14 +87,8 @@ export async function standBy(
   }
   const attempt = await awaitSilence(takeOverAfterMs, readStatus, ctx);
   if (!attempt) return undefined;
-  const spentMs = performance.now() - startedAt;
-  const result = await takeOver(
-    deps,
-    input,
-    readStatus,
-    { ...ctx, spentMs, token: attempt.token },
-    attemptMs,
-  );
+  const takeoverCtx = { ...ctx, spentMs: performance.now() - startedAt, token: attempt.token };
+  const result = await takeOver(deps, input, readStatus, takeoverCtx, attemptMs);
   return { ...result, ...attempt.workers };
 }
 

@@ -84,12 +84,8 @@ async function fencePrimary(
     onStopRequested();
   };
   if (!switchover.callsBeforeStop) await beforeStop();
-  const fence = await switchover.fence(
-    cluster,
-    node,
-    { timeoutMs, pollMs, epoch, heir: candidate, beforeStop },
-    ctx,
-  );
+  const options = { timeoutMs, pollMs, epoch, heir: candidate, beforeStop };
+  const fence = await switchover.fence(cluster, node, options, ctx);
   recordEvent(journal, node, `Fenced primary ${node} at position ${fence.position.text}`);
   return fence;
 }
@@ -176,13 +172,8 @@ async function changeNode(
       break;
     case 'rejoin': {
       const { upstream } = command;
-      await switchover.rejoin(
-        cluster,
-        node,
-        upstream,
-        { timeoutMs, stopMs, pollMs, staying: cascadingReplicas(asides) },
-        ctx,
-      );
+      const options = { ...limits, stopMs, staying: cascadingReplicas(asides) };
+      await switchover.rejoin(cluster, node, upstream, options, ctx);
       record(`Configured ${node} to replicate from ${upstream}`);
       break;
     }

@@ -8,12 +8,15 @@ import { ClusterStatus, type Member, NodeStatus } from './status.js';
 
 /* Builds a cluster definition from the URL of one Patroni member, for `rollgate discover`. */
 
+/** A placeholder ID for the member at the given URL, whose name is not known yet. */
+const entryNode = 'first';
+
 type Tls = { readonly ca?: string; readonly cert?: string; readonly key?: string };
 
 /** Returns whether the URL leads to Patroni. An etcd URL has the same form. */
 export const isPatroni = (url: URL, tls: Tls, secrets: SecretResolver): Promise<boolean> =>
   createPatroniClient(secrets)
-    .get(stubCluster(url, tls), 'first', '/patroni', NodeStatus)
+    .get(stubCluster(url, tls), entryNode, '/patroni', NodeStatus)
     .then(
       () => true,
       () => false,
@@ -32,21 +35,20 @@ export async function discoverPatroni(
   const client = createPatroniClient(secrets);
   const cluster = stubCluster(url, tls);
   const [{ patroni }, { members }] = await Promise.all([
-    client.get(cluster, 'first', '/patroni', NodeStatus),
-    client.get(cluster, 'first', '/cluster', ClusterStatus),
+    client.get(cluster, entryNode, '/patroni', NodeStatus),
+    client.get(cluster, entryNode, '/cluster', ClusterStatus),
   ]);
   const login = await detectLogin(client, cluster);
   const sessions = createSessions(secrets);
   const [first] = members;
-  const firstAddress = first && `${first.host ?? url.hostname}:${String(first.port ?? 5432)}`;
+  const serverAddress = ({ host, port }: Member): string => `${host ?? url.hostname}:${port ?? 5432}`;
   // An unreachable server is queried again below, where the failure is reported.
-  const settings =
-    firstAddress === undefined ? role : await negotiateTls(sessions, role, firstAddress).catch(() => role);
+  const settings = first ? await negotiateTls(sessions, role, serverAddress(first)).catch(() => role) : role;
   const errors: unknown[] = [];
   const nodes = await Promise.all(
     members.map(async (member): Promise<DiscoveredNode> => {
-      const address = `${member.host ?? url.hostname}:${String(member.port ?? 5432)}`;
-      const process = { program: 'postgres', file: 'postmaster.pid', supervised: true } as const;
+      const address = serverAddress(member);
+      const serverProcess = { program: 'postgres', file: 'postmaster.pid', supervised: true } as const;
       try {
         const node = toDiscoveredNode(address, await queryServerInfo(sessions, settings, address));
         return { ...node, id: member.name, process: { ...node.process, supervised: true }, decide: [] };
@@ -55,7 +57,7 @@ export async function discoverPatroni(
         const decide = [
           `set settings.user and dataDir manually, because PostgreSQL could not be queried: ${messageOf(error)}`,
         ];
-        return { id: member.name, address, process, decide };
+        return { id: member.name, address, process: serverProcess, decide };
       }
     }),
   );
@@ -66,6 +68,7 @@ export async function discoverPatroni(
       'Set PGPASSWORD, and set PGUSER if the superuser is not postgres. Then run the command again.',
     );
   }
+  const isApiUserGuessed = login !== undefined && process.env[apiUser] === undefined;
   return {
     name: Name.safeParse(patroni.scope).success ? patroni.scope : 'postgres',
     system: 'postgres',
@@ -75,9 +78,7 @@ export async function discoverPatroni(
       patroni: { ...apiSettings(url, members), ...tlsSettings(url, tls), ...login },
     },
     nodes: nodes.map((node, i) =>
-      i > 0 || !login || process.env[apiUser] !== undefined
-        ? node
-        : { ...node, decide: [...node.decide, loginHint] },
+      isApiUserGuessed && i === 0 ? { ...node, decide: [...node.decide, loginHint] } : node,
     ),
   };
 }
@@ -95,7 +96,7 @@ const loginHint = `the Patroni REST API requires authentication for changes. Che
  */
 async function detectLogin(client: PatroniClient, cluster: ClusterSpec): Promise<object | undefined> {
   try {
-    await client.send(cluster, 'first', 'PATCH', '/config', {});
+    await client.send(cluster, entryNode, 'PATCH', '/config', {});
   } catch (error) {
     if (!(error instanceof PatroniRejection && error.status === 401)) return undefined;
     return { login: { user: process.env[apiUser] ?? 'patroni', password: `env:${apiPassword}` } };
@@ -117,23 +118,13 @@ const portOf = ({ port, protocol }: URL): number => Number(port || (protocol ===
  * address.
  */
 function apiSettings(url: URL, members: readonly Member[]): Record<string, unknown> {
-  const apis = members.map(({ name, host, api_url: api }) => ({
-    name,
-    host,
-    apiUrl: api !== undefined && URL.canParse(api) ? new URL(api) : undefined,
-  }));
+  const apis = members.flatMap(({ name, host, api_url: api }) =>
+    api !== undefined && URL.canParse(api) ? [{ name, host, apiUrl: new URL(api) }] : [],
+  );
   const port = portOf(url);
-  if (
-    apis.every(
-      ({ host, apiUrl }) => apiUrl === undefined || (apiUrl.hostname === host && portOf(apiUrl) === port),
-    )
-  )
-    return { port };
-  return {
-    addresses: Object.fromEntries(
-      apis.flatMap(({ name, apiUrl }) => (apiUrl ? [[name, `${apiUrl.hostname}:${portOf(apiUrl)}`]] : [])),
-    ),
-  };
+  if (apis.every(({ host, apiUrl }) => apiUrl.hostname === host && portOf(apiUrl) === port)) return { port };
+  const addresses = apis.map(({ name, apiUrl }) => [name, `${apiUrl.hostname}:${portOf(apiUrl)}`] as const);
+  return { addresses: Object.fromEntries(addresses) };
 }
 
 /** Builds a one-node cluster definition through which the client can reach `url`. */
@@ -141,10 +132,10 @@ const stubCluster = (url: URL, tls: Tls): ClusterSpec =>
   ClusterSchema.parse({
     name: 'discovered',
     system: 'postgres',
-    nodes: [{ id: 'first', address: `${url.hostname}:5432`, host: { kind: 'unknown' } }],
+    nodes: [{ id: entryNode, address: `${url.hostname}:5432`, host: { kind: 'unknown' } }],
     settings: {
       ...role,
       manager: 'patroni',
-      patroni: { addresses: { first: `${url.hostname}:${portOf(url)}` }, ...tlsSettings(url, tls) },
+      patroni: { addresses: { [entryNode]: `${url.hostname}:${portOf(url)}` }, ...tlsSettings(url, tls) },
     },
   });

@@ -37,18 +37,13 @@ export async function readPatroni(client: PatroniClient, cluster: ClusterSpec): 
       client.get(cluster, first.id, '/cluster', ClusterStatus),
       client.get(cluster, first.id, '/config', DynamicConfig),
     ]);
+    const statuses = reachable.map((n) => n.status);
     return {
       nodes: nodes.map((node) => ({
         ...node,
         status: withName(node.status, addressOf(cluster, node.id), status),
       })),
-      shared: {
-        cluster: withStreamingState(
-          status,
-          reachable.map((n) => n.status),
-        ),
-        settings,
-      },
+      shared: { cluster: withStreamingState(status, statuses), settings },
     };
   } catch (error) {
     return { nodes, shared: messageOf(error) };

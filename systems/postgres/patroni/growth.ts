@@ -43,12 +43,13 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       const shared = await readDynamicConfig(client, others);
       const eligible = await eligibleStandbys(client, primary);
       const isLast = others.nodes.length < 3 || !others.nodes.some((n) => added.includes(n.id));
-      if (isSynchronous(shared) && permanently && becomesSynchronous && isLast) {
+      const revertsSyncMode = permanently && becomesSynchronous && isLast;
+      if (isSynchronous(shared) && revertsSyncMode) {
         await joiner.host.lock.claim(ctx);
         await patchConfig(client, others, { synchronous_mode: false });
       } else if (isSynchronous(shared) && isStrict(shared) && eligible.join() === node)
         throw standbyRequiredError(node, primary);
-      if (permanently && becomesSynchronous && isLast) {
+      if (revertsSyncMode) {
         const isAsynchronous = async () =>
           (await queryPrimary(sessions, others)).settings['synchronous_standby_names'] === '';
         await awaitLeaderAction(client, primary, 'disable synchronous replication', isAsynchronous, ctx);
@@ -105,13 +106,8 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
         await host.lock.claim(ctx);
         await patchConfig(client, cluster, { synchronous_mode: true });
       }
-      await awaitLeaderAction(
-        client,
-        primary,
-        'select a synchronous standby',
-        async () => (await readMembers(client, primary)).some(isSyncStandby),
-        ctx,
-      );
+      const hasSyncStandby = async () => (await readMembers(client, primary)).some(isSyncStandby);
+      await awaitLeaderAction(client, primary, 'select a synchronous standby', hasSyncStandby, ctx);
     },
   };
 }
@@ -190,12 +186,8 @@ async function inspect(
   const existing = await inspectCluster(deps, omitNodes(cluster, ...joining));
   const { primary, shared } = existing;
   const slots = Object.fromEntries(joining.map((id) => [id, slotOf(id)]));
-  const obstacles = await sourceObstacles(
-    primary,
-    hostContextFor(deps, cluster, primary.node, ctx),
-    wanted,
-    slots,
-  );
+  const primaryHost = hostContextFor(deps, cluster, primary.node, ctx);
+  const obstacles = await sourceObstacles(primary, primaryHost, wanted, slots);
   const sizes = await queryDirectorySizes(primary);
   for (const id of joining) {
     const joiner = hostContextFor(deps, cluster, id, ctx);

@@ -64,9 +64,8 @@ export async function wakeAfterExit(
   node: NodeId,
   ctx: EffectContext,
 ): Promise<boolean> {
-  const spec = nodeSpec(cluster, node);
   const isRunning = async (): Promise<boolean> =>
-    (await host(spec).lifecycle.status(launch(cluster, node), ctx)).kind === 'running';
+    (await host(nodeSpec(cluster, node)).lifecycle.status(launch(cluster, node), ctx)).kind === 'running';
   const limits = { timeoutMs: lingerMs, pollMs: lockPollMs };
   if (!(await waitUntil(async () => !(await isRunning()), limits, ctx))) return false;
   await maintenance.wake(cluster, node);

@@ -65,13 +65,8 @@ export async function runStopCallback(
   ctx: EffectContext,
 ): Promise<void> {
   if (command.length === 0) return;
-  await runScript(
-    deps,
-    cluster,
-    node,
-    [`[ -e "$1/${standbySignal}" ] || exit 0; shift; exec "$@"`, ...command],
-    ctx,
-  );
+  const runIfFenced = `[ -e "$1/${standbySignal}" ] || exit 0; shift; exec "$@"`;
+  await runScript(deps, cluster, node, [runIfFenced, ...command], ctx);
 }
 
 /** Runs a script on the node's host with the data directory as `$1`, and returns its output. */

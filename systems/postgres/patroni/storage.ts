@@ -38,8 +38,7 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
     async (cluster) => isManaged(cluster) && isStrict(await readDynamicConfig(client, cluster)),
   );
   const setIgnored = async (cluster: ClusterSpec, node: string, isIgnored: boolean, ctx: EffectContext) => {
-    const spec = nodeSpec(cluster, node);
-    await deps.host(spec).lock.claim(ctx);
+    await deps.host(nodeSpec(cluster, node)).lock.claim(ctx);
     await ignoreSlots(client, cluster, slots, isIgnored);
   };
   return {

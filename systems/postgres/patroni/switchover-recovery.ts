@@ -19,7 +19,7 @@ import { logFailure } from './log-failure.js';
 import { ClusterStatus, isSyncStandby, isLeader, isSynchronous, DynamicConfig } from './status.js';
 import {
   endMaintenance,
-  isPaused,
+  isInMaintenance,
   type PatroniSwitchoverDeps,
   requireMaintenance,
 } from './switchover-context.js';
@@ -48,8 +48,7 @@ export const resume =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['resume'] =>
   async (cluster, node, options, ctx) => {
     const { client, idle } = deps;
-    const spec = nodeSpec(cluster, node);
-    const host = deps.host(spec);
+    const host = deps.host(nodeSpec(cluster, node));
     if (!(await respondsAs(deps, cluster, node, 'primary'))) {
       await awaitLock(deps, cluster, node, options.timeoutMs, ctx);
       await requireMaintenance(deps, cluster, node, ctx);
@@ -68,11 +67,10 @@ export const resume =
 export const restrain =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
-    if (await isPaused(deps, cluster)) {
+    if (await isInMaintenance(deps, cluster)) {
       await requireMaintenance(deps, cluster, node, ctx);
       return deps.postgres.restrain(cluster, node, limits, ctx);
     }
-    const spec = nodeSpec(cluster, node);
     const stop = new AbortController();
     // Before a synchronous standby stops, Patroni waits for the leader's HA loop to select another one.
     const waking = wakeLeader(deps, cluster, {
@@ -80,7 +78,7 @@ export const restrain =
       signal: AbortSignal.any([ctx.signal, stop.signal]),
     });
     try {
-      await deps.host(spec).lifecycle.stop(deps.launch(cluster, node), limits, ctx);
+      await deps.host(nodeSpec(cluster, node)).lifecycle.stop(deps.launch(cluster, node), limits, ctx);
     } finally {
       stop.abort();
       await waking;
@@ -93,11 +91,10 @@ export const rejoin =
   async (cluster, node, upstream, { timeoutMs, pollMs }, ctx) => {
     await endMaintenance(deps, cluster, ctx);
     await saveUnarchived(deps, cluster, { node, upstream }, ctx);
-    const spec = nodeSpec(cluster, node);
     const status = await deps.client
       .get(cluster, node, '/cluster', ClusterStatus)
       .catch(logFailure(ctx, 'query Patroni'));
-    if (!status) await deps.host(spec).lifecycle.start(deps.launch(cluster, node), ctx);
+    if (!status) await deps.host(nodeSpec(cluster, node)).lifecycle.start(deps.launch(cluster, node), ctx);
     await awaitStream(deps, cluster, node, upstream, { timeoutMs, pollMs }, ctx);
     await awaitSynchronous(deps, cluster, upstream, timeoutMs, ctx);
   };
@@ -232,10 +229,7 @@ async function wakeLeader(
       .catch(logFailure(ctx, 'query Patroni'));
     // If the leader is unknown, trigger every node.
     const leader = status?.members.find(isLeader)?.name;
-    await Promise.all(
-      (leader === undefined ? cluster.nodes.map((n) => n.id) : [leader]).map((id) =>
-        maintenance.wake(cluster, id),
-      ),
-    );
+    const targets = leader === undefined ? cluster.nodes.map((n) => n.id) : [leader];
+    await Promise.all(targets.map((id) => maintenance.wake(cluster, id)));
   }
 }

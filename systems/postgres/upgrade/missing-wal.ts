@@ -25,23 +25,18 @@ export async function missingWalObstacles(
   const primary = reports.find((r) => r.facts?.inRecovery === false && r.facts.superuser)?.spec.id;
   if (primary === undefined) return [];
   const obstacles = reports.map(async ({ spec, facts }): Promise<Obstacle[]> => {
-    if (
-      !facts?.inRecovery ||
-      facts.receiverStatus === 'streaming' ||
-      facts.restores ||
-      facts.received === null
-    )
-      return [];
+    if (!facts?.inRecovery || facts.received === null) return [];
+    if (facts.receiverStatus === 'streaming' || facts.restores) return [];
     const conninfo = facts.start?.conninfo ?? '';
     if (firstUpstream(cluster, spec, conninfo) !== primary && !usesVirtualIp(cluster, conninfo)) return [];
     // Add one byte, because before PostgreSQL 17 `pg_walfile_name` returns the previous segment at a
     // boundary.
     const next = formatLsn(BigInt(parseLsn(facts.received).offset) + 1n).text;
     try {
-      if (
-        (await sessions.on(cluster, primary, (client) => scalar<boolean>(client, isRemoved, [next]))) !== true
-      )
-        return [];
+      const removed = await sessions.on(cluster, primary, (client) =>
+        scalar<boolean>(client, isRemoved, [next]),
+      );
+      if (removed !== true) return [];
     } catch (error) {
       // The primary has stopped or is now in recovery (SQLSTATE 55000). Another check reports that the
       // replica is not streaming.

@@ -52,13 +52,7 @@ export async function observe(
     system: cluster.system,
     observedAt: new Date().toISOString(),
     positionUnit: 'bytes',
-    groups: groups.map((id) =>
-      groupView(
-        cluster,
-        id,
-        reports.filter((r) => r.spec.group === id),
-      ),
-    ),
+    groups: groups.map((id) => groupView(cluster, id, reports)),
     obstacles: [
       ...mismatches.flat(),
       ...missingWal,
@@ -122,7 +116,8 @@ async function queryNodes(
   );
 }
 
-function groupView(cluster: ClusterSpec, id: string, reports: readonly NodeReport[]): GroupView {
+function groupView(cluster: ClusterSpec, id: string, allReports: readonly NodeReport[]): GroupView {
+  const reports = allReports.filter((r) => r.spec.group === id);
   const primaries = reports.filter((r) => r.facts?.inRecovery === false);
   const [primary] = primaries.length === 1 ? primaries : [];
   return {

@@ -104,8 +104,7 @@ export async function startAsReplica(
   upstream: string | undefined,
   ctx: EffectContext,
 ): Promise<void> {
-  const spec = nodeSpec(cluster, node);
-  const host = deps.host(spec);
+  const host = deps.host(nodeSpec(cluster, node));
   const text = (await host.files.read(autoConf, ctx))?.toString('utf8') ?? '';
   const connected =
     upstream === undefined ? text : await withUpstream(deps, cluster, { node, upstream, text }, ctx);
@@ -206,13 +205,8 @@ async function withoutTargets(
   text: string,
   ctx: EffectContext,
 ): Promise<string> {
-  const settings = await readOfflineSettings(
-    deps,
-    cluster,
-    node,
-    { names: Object.keys(recoveryTargets), text },
-    ctx,
-  );
+  const names = Object.keys(recoveryTargets);
+  const settings = await readOfflineSettings(deps, cluster, node, { names, text }, ctx);
   return [...settings].reduce((changed, [name, value]) => {
     const neutral = recoveryTargets[name] ?? '';
     return value === neutral ? changed : writeSetting(changed, name, neutral);
@@ -231,8 +225,7 @@ async function readOfflineSettings(
   { names, text }: { readonly names: readonly string[]; readonly text: string },
   ctx: EffectContext,
 ): Promise<ReadonlyMap<string, string>> {
-  const spec = nodeSpec(cluster, node);
-  const host = hostOf(spec);
+  const host = hostOf(nodeSpec(cluster, node));
   const settings = new Map<string, string>();
   const main = await host.files.read('postgresql.conf', ctx);
   const maySet = new RegExp(`^\\s*(${names.join('|')}|include)`, 'im');
@@ -262,8 +255,7 @@ export async function findServerBinary(
   node: string,
   ctx: EffectContext,
 ): Promise<Pick<ToolRun, 'artifact' | 'executable' | 'args'>> {
-  const spec = nodeSpec(cluster, node);
-  const host = hostOf(spec);
+  const host = hostOf(nodeSpec(cluster, node));
   // `postmaster.opts` contains the absolute path of the binary.
   if (host.lifecycle.usesServiceConfig) {
     const text = (await host.files.read('postmaster.opts', ctx))?.toString('utf8') ?? '';

@@ -19,7 +19,7 @@ import {
 import { isUnreachable } from '../server/primary.js';
 import { yieldsRows, scalar } from '../server/query.js';
 import { type Sessions, settingsOf } from '../server/sessions.js';
-import { queryNodes } from './preflight/query-nodes.js';
+import { queryAllNodes } from './preflight/query-nodes.js';
 import { streamsFrom } from './replica.js';
 
 /*
@@ -53,8 +53,7 @@ interface Replica {
 }
 
 async function reachableReplicas(sessions: Sessions, cluster: ClusterSpec): Promise<Replica[]> {
-  const ids = cluster.nodes.map((n) => n.id);
-  const { results } = await queryNodes(sessions, cluster, ids, (client) =>
+  const { results } = await queryAllNodes(sessions, cluster, (client) =>
     client.query<Omit<Replica, 'id'>>(
       `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('recovery_min_apply_delay') <> '0' AS "isDelayed"
         WHERE pg_is_in_recovery()`,

@@ -15,7 +15,7 @@ import { runScript } from '../../server/job.js';
 import { timelineSql } from '../../server/primary.js';
 import { scalar } from '../../server/query.js';
 import type { ReplicaDependencies } from '../replica.js';
-import { queryNodes } from './query-nodes.js';
+import { queryAllNodes, queryNodes } from './query-nodes.js';
 
 const fetchHistory = loadScript(import.meta.url, './fetch-history.sh');
 
@@ -38,11 +38,8 @@ export async function foreignTimelines(
   );
   const restoring = commands.results.filter(([, command]) => command);
   if (restoring.length === 0) return [...commands.unreachable];
-  const timelines = await queryNodes(
-    deps.sessions,
-    cluster,
-    cluster.nodes.map(({ id }) => id),
-    (client) => scalar<number>(client, `SELECT ${timelineSql} WHERE NOT pg_is_in_recovery()`),
+  const timelines = await queryAllNodes(deps.sessions, cluster, (client) =>
+    scalar<number>(client, `SELECT ${timelineSql} WHERE NOT pg_is_in_recovery()`),
   );
   const current = timelines.results.find(([, timeline]) => timeline !== undefined)?.[1];
   // A cluster without a primary is rejected by another check.

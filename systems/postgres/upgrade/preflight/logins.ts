@@ -44,13 +44,13 @@ export async function checkLogins(
     const results = await Promise.all(
       candidates.map(async (candidate) => {
         const login = { follower, candidate, connection: await connect(follower, candidate) };
-        return { logIn: login, problem: await testLogin(psql, login) };
+        return { login, problem: await testLogin(psql, login) };
       }),
     );
-    const failed = results.flatMap(({ logIn: login, problem }) =>
+    const failed = results.flatMap(({ login, problem }) =>
       problem?.kind === 'failed' ? [loginObstacle(deps, cluster, login, problem)] : [],
     );
-    const untried = results.flatMap(({ logIn: login, problem }) =>
+    const untried = results.flatMap(({ login, problem }) =>
       problem?.kind === 'untried' ? [{ ...problem, candidate: login.candidate.id }] : [],
     );
     return [...(await Promise.all(failed)), ...untestedObstacles(follower.id, untried)];

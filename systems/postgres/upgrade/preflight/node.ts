@@ -1,7 +1,7 @@
 import { type ClusterSpec, type NodeSpec, nodeSpec, type Obstacle } from '../../../../core/index.js';
 import { senders } from '../../server/objects.js';
 import type { Sessions } from '../../server/sessions.js';
-import { queryNodes } from './query-nodes.js';
+import { queryAllNodes } from './query-nodes.js';
 
 /** The facts about a reachable server that the switchover preflight checks use. */
 export interface PreflightNode {
@@ -48,8 +48,7 @@ export async function readPreflightNodes(
   sessions: Sessions,
   cluster: ClusterSpec,
 ): Promise<{ readonly nodes: readonly PreflightNode[]; readonly unreachable: readonly Obstacle[] }> {
-  const ids = cluster.nodes.map((n) => n.id);
-  const { results, unreachable } = await queryNodes(sessions, cluster, ids, async (client) => {
+  const { results, unreachable } = await queryAllNodes(sessions, cluster, async (client) => {
     const { rows } = await client.query<Omit<PreflightNode, 'id' | 'spec'>>(statement);
     return rows[0];
   });

@@ -65,13 +65,8 @@ export async function createPsql(
    */
   async function readEnvironment(serverPid: number): Promise<Readonly<Record<string, string>>> {
     const pattern = '^(HOME|PG[A-Z]*|KRB5[A-Z_]*|SSL_CERT_[A-Z]*|OPENSSL_CONF|LD_LIBRARY_PATH)=';
-    const tool = {
-      artifact: '',
-      executable: 'grep',
-      args: ['-zaE', pattern, `/proc/${serverPid}/environ`],
-      timeoutMs,
-    };
-    const { stdout } = await host.exec.run(tool, ctx);
+    const args = ['-zaE', pattern, `/proc/${serverPid}/environ`];
+    const { stdout } = await host.exec.run({ artifact: '', executable: 'grep', args, timeoutMs }, ctx);
     const variables = stdout.split('\0').flatMap((line) => {
       const index = line.indexOf('=');
       return index < 0 ? [] : [[line.slice(0, index), line.slice(index + 1)] as const];
@@ -106,20 +101,14 @@ export async function createPsql(
       target_session_attrs: 'any',
       application_name: 'rollgate',
     };
-    const args = [
-      '-X',
-      '-w',
-      '-A',
-      '-t',
-      ...statements.flatMap((s) => ['-c', s]),
-      '-d',
-      formatConninfo(new Map(Object.entries(options))),
-    ];
+    const connection = formatConninfo(new Map(Object.entries(options)));
+    // The flags skip psqlrc, disable password prompts, and print unaligned rows without headers.
+    const args = ['-X', '-w', '-A', '-t', ...statements.flatMap((s) => ['-c', s]), '-d', connection];
     const secret: Readonly<Record<string, string>> = password === undefined ? {} : { PGPASSWORD: password };
     try {
       const tool = { ...binary, args, env: { ...env, ...secret }, timeoutMs };
       const { code, stdout, stderr } = await host.exec.run(tool, ctx);
-      const message = formatError(stderr);
+      const message = formatLibpqError(stderr);
       return cannotRunCodes.includes(code)
         ? { kind: 'untried', reason: message }
         : { kind: 'ended', code, stdout, message: message || `no response within ${timeoutMs} ms` };
@@ -153,7 +142,7 @@ const resolvePaths = (
   );
 
 /** Joins the error output into one line. With `sslmode=prefer`, libpq reports both connection attempts. */
-const formatError = (stderr: string): string =>
+const formatLibpqError = (stderr: string): string =>
   stderr
     .replaceAll(/^psql: (error: )?/gm, '')
     .split('\n')

@@ -4,6 +4,8 @@ import { isUnreachable } from '../../server/primary.js';
 import { queryValues, sqlState } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
 
+type NodeQuery<T> = (client: ClientBase) => Promise<T>;
+
 const insufficientPrivilege = '42501';
 
 /**
@@ -15,7 +17,7 @@ export async function queryNodes<T>(
   sessions: Sessions,
   cluster: ClusterSpec,
   nodes: readonly string[],
-  query: (client: ClientBase) => Promise<T>,
+  query: NodeQuery<T>,
 ): Promise<{
   readonly results: readonly (readonly [string, T])[];
   readonly unreachable: readonly Obstacle[];
@@ -45,3 +47,9 @@ export const firstColumn =
   <T = string>(statement: string) =>
   (client: ClientBase): Promise<T[]> =>
     queryValues<T>(client, statement);
+
+/** Runs {@link queryNodes} on every node of the cluster. */
+export function queryAllNodes<T>(sessions: Sessions, cluster: ClusterSpec, query: NodeQuery<T>) {
+  const ids = cluster.nodes.map((n) => n.id);
+  return queryNodes(sessions, cluster, ids, query);
+}

@@ -60,7 +60,7 @@ async function trialStart(
     const tool = { artifact: '/bin', executable: 'sh', args: shellArgs, timeoutMs };
     const { code, stderr } = await deps.host(spec).exec.run(tool, ctx);
     if (code === 0) return [];
-    const message = formatError(stderr);
+    const message = formatServerLog(stderr);
     const qualifier = target.path === '' ? 'again' : `on ${target.version}`;
     return [
       inconclusiveCodes.includes(code)
@@ -79,7 +79,7 @@ async function trialStart(
  * Joins the server's log lines without their prefixes, such as `2026-12-24 04:30:37.149 UTC [23277] FATAL:`.
  * All lines are kept, because an earlier `LOG` line often explains more than the last one.
  */
-const formatError = (stderr: string): string =>
+const formatServerLog = (stderr: string): string =>
   stderr
     .split('\n')
     .map((line) => line.replace(/^.*?\[\d+\] (?:[A-Z]+: *)?/, '').trim())

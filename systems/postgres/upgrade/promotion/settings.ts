@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, type NodeId, type Obstacle } from '../../../.
 import { describeValue, readSettings, type Setting } from '../../server/effective-settings.js';
 import { treatmentOf } from '../../server/reviewed-settings.js';
 import type { Sessions } from '../../server/sessions.js';
-import { queryNodes } from '../preflight/query-nodes.js';
+import { queryAllNodes } from '../preflight/query-nodes.js';
 
 /*
  * Compares server settings between the primary and the promotion candidates. Depending on the setting, a
@@ -25,8 +25,7 @@ function differ(primary: Setting | undefined, candidate: Setting | undefined): b
 }
 
 async function findDifferences(sessions: Sessions, cluster: ClusterSpec, candidates: readonly NodeId[]) {
-  const ids = cluster.nodes.map((node) => node.id);
-  const { results, unreachable } = await queryNodes(sessions, cluster, ids, readSettings);
+  const { results, unreachable } = await queryAllNodes(sessions, cluster, readSettings);
   // A cluster without a primary is rejected by another check.
   const primary = results.find(([, node]) => node.isPrimary);
   if (!primary) return { differences: [], unreachable };

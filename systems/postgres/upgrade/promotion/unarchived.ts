@@ -14,7 +14,7 @@ import { DataDirectory } from '../../../data-directory.js';
 import { runScript } from '../../server/job.js';
 import { queryValues, scalar } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { firstColumn, queryNodes } from '../preflight/query-nodes.js';
+import { firstColumn, queryAllNodes, queryNodes } from '../preflight/query-nodes.js';
 import type { ReplicaDependencies } from '../replica.js';
 
 /*
@@ -41,15 +41,8 @@ const backlog = `
   HAVING count(*) > ${maxSaved / 2}
       OR bool_or(modification < now() - interval '1 minute' OR last_failed_time > coalesce(last_archived_time, '-infinity'))`;
 
-const allNodes = ({ nodes }: ClusterSpec): NodeId[] => nodes.map(({ id }) => id);
-
 export async function backlogObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const { results, unreachable } = await queryNodes(
-    sessions,
-    cluster,
-    allNodes(cluster),
-    firstColumn<number>(backlog),
-  );
+  const { results, unreachable } = await queryAllNodes(sessions, cluster, firstColumn<number>(backlog));
   const obstacles = results.flatMap(([node, counts]) =>
     counts.map((count): Obstacle => ({
       code: 'PG_ARCHIVE_BACKLOG',
@@ -105,7 +98,7 @@ export async function archiveSaved(
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { results, unreachable } = await queryNodes(sessions, cluster, allNodes(cluster), savedSegments);
+  const { results, unreachable } = await queryAllNodes(sessions, cluster, savedSegments);
   for (const [node, name] of results.flatMap(([id, names]) => names.map((file) => [id, file] as const))) {
     const spec = nodeSpec(cluster, node);
     const path = `${directory}/${name}`;

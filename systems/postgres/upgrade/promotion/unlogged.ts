@@ -2,7 +2,7 @@ import { type ClusterSpec, listed, messageOf, type NodeId, type Obstacle } from 
 import { isUnreachable } from '../../server/primary.js';
 import { queryValues } from '../../server/query.js';
 import { inDatabase, type Sessions } from '../../server/sessions.js';
-import { firstColumn, queryNodes } from '../preflight/query-nodes.js';
+import { firstColumn, queryAllNodes } from '../preflight/query-nodes.js';
 
 /* A preflight check for data that a switchover would lose because it is not written to the WAL. */
 
@@ -25,8 +25,7 @@ const acceptAs = 'unlogged-data-lost';
  * at the switchover. https://www.postgresql.org/docs/18/sql-createtable.html#SQL-CREATETABLE-UNLOGGED
  */
 export async function unloggedObstacles(sessions: Sessions, cluster: ClusterSpec): Promise<Obstacle[]> {
-  const ids = cluster.nodes.map((node) => node.id);
-  const { results, unreachable } = await queryNodes(sessions, cluster, ids, firstColumn(databases));
+  const { results, unreachable } = await queryAllNodes(sessions, cluster, firstColumn(databases));
   const obstacles = results.map(([node, names]) => checkDatabases(sessions, cluster, node, names));
   return [...unreachable, ...(await Promise.all(obstacles)).flat()];
 }

@@ -3,7 +3,7 @@ import { type ClusterSpec, type NodeChange, type NodeId } from '../../../../core
 import { isPrimaryServer } from '../../server/primary.js';
 import { queryValues, yieldsRows, transaction } from '../../server/query.js';
 import { inDatabase, isManaged, type Sessions } from '../../server/sessions.js';
-import { queryNodes } from '../preflight/query-nodes.js';
+import { queryAllNodes } from '../preflight/query-nodes.js';
 
 /*
  * Reads repmgr's table of nodes, and updates it after a switchover so that repmgr agrees with the actual
@@ -74,8 +74,7 @@ export async function findCorrections(
   primary: NodeId,
 ): Promise<NodeRecord[]> {
   const { cluster, records } = repmgr;
-  const ids = cluster.nodes.map((n) => n.id);
-  const { results } = await queryNodes(sessions, cluster, ids, (client) =>
+  const { results } = await queryAllNodes(sessions, cluster, (client) =>
     client.query<{ name: string; slot: string | null }>(
       `SELECT application_name AS name, slot_name AS slot FROM pg_stat_replication
          LEFT JOIN pg_replication_slots ON active_pid = pid AND NOT temporary WHERE slot_type IS DISTINCT FROM 'logical'`,

@@ -26,8 +26,14 @@ export async function readControl(host: NodeHost, ctx: EffectContext): Promise<C
   throw hostUnknown(host.node.id, `${controlFile} is missing from the data directory`);
 }
 
+function describeState({ cleanPrimary, cleanStandby, inRecovery }: ControlFile): string {
+  if (cleanPrimary) return 'shut down';
+  if (cleanStandby) return 'shut down in recovery';
+  return inRecovery ? 'in recovery' : 'not shut down';
+}
+
 export const describeControl = (control: ControlFile): string =>
-  `${control.cleanPrimary ? 'shut down' : control.cleanStandby ? 'shut down in recovery' : control.inRecovery ? 'in recovery' : 'not shut down'}, timeline ${control.timeline}, last checkpoint ends at LSN ${control.end.text}`;
+  `${describeState(control)}, timeline ${control.timeline}, last checkpoint ends at LSN ${control.end.text}`;
 
 export const hostUnknown = (node: string, reason: string): RollgateError =>
   new RollgateError(

@@ -88,7 +88,7 @@ function deriveState(
     const { replica, timeline, replayed } = server;
     if (!replica) return { ...base, kind: 'primary', epoch: timeline };
     const isIndirect = server.sender && isVirtualIp(cluster, connectedTo(server.sender, server.conninfo));
-    const upstream = isIndirect ? senderOf(node) : upstreamOf(cluster, node, server);
+    const upstream = isIndirect ? senderOf(node) : currentOrConfiguredUpstream(cluster, node, server);
     if (upstream === undefined && server.sender !== null) {
       return {
         ...base,
@@ -224,7 +224,7 @@ function queryStatus(
  * Returns the node from which a replica streams, or else its first configured host. Returns `undefined` if
  * that is not a cluster node.
  */
-function upstreamOf(
+function currentOrConfiguredUpstream(
   cluster: ClusterSpec,
   node: string,
   { sender, conninfo }: ServerStatus,

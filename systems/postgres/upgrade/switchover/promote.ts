@@ -151,8 +151,7 @@ async function removeSignalFile(
   ctx: EffectContext,
 ): Promise<void> {
   if (!(await yieldsRows(client, `SELECT WHERE ${signalFileExists}`))) return;
-  const spec = nodeSpec(cluster, id);
-  await deps.host(spec).files.remove(signalFile, ctx);
+  await deps.host(nodeSpec(cluster, id)).files.remove(signalFile, ctx);
 }
 
 const awaitReplicas = (client: ClientBase, replicas: number, ctx: EffectContext): Promise<boolean> =>
@@ -172,8 +171,7 @@ async function recordCandidate(
   { node, at }: Fence,
   ctx: EffectContext,
 ): Promise<void> {
-  const spec = nodeSpec(cluster, node);
-  const host = deps.host(spec);
+  const host = deps.host(nodeSpec(cluster, node));
   const { guard } = await readSignal(host, ctx);
   if (!guard) {
     throw new RollgateError(
@@ -207,8 +205,7 @@ async function verifyFence(
   fence: Fence,
   ctx: EffectContext,
 ): Promise<void> {
-  const spec = nodeSpec(cluster, fence.node);
-  const host = deps.host(spec);
+  const host = deps.host(nodeSpec(cluster, fence.node));
   // While `pg_control` shows a clean shutdown, a remaining process can only send and archive WAL.
   const control = await readControl(host, ctx);
   if (!control.cleanPrimary || control.end.offset !== fence.position.offset) {

@@ -20,8 +20,7 @@ export const rejoin =
   (deps: SwitchoverDependencies): FencedSwitchover['rejoin'] =>
   async (cluster, node, upstream, { stopMs, staying, ...limits }, ctx) => {
     const { sessions } = deps;
-    const spec = nodeSpec(cluster, node);
-    const host = deps.host(spec);
+    const host = deps.host(nodeSpec(cluster, node));
     const launch = deps.launch(cluster, node);
     const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(node, status.reason);

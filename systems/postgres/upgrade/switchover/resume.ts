@@ -22,21 +22,15 @@ const never = (): Promise<boolean> => Promise.resolve(false);
 export const resume =
   (deps: SwitchoverDependencies): FencedSwitchover['resume'] =>
   async (cluster, primary, options, ctx) => {
-    const spec = nodeSpec(cluster, primary);
-    const host = deps.host(spec);
+    const host = deps.host(nodeSpec(cluster, primary));
     const launch = deps.launch(cluster, primary);
     const status = await host.lifecycle.status(launch, ctx);
     if (status.kind === 'unknown') throw hostUnknown(primary, status.reason);
     const isPrimary = status.kind === 'running' && (await respondsAs(deps, cluster, primary, 'primary'));
     if (!isPrimary) {
       const others = othersOf(cluster, primary);
-      await requireNoPrimary(
-        deps,
-        cluster,
-        others,
-        `Do not start ${primary} manually. rollgate will restart it as a replica.`,
-        ctx,
-      );
+      const remedy = `Do not start ${primary} manually. rollgate will restart it as a replica.`;
+      await requireNoPrimary(deps, cluster, others, remedy, ctx);
       // An operator may have started the node as a standby. It has written nothing since the fence, so it can
       // still resume.
       await ensureStopped(deps, cluster, primary, { ...options, lingerMs, isNeeded: never }, ctx);
@@ -64,17 +58,13 @@ const quitMs = 15_000;
 export const abandon =
   ({ host: hostOf, launch: launchOf }: SwitchoverDependencies): FencedSwitchover['abandon'] =>
   async (cluster, node, limits, ctx) => {
-    const spec = nodeSpec(cluster, node);
+    const host = hostOf(nodeSpec(cluster, node));
     const launch = launchOf(cluster, node);
     try {
-      await hostOf(spec).lifecycle.stop(launch, limits, ctx);
+      await host.lifecycle.stop(launch, limits, ctx);
     } catch (error) {
       if (!(error instanceof RollgateError && error.code === 'HOST_STOP_TIMED_OUT')) throw error;
-      await hostOf(spec).lifecycle.stop(
-        { ...launch, stopSignal: 'SIGQUIT' },
-        { ...limits, timeoutMs: quitMs },
-        ctx,
-      );
+      await host.lifecycle.stop({ ...launch, stopSignal: 'SIGQUIT' }, { ...limits, timeoutMs: quitMs }, ctx);
     }
   };
 
@@ -85,9 +75,8 @@ export const abandon =
 export const revive =
   (deps: SwitchoverDependencies): FencedSwitchover['revive'] =>
   async (cluster, node, limits, ctx) => {
-    const spec = nodeSpec(cluster, node);
     await startAsReplica(deps, cluster, node, undefined, ctx);
-    await deps.host(spec).lifecycle.start(deps.launch(cluster, node), ctx);
+    await deps.host(nodeSpec(cluster, node)).lifecycle.start(deps.launch(cluster, node), ctx);
     await awaitRole(deps, cluster, node, 'replica', limits, ctx);
   };
 
@@ -99,8 +88,7 @@ export const revive =
 export const restrain =
   (deps: SwitchoverDependencies): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
-    const spec = nodeSpec(cluster, node);
-    const host = deps.host(spec);
+    const host = deps.host(nodeSpec(cluster, node));
     const guard = { runId: ctx.runId, was: 'replica', at: new Date().toISOString() } as const;
     // The guard is written twice because a promotion removes `standby.signal`. If interrupted after that, the
     // node would start as a primary.
@@ -124,8 +112,7 @@ export async function ensureStopped(
   { timeoutMs, pollMs, lingerMs: graceMs, isNeeded }: StopLimits,
   ctx: EffectContext,
 ): Promise<void> {
-  const spec = nodeSpec(cluster, node);
-  const host = hostOf(spec);
+  const host = hostOf(nodeSpec(cluster, node));
   const launch = launchOf(cluster, node);
   const isShutDown = async (): Promise<boolean> => (await readControl(host, ctx)).cleanPrimary;
   const waitMs = (await isShutDown()) ? graceMs : timeoutMs;
@@ -167,13 +154,12 @@ export async function awaitRole(
   limits: Limits,
   ctx: EffectContext,
 ): Promise<void> {
-  const spec = nodeSpec(cluster, id);
   const launch = deps.launch(cluster, id);
   const hasRole = (): Promise<boolean> => respondsAs(deps, cluster, id, role);
   // Stop waiting if the server has exited, for example because its port is in use, so that the start is
   // retried promptly.
   const hasExited = async (): Promise<boolean> =>
-    (await deps.host(spec).lifecycle.status(launch, ctx)).kind === 'stopped';
+    (await deps.host(nodeSpec(cluster, id)).lifecycle.status(launch, ctx)).kind === 'stopped';
   const server: { ended: boolean } = { ended: false };
   const isDone = async (): Promise<boolean> => (await hasRole()) || (server.ended = await hasExited());
   if ((await waitUntil(isDone, { ...limits, pollMs: 20 }, ctx)) && !server.ended) return;
