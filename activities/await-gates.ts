@@ -83,6 +83,7 @@ export async function awaitGates(
     ctx.heartbeat(details);
     const waitedMs = performance.now() - startedAt;
     if (waitedMs >= input.timeoutMs - (ctx.spentMs ?? 0)) return { ...outcome, result: 'timed-out' };
+    // The result `ask-again` lets the workflow record the verdicts and then resume the wait.
     const changed = waitedMs >= reportAfterMs && !sameVerdicts(verdicts, input.reported);
     if (changed || waitedMs >= attemptMs * usableShareOfAttempt) return { ...outcome, result: 'ask-again' };
     await sleep(nextPollDelay(waitedMs, input.pollMs), ctx.signal);

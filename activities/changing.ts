@@ -60,6 +60,7 @@ export const createChangingActivities = (deps: ActivityDependencies) =>
       const state = await router.state(cluster, spec, ctx);
       if (state !== 'routed') await requireServing(deps, cluster, node, ctx);
       await deps.system(cluster).leadership?.allow(cluster, node, ctx);
+      // `staysOut` leaves the node drained.
       if (state === 'routed' || state === 'not-managed' || staysOut) return;
       await router.restore(cluster, spec, ctx);
       await verifyRouting(deps, cluster, node, ['routed'], ctx);

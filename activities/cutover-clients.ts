@@ -57,6 +57,8 @@ export async function fenceSide(
   const clients = createClientControl(deps.router(combined), combined, ctx);
   const deadline = performance.now() + limits.timeoutMs;
   for (let pauseMs = retryDelayMs; ; pauseMs *= 2) {
+    // `facet.fence` calls `hold` with the current primary, which is where the clients resume after a
+    // failure.
     const open: { primary?: NodeId } = {};
     const hold = (primary: NodeId): Promise<void> => {
       open.primary = primary;

@@ -81,6 +81,7 @@ export function createFormationChanging(deps: ActivityDependencies) {
       const record = await host.data.readMode(ctx);
       const mode = record?.mode ?? 'standalone';
       if (mode === to && record?.checkpoint === checkpoint) return;
+      // `from` lists the modes from which the change to mode `to` is allowed.
       if (mode !== to && !from.includes(mode)) {
         throw new RollgateError(
           'SYSTEM_REFUSED',

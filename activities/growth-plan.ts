@@ -56,6 +56,7 @@ export async function makeGrowthPlan(
   const unreachable = groups.flatMap((g) =>
     g.nodes.filter((n) => valueOf(n.reachable) !== true).map((n) => n.id),
   );
+  // `prospect` is the result of the system's preflight checks for the growth request, `wanted`.
   const [facts, prospect, joiners, isEmpty] = await Promise.all([
     gatherFacts(deps, { ...serving, routing: { kind: 'none' } }, { ...view, groups }, undefined, ctx, false),
     system.growth?.inspect(cluster, wanted, ctx),

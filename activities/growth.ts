@@ -77,6 +77,8 @@ export const createGrowthActivities = (deps: ActivityDependencies) => ({
     withdrawNode: async (input, ctx) => {
       const { record, retire, reach, forget } = await openJoiner(deps, input, ctx);
       const isAdded = input.how === 'add';
+      // Only an unfinished join, or a node that this run added, is reverted. `isOut` reports whether the
+      // node is outside the cluster afterward.
       if (!isPartiallyJoined(record) && !(isAdded && record?.runId === input.runId))
         return { isOut: isAdded };
       const { kept } = await retire('withdrawn', isAdded);
@@ -111,6 +113,7 @@ async function openJoiner(
   const host = deps.host(node);
   await host.lock.claim(ctx);
   const record = await host.data.readMode(ctx);
+  // `reach` records a checkpoint, and preserves the location of the previous data during an unfinished join.
   const reach = (
     checkpoint: Checkpoint,
     kept = isPartiallyJoined(record) ? record?.kept : undefined,

@@ -46,6 +46,7 @@ export async function makePlan(
   const declared = cluster.nodes.map((n) => n.id);
   const affected = declared.filter((id) => named.includes(id));
   const joinObstacles = system.membership?.obstacles?.(cluster, affected) ?? [];
+  // The planner's `cluster` has only the current members, whereas `file` has every declared node.
   const plan = planByMembership({
     ...facts,
     view: { ...facts.view, obstacles: [...joinObstacles, ...obstacles, ...running] },

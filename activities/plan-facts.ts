@@ -59,6 +59,8 @@ export async function gatherFacts(
     runPreflight(deps, cluster, view, targets ?? [], ctx, savesBackup),
     system.dependents?.(cluster, targets ?? [], ctx),
   ]);
+  // `held` lists lock conflicts. The blockers in `preflight.moving` apply only to a switchover, so they are
+  // passed separately as `rehearsed`.
   const reported = [...held, ...preflight.others, ...(dependents?.obstacles ?? [])];
   const obstacles = withoutRedundant(view, reported);
   const pinned = pinArtifacts(cluster.artifacts, artifacts);
@@ -196,6 +198,7 @@ export async function inspectPair(
   const [sourceSystem] = [source, destination].map((cluster) => systemForPlan(deps, cluster));
   const system = source.system === destination.system ? sourceSystem : undefined;
   const facet = from === 'rows' ? system?.migration : system?.standbyStart;
+  // A target (`destination`) that is seeded from a standby, instead of by copying rows, is not running yet.
   const running = from === 'rows' ? [source, destination] : [source];
   const views = await Promise.all(running.map((cluster) => deps.system(cluster).observe(cluster, ctx)));
   const locks = await Promise.all(

@@ -235,6 +235,8 @@ export async function requireNoBlockers(
   ctx: EffectContext,
   accept?: readonly string[],
 ): Promise<void> {
+  // A blocker without `acceptAs` always counts. A risk that can be acknowledged was settled by the plan,
+  // unless it affects the upcoming switchover and is missing from `accept`.
   const blocks = ({ acceptAs, blocksSwitchover }: Obstacle): boolean =>
     acceptAs === undefined || (blocksSwitchover === true && accept?.includes(acceptAs) === false);
   const findBlockers = async (): Promise<readonly Obstacle[]> => {

@@ -42,6 +42,7 @@ export async function settlePrimary(
       clients.stopRenewing();
     }
   }
+  // `attach` reconnects the replicas, except those in `leave`. `did` lists the events for the run's log.
   const attach = async () => timestamped(await system.attach?.(cluster, group, input.leave ?? [], ctx));
   if (!switchover || !move) return { did: await attach() };
   const options = { ...move, group, pollMs };

@@ -134,6 +134,7 @@ export async function act(
     await runs.steer(cluster, runId, control, { by: owner, owner, token, ...input });
     return { kind: 'done' };
   };
+  // `pack` holds the encoded cluster definitions.
   const inputOf = (name: string, isApproved: boolean): RunInput => {
     const cluster = ports.unpack(pack).find((c) => c.name === name);
     if (!cluster) throw new RangeError(`the release train has no definition for cluster ${name}`);

@@ -35,6 +35,7 @@ export async function verifyStartup(
   while (performance.now() - startedAt < watchMs) {
     const status = await host(spec).lifecycle.status(launch, ctx);
     if (status.kind === 'running') pids.add(status.pid);
+    // A second PID means that the first process exited between two polls.
     if (status.kind === 'stopped' || pids.size > 1) {
       throw new RollgateError(
         'HOST_START_FAILED',

@@ -72,6 +72,7 @@ export async function watchWriters(
     const results = await Promise.all([tryRead(() => system.waiting?.(cluster, ctx)), pollRouter()]);
     const now = Date.now();
     const waiting = results.flat();
+    // An entry without a node, such as a missing primary, suggests a switchover.
     if (waiting.some((w) => w.node === undefined)) {
       clients.soonUntil = performance.now() + fastPollingMs;
       clients.nextAt = Math.min(clients.nextAt, performance.now() + routerPollMs.soon);
@@ -79,8 +80,10 @@ export async function watchWriters(
     since = new Map(waiting.map(({ key }) => [key, since.get(key) ?? knownSince ?? now]));
     const sinceOf = ({ key }: WaitingWriter): number => since.get(key) ?? now;
     const stalled = waiting.find((w) => now - sinceOf(w) >= reportAfterMs);
+    // A failed poll is no evidence that the stall has ended.
     if (known && !stalled && errors.length === 0) return { kind: 'pass' };
     if (stalled && stalled.what !== known?.what) {
+      // `what` describes the stall, and `relief` is a temporary override that would end it.
       const { what, relief } = stalled;
       const stall = { since: new Date(sinceOf(stalled)).toISOString(), what, causes: [] };
       return { kind: 'stalled', stall: { ...stall, ...(relief && { relief }) } };

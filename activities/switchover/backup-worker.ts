@@ -119,6 +119,7 @@ async function isPastFence(
   const { switchover } = system(cluster);
   if (switchover?.kind !== 'fence') return false;
   const nodes = await switchover.look(cluster, group, { quick: true, known: [] }, ctx);
+  // `move.from` is the old primary, and `closed` means that it has shut down cleanly.
   return nodes.some(({ node, kind }) => kind === (node === move?.from ? 'closed' : 'primary'));
 }
 

@@ -45,6 +45,7 @@ export async function execute(
 ): Promise<Observation | CommandResult> {
   const { switchover, clients, input, ctx } = deps;
   if (command.kind === 'observe') {
+    // `quick` selects short timeouts, and `known` holds cached node states.
     const { quick, known } = command;
     const nodes = await switchover.look(input.cluster, input.group, { quick, known }, ctx);
     return {
@@ -95,6 +96,7 @@ async function applyChange(
   command: Exclude<ChangeCommand, { kind: 'fence' }>,
 ): Promise<void> {
   const { switchover, clients, input, ctx, journal } = deps;
+  // `asides` describes the non-promotable replicas. The cascading ones keep their upstream.
   const { cluster, asides } = input;
   if (command.kind === 'prepare') {
     const [changes] = await Promise.all([

@@ -23,6 +23,7 @@ export async function checkAccess(
   { nodes, shared }: PatroniFacts,
   ctx: EffectContext,
 ): Promise<readonly PreflightObstacle[]> {
+  // `shared` is the cluster state in the DCS. A string, here or in `status`, is a read error.
   if (typeof shared === 'string' || isPaused(shared)) return [];
   // Another check reports unreachable nodes.
   const reachable = nodes.flatMap(({ id, status }) =>
@@ -34,6 +35,7 @@ export async function checkAccess(
   const callbacks: { readonly node: NodeId; readonly callback: string }[] = [];
   const hostChecks = reachable.map(({ id, scope }) =>
     catchObstacle(id, async () => {
+      // A switchover by Patroni needs no watchdog, and Patroni runs its own callbacks.
       if (settingsOf(cluster).patroni.switchover === 'patroni') return;
       const spec = nodeSpec(cluster, id);
       const callback = parseStopCallback(await requirePatronictl(deps.host(spec), scope, ctx));

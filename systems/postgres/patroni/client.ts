@@ -81,6 +81,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
       login && change ? `${login.user}:${await secrets.resolve(login.password)}` : undefined;
     const exchange = async (): Promise<{ readonly status: number; readonly text: string }> => {
       const { statusCode, body } = await request(`${tls ? 'https' : 'http'}://${address}${path}`, {
+        // The connection timeout is the last whole second before `usualMs`. Agents are cached by this value.
         dispatcher: await agentOf(tls, Math.ceil(usualMs / 1000 - 1) * 1000),
         method: change?.method ?? 'GET',
         body: change ? JSON.stringify(change.body) : null,
@@ -99,6 +100,7 @@ export function createPatroniClient(secrets: SecretResolver): PatroniClient {
     const response = await (change
       ? exchange().catch(messageOf)
       : measureResponse(endpoint, usualMs, exchange));
+    // A string is the reason why the request failed.
     if (typeof response !== 'string') return response;
     throw new RollgateError(
       'SYSTEM_UNREACHABLE',

@@ -6,7 +6,11 @@ import { causeMessageOf, createSessions } from '../server/sessions.js';
 import { createPatroniClient, PatroniRejection, type PatroniClient } from './client.js';
 import { ClusterStatus, type Member, NodeStatus } from './status.js';
 
-/* Builds a cluster definition from the URL of one Patroni member, for `rollgate discover`. */
+/*
+ * Builds a cluster definition from the URL of one Patroni member, for `rollgate discover`. It reads the
+ * member list from that member's REST API, tests whether the API requires a login, and then queries each
+ * member's PostgreSQL server. Nothing is changed. `tls` holds the certificate paths for the REST API only.
+ */
 
 /** A placeholder ID for the member at the given URL, whose name is not known yet. */
 const entryNode = 'first';
@@ -43,11 +47,16 @@ export async function discoverPatroni(
   const [first] = members;
   const serverAddress = ({ host, port }: Member): string => `${host ?? url.hostname}:${port ?? 5432}`;
   // An unreachable server is queried again below, where the failure is reported.
-  const settings = first ? await negotiateTls(sessions, role, serverAddress(first)).catch(() => role) : role;
+  // `settings` is the login plus the TLS options that the first server accepts.
+  const settings = first
+    ? await negotiateTls(sessions, postgresLogin, serverAddress(first)).catch(() => postgresLogin)
+    : postgresLogin;
   const errors: unknown[] = [];
   const nodes = await Promise.all(
     members.map(async (member): Promise<DiscoveredNode> => {
       const address = serverAddress(member);
+      // This describes how to find the server process on the host if SQL is unavailable. `supervised` means
+      // that the host's service runs Patroni, which starts the server.
       const serverProcess = { program: 'postgres', file: 'postmaster.pid', supervised: true } as const;
       try {
         const node = toDiscoveredNode(address, await queryServerInfo(sessions, settings, address));
@@ -61,15 +70,18 @@ export async function discoverPatroni(
       }
     }),
   );
+  // A failed query normally becomes a note on its node. If all failed and one mentions a password, the
+  // operator can get a complete result by supplying credentials, so discovery fails instead.
   if (errors.length === members.length && errors.some((error) => /password/i.test(causeMessageOf(error)))) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
-      `PostgreSQL authentication failed for ${role.user}: ${messageOf(errors[0])}`,
+      `PostgreSQL authentication failed for ${postgresLogin.user}: ${messageOf(errors[0])}`,
       'Set PGPASSWORD, and set PGUSER if the superuser is not postgres. Then run the command again.',
     );
   }
   const isApiUserGuessed = login !== undefined && process.env[apiUser] === undefined;
   return {
+    // The scope is Patroni's name for the cluster, and may not be a valid rollgate name.
     name: Name.safeParse(patroni.scope).success ? patroni.scope : 'postgres',
     system: 'postgres',
     settings: {
@@ -77,6 +89,7 @@ export async function discoverPatroni(
       manager: 'patroni',
       patroni: { ...apiSettings(url, members), ...tlsSettings(url, tls), ...login },
     },
+    // The hint concerns the whole cluster, so it is shown once, on the first node.
     nodes: nodes.map((node, i) =>
       isApiUserGuessed && i === 0 ? { ...node, decide: [...node.decide, loginHint] } : node,
     ),
@@ -98,13 +111,15 @@ async function detectLogin(client: PatroniClient, cluster: ClusterSpec): Promise
   try {
     await client.send(cluster, entryNode, 'PATCH', '/config', {});
   } catch (error) {
+    // Only HTTP 401 proves that a login is required.
     if (!(error instanceof PatroniRejection && error.status === 401)) return undefined;
     return { login: { user: process.env[apiUser] ?? 'patroni', password: `env:${apiPassword}` } };
   }
   return undefined;
 }
 
-const role = {
+// The PostgreSQL login. `env:NAME` is a secret reference, which keeps the password out of the output.
+const postgresLogin = {
   user: process.env['PGUSER'] ?? 'postgres',
   ...(process.env['PGPASSWORD'] !== undefined && { password: 'env:PGPASSWORD' }),
 };
@@ -132,9 +147,10 @@ const stubCluster = (url: URL, tls: Tls): ClusterSpec =>
   ClusterSchema.parse({
     name: 'discovered',
     system: 'postgres',
+    // The schema requires an address and a host, but requests go to `patroni.addresses`.
     nodes: [{ id: entryNode, address: `${url.hostname}:5432`, host: { kind: 'unknown' } }],
     settings: {
-      ...role,
+      ...postgresLogin,
       manager: 'patroni',
       patroni: { addresses: { [entryNode]: `${url.hostname}:${portOf(url)}` }, ...tlsSettings(url, tls) },
     },

@@ -36,12 +36,15 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
 
     async retire(cluster, joining, { suffix, forGood: permanently, stopMs }, ctx) {
       const { node } = joining;
+      // The plan recorded which nodes this run adds, and whether it enables synchronous mode.
       const { added, becomesSynchronous } = decodeBaseline(joining);
       const others = omitNodes(cluster, node);
       const primary = await requireOtherPrimary(deps, cluster, node);
       const joiner = hostContextFor(deps, cluster, node, ctx);
       const shared = await readDynamicConfig(client, others);
       const eligible = await eligibleStandbys(client, primary);
+      // A rollback disables synchronous mode again when it removes the last added node, or leaves fewer than
+      // three nodes (the primary and the two replicas that `admit` requires).
       const isLast = others.nodes.length < 3 || !others.nodes.some((n) => added.includes(n.id));
       const revertsSyncMode = permanently && becomesSynchronous && isLast;
       if (isSynchronous(shared) && revertsSyncMode) {
@@ -56,6 +59,7 @@ export function growthUnderPatroni(deps: Dependencies): GrowthFacet {
       }
 
       const launch = deps.launch(cluster, node);
+      // `wholly` stops Patroni as well as its server.
       await joiner.host.lifecycle.stop(launch, { timeoutMs: stopMs, pollMs: 200, wholly: true }, ctx);
       await killBaseBackups(joiner);
       const kept = await moveDirectoriesAside(deps.host, joiner, suffix, launch);
@@ -181,6 +185,7 @@ async function inspect(
   ctx: EffectContext,
 ): Promise<GrowthPreflight> {
   const { client } = deps;
+  // `wanted` is the growth request, and `started` lists the nodes with an unfinished join.
   const { rebuild, add, begun: started } = wanted;
   const joining = [...rebuild, ...add];
   const existing = await inspectCluster(deps, omitNodes(cluster, ...joining));
@@ -221,6 +226,7 @@ async function inspect(
   if (isSynchronous(shared) && eligible.length === 1 && eligible[0] === rebuild[0])
     obstacles.push(soleStandbyObstacle(eligible.join(), isStrict(shared)));
 
+  // By default, synchronous mode is enabled only when a single node grows into a cluster.
   const wantsSynchronous =
     !isSynchronous(shared) && (wanted.synchronous ?? wanted.members.length + rebuild.length === 1);
   const becomesSynchronous = wantsSynchronous && new Set([...eligible, ...joining]).size >= 2;
@@ -228,6 +234,7 @@ async function inspect(
   const timelines = new Set(members.flatMap((m) => (joining.includes(m.name) ? [] : (m.timeline ?? []))));
   return {
     obstacles,
+    // The plan ignores these blocker codes, because the growth resolves them.
     cures: [
       ...causedByJoiners(primary, wanted),
       ...(becomesSynchronous ? ['PATRONI_ASYNCHRONOUS', 'PATRONI_HANDOVER'] : []),

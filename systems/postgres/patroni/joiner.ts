@@ -93,6 +93,7 @@ export async function readPatroniConfig(
   const value = (path: string): unknown =>
     documents.map((d) => valueAt(d, path)).findLast((entry) => entry !== undefined);
   const setting = (path: string): string | undefined => {
+    // For example, `postgresql.authentication.replication.username` is `PATRONI_REPLICATION_USERNAME`.
     const entry =
       env[`PATRONI_${path.replace('postgresql.authentication.', '').replaceAll('.', '_').toUpperCase()}`] ??
       value(path);
@@ -138,6 +139,7 @@ export async function joinerObstacles(
     mismatches.length > 0
       ? [{ code: 'PATRONI_JOINER', node: id, remedy, message }]
       : await serverObstacles(deps, cluster, node, config, existing);
+  // An unreadable file could override any setting, so the findings are then reported as unverified.
   if (next.unread.length === 0) return obstacles;
   const reasons = [
     `could not read ${next.unread.map((u) => u.path).join(', ')}`,
@@ -221,6 +223,7 @@ async function serverObstacles(
   { primary, replicas, shared }: ExistingCluster,
 ): Promise<Obstacle[]> {
   const bin = await findMatchingBinDir(node, primary, binDirectories(config));
+  // The result is either the directory or the blocker that explains why none matches.
   if (typeof bin !== 'string') return [bin];
   const conninfo = replicationLogin(config);
   const replicator = conninfo.get('user') ?? '';

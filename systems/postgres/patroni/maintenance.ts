@@ -125,6 +125,8 @@ export function createMaintenance(client: PatroniClient, hostOf: HostLookup): Ma
       await Promise.all(cluster.nodes.map((node) => requirePatronictl(hostOf(node), scope, ctx)));
       await armWatchdogs(cluster, scope, ctx);
       try {
+        // The `rollgate` key distinguishes this pause from an operator's. The watchdogs are armed first, so
+        // that a worker crash immediately after this request cannot leave the cluster paused.
         await patchConfig(client, cluster, { pause: true, rollgate: { run: ctx.runId } });
       } finally {
         // If this worker was suspended, the watchdogs may have fired before the pause. Rearm them even after

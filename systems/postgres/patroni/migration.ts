@@ -62,6 +62,7 @@ export function migrationUnderPatroni(
     ...base,
     async inspect(pair, ctx) {
       const view = await base.inspect(pair, ctx);
+      // Residue lists the objects left by a major upgrade. The side `destination` is the target cluster.
       const residue: Record<Side, readonly string[]> = { ...view.residue };
       for (const [side, cluster] of managed(pair)) {
         const ignored = ignoredSlotNames(

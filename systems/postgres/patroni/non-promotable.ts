@@ -3,7 +3,7 @@ import type { PatroniFacts } from './facts.js';
 import { hasTag, isOn, isSynchronous } from './status.js';
 
 /**
- * Returns why a member must not be promoted (an `Aside`), based on its Patroni tags and its server's state,
+ * Returns why a member must not be promoted, based on its Patroni tags and its server's state,
  * or `undefined` for an ordinary member. Patroni itself sets each member's upstream and retains WAL for it.
  * https://patroni.readthedocs.io/en/latest/yaml_configuration.html#tags
  */
@@ -23,6 +23,8 @@ export function whyNotPromotable(
     ...(tags.length > 0 ? [`is tagged ${tags.join(' and ')} in Patroni`] : []),
   ];
   if (reasons.length === 0) return undefined;
+  // In the result, `late` marks a replica that is expected to lag, and `follows` is the upstream that it
+  // keeps.
   const isDelayed = fromServer?.late === true || tags.includes('nostream');
   return {
     reason: reasons.join(', and '),

@@ -31,6 +31,7 @@ const slotCodes = ['PG_ARCHIVE_SLOT', 'PG_LOGICAL_SLOTS'];
 /** Adjusts a view's durability, stop safety, non-promotable replicas and blockers for Patroni's behavior. */
 export function viewUnderPatroni(cluster: ClusterSpec, view: ClusterView, facts: PatroniFacts): ClusterView {
   const { shared } = facts;
+  // `aside` holds why a replica must not be promoted, and its `late` flag marks one that is expected to lag.
   const delayed = nodesOf(view).flatMap((n) => (whyNotPromotable(n, shared)?.late ? [n.id] : []));
   return {
     ...view,
@@ -84,6 +85,8 @@ function stopSafety(node: NodeView, shared: PatroniFacts['shared']): StopSafety 
     const name = 'sole-synchronous-replica-down';
     const risk =
       'while no synchronous standby is available, commits are acknowledged without replication and can be lost if the primary fails';
+    // `window` is the risk that an operator can acknowledge. No overrides (`borrow`) are needed, because
+    // Patroni makes commits asynchronous itself.
     return { verdict: 'hold', evidence, window: { name, risk, borrow: [] } };
   }
   // After a promotion, Patroni needs a few seconds to select a synchronous standby.

@@ -9,6 +9,7 @@ export function patroniObstacles(
   { nodes, shared }: PatroniFacts,
   delayed: readonly string[] = [],
 ): Obstacle[] {
+  // `shared` is the cluster state in the DCS. A string, there or in `status`, is a read error.
   const unreachable = nodes.flatMap(({ id, status, remedy }) =>
     typeof status === 'string' ? [{ id, status, remedy }] : [],
   );
@@ -51,6 +52,7 @@ const minimumVersion = (major: number): string => (major >= 18 ? '4.0.7' : '3.0.
 function nodeObstacles(node: string, status: NodeStatus): Obstacle[] {
   const obstacles: Obstacle[] = [];
   const { patroni, server_version: server = 0 } = status;
+  // `server_version` is a number such as 170005 for 17.5.
   const minimum = minimumVersion(Math.floor(server / 10_000));
   // The negation also rejects a version that cannot be compared, such as a release candidate.
   if (!(compareVersions(patroni.version, minimum) >= 0)) {

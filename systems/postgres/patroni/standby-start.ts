@@ -68,6 +68,8 @@ export function patroniAsManager(deps: {
         'query the DCS with patronictl',
         patronictl(config, 'list', '--extended'),
       );
+      // The heading shows the scope's system identifier. A scope that belongs to other data is never
+      // removed.
       if (!listing.includes(`(${identity})`)) return;
       const scope = config.setting('scope') ?? '';
       // `patronictl remove` prompts for the scope, a confirmation, and the leader's name if the lock is still

@@ -47,6 +47,8 @@ export function storageUnderPatroni(deps: Dependencies): StorageFacet {
       const prospect = await base.inspect(cluster, nodes, ctx);
       if (!isManaged(cluster)) return prospect;
       const checkRewind = async (): Promise<Obstacle[]> => {
+        // In a view, `serves` is the copy of the data in use, and `hasOther` is whether a second copy
+        // exists.
         const views = await Promise.all(nodes.map((change) => base.look(cluster, change, ctx)));
         // `use_pg_rewind` may be enabled again once the change is finalized.
         return views.every((v) => v.serves === 'new' && !v.hasOther)

@@ -22,7 +22,8 @@ export interface PatroniSwitchoverDeps extends Dependencies {
   readonly stopCallbacks: Map<string, readonly string[]>;
 }
 
-export const isInMaintenance = async (deps: Dependencies, cluster: ClusterSpec): Promise<boolean> =>
+/** Queries Patroni for whether the cluster is in maintenance mode. */
+export const isPaused = async (deps: Dependencies, cluster: ClusterSpec): Promise<boolean> =>
   (await deps.maintenance.look(cluster)).pause === true;
 
 /**
@@ -35,8 +36,7 @@ export const requireMaintenance = async (
   fenced: NodeId,
   ctx: EffectContext,
 ): Promise<void> => {
-  if ((await deps.maintenance.ensureArmed(cluster, fenced, ctx)) && (await isInMaintenance(deps, cluster)))
-    return;
+  if ((await deps.maintenance.ensureArmed(cluster, fenced, ctx)) && (await isPaused(deps, cluster))) return;
   throw maintenanceEnded(cluster);
 };
 

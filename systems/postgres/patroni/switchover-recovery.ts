@@ -19,7 +19,7 @@ import { logFailure } from './log-failure.js';
 import { ClusterStatus, isSyncStandby, isLeader, isSynchronous, DynamicConfig } from './status.js';
 import {
   endMaintenance,
-  isInMaintenance,
+  isPaused,
   type PatroniSwitchoverDeps,
   requireMaintenance,
 } from './switchover-context.js';
@@ -47,6 +47,7 @@ export const revive =
 export const resume =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['resume'] =>
   async (cluster, node, options, ctx) => {
+    // With the `idle` dependencies, stopping a server leaves its Patroni running.
     const { client, idle } = deps;
     const host = deps.host(nodeSpec(cluster, node));
     if (!(await respondsAs(deps, cluster, node, 'primary'))) {
@@ -67,7 +68,7 @@ export const resume =
 export const restrain =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
-    if (await isInMaintenance(deps, cluster)) {
+    if (await isPaused(deps, cluster)) {
       await requireMaintenance(deps, cluster, node, ctx);
       return deps.postgres.restrain(cluster, node, limits, ctx);
     }
@@ -94,6 +95,7 @@ export const rejoin =
     const status = await deps.client
       .get(cluster, node, '/cluster', ClusterStatus)
       .catch(logFailure(ctx, 'query Patroni'));
+    // An unresponsive Patroni may be stopped, so start its service.
     if (!status) await deps.host(nodeSpec(cluster, node)).lifecycle.start(deps.launch(cluster, node), ctx);
     await awaitStream(deps, cluster, node, upstream, { timeoutMs, pollMs }, ctx);
     await awaitSynchronous(deps, cluster, upstream, timeoutMs, ctx);

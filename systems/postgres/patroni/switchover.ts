@@ -24,7 +24,7 @@ import { isSyncStandby, hasTag, isLeader } from './status.js';
 import { findStopCallback, runStopCallback } from './stop-callback.js';
 import {
   endMaintenance,
-  isInMaintenance,
+  isPaused,
   type PatroniSwitchoverDeps,
   requireMaintenance,
 } from './switchover-context.js';
@@ -51,6 +51,7 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     ...base.launch(cluster, node),
     supervisor: 'idle',
   });
+  // `lead` replaces `pg_promote` in the plain PostgreSQL switchover.
   const idle = { ...base, launch };
   const postgres = createSwitchover({ ...idle, lead: (...input) => transferLeaderLock(idle, ...input) });
   const deps: PatroniSwitchoverDeps = { ...base, idle, postgres, stopCallbacks: new Map() };
@@ -62,6 +63,7 @@ export function createPatroniSwitchover(base: Dependencies): FencedSwitchover {
     // Patroni manages primary_conninfo and its own metadata.
     reconcile: undefined,
     handover,
+    // `rehearse` runs preflight checks. `makeReady` and `quicken` run shortly before the fence.
     rehearse: (...input) => checkPatroniSwitchover(deps, ...input),
     look: observe(deps),
     prepare: prepare(deps),
@@ -151,7 +153,7 @@ const makeReady =
     for (const { id } of cluster.nodes)
       void respondsAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
     // Maintenance mode may have expired during the canary write, or an operator may have ended it.
-    if (!(await isInMaintenance(deps, cluster))) await maintenance.begin(cluster, ctx);
+    if (!(await isPaused(deps, cluster))) await maintenance.begin(cluster, ctx);
     // The primary may have restarted since the canary write. Until the candidate streams again, another
     // replica may be ahead.
     await awaitStream(deps, cluster, candidate, primary, { timeoutMs: reconnectMs, pollMs: 20 }, ctx).catch(

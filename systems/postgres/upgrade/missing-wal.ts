@@ -27,6 +27,7 @@ export async function missingWalObstacles(
   const obstacles = reports.map(async ({ spec, facts }): Promise<Obstacle[]> => {
     if (!facts?.inRecovery || facts.received === null) return [];
     if (facts.receiverStatus === 'streaming' || facts.restores) return [];
+    // The primary's WAL matters only to replicas that connect to the primary.
     const conninfo = facts.start?.conninfo ?? '';
     if (firstUpstream(cluster, spec, conninfo) !== primary && !usesVirtualIp(cluster, conninfo)) return [];
     // Add one byte, because before PostgreSQL 17 `pg_walfile_name` returns the previous segment at a

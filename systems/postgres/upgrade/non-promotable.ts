@@ -49,6 +49,7 @@ function whyNotPromotable(
     ...(upstream === primary ? [] : [`is a cascading replica of ${follows}`]),
   ];
   if (reasons.length > 0) {
+    // A replica also lags (`late`) if its upstream is a delayed replica.
     const isDelayed = [facts, upstream.facts].some((f) => f?.inRecovery === true && f.applyDelayMs > 0);
     return { reason: reasons.join(' and '), follows, ...(isDelayed && { late: true }) };
   }

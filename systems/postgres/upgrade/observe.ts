@@ -56,6 +56,8 @@ export async function observe(
     obstacles: [
       ...mismatches.flat(),
       ...missingWal,
+      // Missing WAL already explains an absent replication connection, and a service passes its own command-
+      // line settings at every start.
       ...clusterObstacles(reports)
         .filter((o) => !(o.code === 'PG_APPLICATION_NAME' && missingWal.some((g) => g.node === o.node)))
         .filter((o) => !(o.code === 'PG_COMMAND_LINE' && usesServiceConfig(o.node))),
@@ -84,6 +86,7 @@ async function queryNodes(
   secrets: SecretResolver,
   cluster: ClusterSpec,
 ): Promise<NodeReport[]> {
+  // This barrier opens when every node has returned its facts or failed.
   const firstRound: Promise<unknown>[] = [];
   return Promise.all(
     cluster.nodes.map(async (spec): Promise<NodeReport> => {
@@ -192,6 +195,8 @@ function inSync(report: NodeReport, facts: NodeFacts, primary: NodeReport | unde
   const isListed = rule.value?.names.some(
     (n) => n === '*' || n.toLowerCase() === report.spec.id.toLowerCase(),
   );
+  // A replica listed in `synchronous_standby_names` is in sync only once the primary no longer treats it as
+  // asynchronous.
   return known(row.state === 'streaming' && (isListed !== true || row.syncState !== 'async'));
 }
 

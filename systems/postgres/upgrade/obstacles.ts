@@ -148,12 +148,14 @@ function nodeObstacles(node: string, facts: NodeFacts, isNonPromotable: boolean)
  * after a restart. A non-promotable replica (`aside`) may have higher values.
  */
 function mismatchedLimits(reports: readonly NodeReport[]): Obstacle[] {
+  // `start.shared` lists these limits, with their values `now` and at the `next` start.
   const settings = reports.flatMap(({ spec, facts, aside }) =>
     (facts?.start?.shared ?? []).map((s) => ({ ...s, node: spec.id, aside })),
   );
   return [...new Set(settings.map((s) => s.name))].flatMap((name) => {
     const all = settings.filter((s) => s.name === name);
     const highest = Math.max(...all.flatMap((s) => (s.aside ? [] : [Number(s.now), Number(s.next)])));
+    // A non-promotable replica is compared only if its value is below that of a possible primary.
     const values = all.filter((s) => !s.aside || Math.min(Number(s.now), Number(s.next)) < highest);
     if (new Set(values.flatMap((s) => [s.now, s.next])).size < 2) return [];
     const details = values.map(

@@ -154,6 +154,8 @@ async function withUpstream(
   const unwritten = ['primary_conninfo', 'primary_slot_name'].filter((n) => !readSetting(text, n));
   const otherSettings = await readOfflineSettings(deps, cluster, node, { names: unwritten, text }, ctx);
   const configured = (name: string): string | undefined => readSetting(text, name) || otherSettings.get(name);
+  // The upstream supplies defaults for a node that has never been a replica: its connection options, and
+  // whether to use a slot.
   const donor = await deps.sessions.on(cluster, upstream, async (client) => {
     const { rows } = await client.query<{ conninfo: string; usesSlots: boolean }>(
       `SELECT current_setting('primary_conninfo') AS conninfo, current_setting('primary_slot_name') <> ''

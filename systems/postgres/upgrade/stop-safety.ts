@@ -60,6 +60,7 @@ function checkPrimaryStop(
   reports: readonly NodeReport[],
   streaming: readonly string[],
 ): StopSafety {
+  // `aside` marks a non-promotable replica. It may keep its upstream (`follows`) or be delayed (`late`).
   const candidates = reports.filter((r) => streaming.includes(r.spec.id) && !r.aside);
   // A replica that keeps its upstream acknowledges commits only if that upstream becomes the primary.
   const staying = reports.filter((r) => r.aside?.follows !== undefined).map((r) => r.spec.id);

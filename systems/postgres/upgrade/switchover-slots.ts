@@ -119,6 +119,7 @@ export async function cleanUpSlots(
   const primary = await primaryOrError(sessions, cluster);
   // This comes before the slots are dropped, so that a repeated call still gets here.
   if (!(primary instanceof RollgateError)) await primary.on(removeSlotLimit);
+  // A logical or external slot is dropped below only if it has a counterpart on the current primary.
   const used =
     primary instanceof RollgateError
       ? []

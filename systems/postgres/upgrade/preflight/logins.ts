@@ -84,6 +84,7 @@ async function testLogin(psql: Psql, login: LoginTest): Promise<LoginFailure | U
  * role are compared too.
  */
 function detectWrongServer({ stdout }: LoginResult, candidate: PreflightNode): LoginFailure | undefined {
+  // The output has one line per statement. The first starts with the system identifier.
   const [system = '', port = '', readOnly = ''] = stdout.trim().split('\n');
   const identity = system.split('|')[0] ?? '';
   const failure = (message: string): LoginFailure => ({ kind: 'failed', message, elsewhere: true });

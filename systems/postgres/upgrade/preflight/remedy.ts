@@ -114,6 +114,8 @@ async function suggestHbaLine(
   conninfo: Conninfo,
   message: string,
 ): Promise<string | undefined> {
+  // A typical message is: no pg_hba.conf entry for replication connection from host "10.0.0.2", user
+  // "replicator", SSL encryption.
   const detail = message.slice(message.lastIndexOf('pg_hba.conf'));
   const address = /\d+(?:\.\d+){3}|[0-9a-f]*:[0-9a-f:]+/.exec(detail)?.[0];
   if (address === undefined) return undefined;

@@ -35,6 +35,7 @@ const directory = 'pg_wal/rollgate-unarchived';
 const maxSaved = 64;
 export const archiveGap = 'archive-gap';
 
+// This returns a row if the backlog exceeds half the limit or is a minute old, or if archiving is failing.
 const backlog = `
   SELECT count(*)::int FROM pg_ls_archive_statusdir(), pg_stat_archiver
    WHERE name LIKE '%.ready' AND current_setting('archive_mode') = 'on' AND NOT pg_is_in_recovery()

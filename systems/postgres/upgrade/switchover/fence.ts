@@ -33,6 +33,7 @@ export const fence =
     ]);
     if (status.kind === 'unknown') throw hostUnknown(primary, status.reason);
     const fencedAt = guard?.at ?? new Date().toISOString();
+    // A retry skips the stop if the guarded server has already written its shutdown checkpoint.
     if (status.kind === 'running' && !(guard && (await isShutDown()))) {
       const pidFile = await requirePrimary(deps, cluster, primary, epoch);
       const mismatch = await whyNotOnHost(host, pidFile, ctx);

@@ -41,6 +41,7 @@ export const observeNodes =
     const results = await Promise.all(
       nodes.map(async (spec) => {
         const cached = known.find((n) => n.node === spec.id);
+        // `closed` is a primary that has shut down cleanly. `promote` verifies its fence again.
         if (cached?.kind === 'closed') return cached;
         const query = queryInTime(cluster, spec.id, quick ? quickMs : minTimeoutMs, () =>
           queryStatus(deps, cluster, spec.id),
@@ -61,6 +62,7 @@ export const observeNodes =
       }),
     );
     ctx.signal.throwIfAborted();
+    // A result with `kind` is a cached state. The others are raw facts for `deriveState`.
     const identities = results.flatMap((s) =>
       'kind' in s || typeof s.onHost === 'string' ? [] : s.onHost.control.systemIdentifier,
     );
@@ -82,11 +84,13 @@ function deriveState(
   { node, server, onHost }: { node: string; server: ServerStatus | string; onHost: HostFacts | string },
   senderOf: (replica: string) => string | undefined,
 ): NodeState {
+  // `guard` is the record that rollgate stopped the node, and `latest` is the newest timeline on its disk.
   const { guard, latest } = typeof onHost === 'string' ? {} : onHost;
   const base = { node, ...(guard && { guard }), ...(latest !== undefined && { latest }) };
   if (typeof server !== 'string') {
     const { replica, timeline, replayed } = server;
     if (!replica) return { ...base, kind: 'primary', epoch: timeline };
+    // A virtual IP does not identify a node, so find the node that lists this replica as its standby.
     const isIndirect = server.sender && isVirtualIp(cluster, connectedTo(server.sender, server.conninfo));
     const upstream = isIndirect ? senderOf(node) : currentOrConfiguredUpstream(cluster, node, server);
     if (upstream === undefined && server.sender !== null) {
@@ -176,6 +180,7 @@ function stateFromHost(
     };
   }
   if (inRecovery) return { ...base, kind: 'replica' };
+  // `closing` is a guarded primary that has not written its shutdown checkpoint yet.
   if (standby && guard?.was === 'primary' && status.kind === 'running') return { ...base, kind: 'closing' };
   const process = status.kind === 'unknown' ? status.reason : `process ${status.pid} is running`;
   return {

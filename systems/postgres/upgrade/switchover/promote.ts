@@ -34,6 +34,8 @@ export const promote =
   async (cluster, candidate, fence, options, ctx) => {
     const { sessions, lead } = deps;
     const others = othersOf(cluster, fence.node).filter((id) => id !== candidate);
+    // `lead` promotes through a cluster manager, which repoints the replicas itself. Replicas in `staying`
+    // keep their upstream.
     const followers = lead ? [] : others.filter((id) => options.staying?.includes(id) !== true);
     /**
      * Ignores failures, which must not leave the cluster without a primary. A later `rejoin` step repairs
@@ -72,6 +74,8 @@ export const promote =
         repointing = repointOthers(client);
       }
       const timeline = (await queryTimeline(client)) ?? 0;
+      // `epoch` is the fenced primary's timeline. An interrupted promotion (`begun`) may already have used
+      // the next one.
       const isNext = timeline === fence.epoch + 1 || (options.begun && timeline > fence.epoch);
       if (!isNext) {
         throw new RollgateError(
@@ -180,6 +184,7 @@ async function recordCandidate(
       'rollgate did not promote a node. Find out what changed standby.signal. The run continues from the current cluster state.',
     );
   }
+  // The guard is rollgate's record in `standby.signal`, and `heir` is its promotion candidate.
   if (guard.heir === candidate) return;
   await writeGuard(host, { runId: ctx.runId, was: 'primary', heir: candidate, at }, ctx);
 }
