@@ -44,7 +44,7 @@ export function createHistoryChecker(options: HistoryCheckerOptions = {}): Histo
     });
     if (binary === undefined) return unchecked('no linearizability checker is configured');
     ctx.heartbeat({ probe: 'checking linearizability' });
-    const result = await runChecker(binary, { timeoutMs, history, signal: ctx.signal });
+    const result = await runChecker(binary, timeoutMs, history, ctx.signal);
     if (result.kind === 'failed') return unchecked(`${binary} ${result.reason}`);
     const output = CheckerOutput.safeParse(tryParseJson(result.output)).data;
     if (!output) return unchecked(`could not parse the output of ${binary}`);
@@ -66,19 +66,15 @@ type CheckerResult =
   | { readonly kind: 'answered'; readonly output: string; readonly sent: number }
   | { readonly kind: 'failed'; readonly reason: string };
 
-interface CheckerInput {
-  readonly timeoutMs: number;
-  readonly history: History;
-  readonly signal: AbortSignal;
-}
-
 /**
  * Runs the checker binary until it exits or is killed.
  * @throws The error from reading the history, or the abort reason, after the process has exited.
  */
 async function runChecker(
   binary: string,
-  { timeoutMs, history, signal }: CheckerInput,
+  timeoutMs: number,
+  history: History,
+  signal: AbortSignal,
 ): Promise<CheckerResult> {
   const child = spawnChecker(binary, timeoutMs);
   if (child instanceof Error) return { kind: 'failed', reason: `could not be started: ${child.message}` };

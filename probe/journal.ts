@@ -68,14 +68,8 @@ export function parseLine(line: string): JournalEntry | undefined {
     return { kind: 'acknowledged', seq: Number(read[1]), at: Number(read[2]), saw: value };
   }
   const session = /^s (\d+) (\d+) (\d+\.\d{3});$/.exec(line);
-  if (session) {
-    return {
-      kind: 'session',
-      session: Number(session[1]),
-      next: Number(session[2]),
-      at: Number(session[3]),
-    };
-  }
+  if (session)
+    return { kind: 'session', session: Number(session[1]), next: Number(session[2]), at: Number(session[3]) };
   const end = /^e (\d+\.\d{3});$/.exec(line);
   return end ? { kind: 'end', at: Number(end[1]) } : undefined;
 }

@@ -81,6 +81,7 @@ export function createKeyTable(runId: string, writers: number): KeyTable {
       });
       return { acknowledged, lost, unknown, resurrected, lostKeys };
     },
+    // A key that is present also has `presentBit`, so only a missing key equals the plain code.
     isLost: (writer, seq) => tables[writer]?.codes[seq] === codes.acknowledged,
   };
 }

@@ -85,12 +85,7 @@ interface SessionRun {
 async function runSession({ layout, config, probe, session, stop, log }: SessionRun): Promise<void> {
   const { runId, cluster, also, writers, groups, interval, timeout } = config;
   const now = anchoredClock();
-  const journals: Journal[] = [];
-  const open = (path: string): Journal => {
-    const journal = openJournal(path, session, now());
-    journals.push(journal);
-    return journal;
-  };
+  const open = (path: string): Journal => openJournal(path, session, now());
   const writerJournals = Array.from({ length: writers }, (_, writer) => open(layout.writer(writer)));
   const readerJournals = layout.readers(config).map(open);
 
@@ -102,6 +97,8 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
   }
   /** The indexes of the groups that have not acknowledged a write in this session. */
   const pendingGroups = new Set(readerJournals.keys());
+  // The stage changes from `opens` to `works` when every group has acknowledged a write. The worker waits for
+  // that.
   let stage: Stage = 'opens';
   const heartbeat = openHeartbeat(layout, session);
   heartbeat.write(stage, now());
@@ -158,10 +155,8 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
           await client.read(timeout, 0);
           return { kind: 'acknowledged' };
         }
-        const key = await client.read(
-          timeout,
-          registerForRead(reader, seq, readerJournals.length, registers),
-        );
+        const register = registerForRead(reader, seq, readerJournals.length, registers);
+        const key = await client.read(timeout, register);
         return { kind: 'acknowledged', saw: toRegisterValue(key, runId) };
       },
       acknowledged: () => undefined,
@@ -179,7 +174,7 @@ async function runSession({ layout, config, probe, session, stop, log }: Session
   if (failed) throw failed.reason;
   heartbeat.write('ended', now());
   heartbeat.close();
-  for (const journal of journals) journal.close();
+  for (const journal of [...writerJournals, ...readerJournals]) journal.close();
   log.info('probe stopped');
   await sleep(closeGraceMs);
 }

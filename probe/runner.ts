@@ -79,6 +79,7 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
 
     async stop(runId, ctx, place) {
       const layout = localLayout(place ?? deps, runId);
+      // Without a directory, the probe never started. A retry keeps the time of the first stop request.
       if (!(await createFile(layout.stopped, String(now())))) return;
       await createFile(layout.stop, '');
       await stopAndWait(layout, ctx);
@@ -163,12 +164,8 @@ async function startAndWait(
     return session;
   };
   const details = (session?: Session): unknown => ({ probe: session?.beat?.stage ?? 'starting', place });
-  const last = await poll(
-    ensureRunning,
-    isWriting,
-    { pollMs, timeoutMs: readyWithin, details },
-    heartbeatOnly(ctx),
-  );
+  const polling = { pollMs, timeoutMs: readyWithin, details };
+  const last = await poll(ensureRunning, isWriting, polling, heartbeatOnly(ctx));
   if (isWriting(last)) return;
   const silent = last?.beat ? await groupsWithoutWrites(layout, last.session) : [];
   const shards = silent.length === 0 ? '' : ` by ${plural(silent.length, 'shard')} ${silent.join(', ')}`;

@@ -22,9 +22,10 @@ const Claim = z.object({
   /** How long the last write may take after a stop request, in milliseconds. */
   timeout: z.number(),
 });
+type Claim = z.infer<typeof Claim>;
 
 /** One lifetime of the probe process, with its latest heartbeat. */
-export interface Session extends z.infer<typeof Claim> {
+export interface Session extends Claim {
   readonly beat: ProbeHeartbeat | undefined;
   /** `elsewhere` means that heartbeats show a process running on another host or in another container. */
   readonly state: 'alive' | 'elsewhere' | 'gone';
@@ -53,10 +54,7 @@ export async function latestSession(layout: ProbeLayout): Promise<Session | unde
   return { ...claim, beat, state: await checkLiveness(claim, beat) };
 }
 
-async function checkLiveness(
-  claim: z.infer<typeof Claim>,
-  beat: ProbeHeartbeat | undefined,
-): Promise<Session['state']> {
+async function checkLiveness(claim: Claim, beat: ProbeHeartbeat | undefined): Promise<Session['state']> {
   if (claim.host !== hostname()) {
     const recent = beat !== undefined && Date.now() - beat.at < remoteTimeoutMs;
     return recent && beat.stage !== 'ended' ? 'elsewhere' : 'gone';

@@ -52,12 +52,11 @@ export async function discoverMajor(
   const configured = cluster.settings['database'];
   const database = typeof configured === 'string' ? configured : (databases[0] ?? 'postgres');
   const others = databases.filter((name) => name !== database && name !== 'postgres');
-  const decide =
-    others.length === 0
-      ? []
-      : [
-          `only database ${database} will be migrated, but the source cluster also has ${listed(others)}. To migrate a different database, change settings.database in both clusters`,
-        ];
+  const decide: string[] = [];
+  if (others.length > 0)
+    decide.push(
+      `only database ${database} will be migrated, but the source cluster also has ${listed(others)}. To migrate a different database, change settings.database in both clusters`,
+    );
   const source = { ...cluster, settings: { ...cluster.settings, database } };
 
   // The source's database may not exist on the target yet, and the virtual IP belongs to the source.
@@ -70,18 +69,12 @@ export async function discoverMajor(
     const omitted = nodes.filter(
       (n, i) => versions[i] === undefined || !mayBeMember(target, n.address, n === running),
     );
-    return {
-      source,
-      from: 'rows',
-      destination: { ...target, settings: { ...target.settings, database } },
-      decide: [
-        ...decide,
-        ...omitted.map(
-          ({ address }) =>
-            `${address} was omitted because it was not found among the nodes of the cluster at ${running.address}`,
-        ),
-      ],
-    };
+    for (const { address } of omitted)
+      decide.push(
+        `${address} was omitted because it was not found among the nodes of the cluster at ${running.address}`,
+      );
+    const destination = { ...target, settings: { ...target.settings, database } };
+    return { source, from: 'rows', destination, decide };
   }
 
   const { manager, user, patroni } = PostgresSettings.parse(cluster.settings);

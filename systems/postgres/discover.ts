@@ -20,6 +20,7 @@ import { parseStandbyNames } from './server/standby-names.js';
 interface ServerInfo {
   readonly inRecovery: boolean;
   readonly version: string;
+  /** The system identifier, which all nodes of a cluster share. */
   readonly identity: string;
   readonly dataDir: string;
   readonly clusterName: string;
@@ -29,6 +30,7 @@ interface ServerInfo {
   readonly senderHost: string | null;
   readonly senderPort: number | null;
   readonly clients: readonly string[];
+  /** The physical replicas that stream from this server, by `application_name`. */
   readonly followers: readonly { readonly name: string; readonly address: string | null }[];
 }
 
@@ -105,15 +107,10 @@ export async function discoverFromSeed(
     }
   }
   const replicas: Replica[] = [];
-  for (const follower of info.followers)
-    replicas.push(
-      await discoverReplica(
-        sessions,
-        settings,
-        { address, info, nodes: replicas.map((r) => r.node) },
-        follower,
-      ),
-    );
+  for (const follower of info.followers) {
+    const nodes = replicas.map((r) => r.node);
+    replicas.push(await discoverReplica(sessions, settings, { address, info, nodes }, follower));
+  }
   // The given address may work only from this host, or differ from the address that the replicas use.
   const upstreams = [...new Set(replicas.flatMap((r) => r.upstream ?? []))];
   address = (await findOwnAddress?.(address, address)) ?? address;
@@ -131,14 +128,11 @@ export async function discoverFromSeed(
   }
   const repmgr = await findRepmgr(sessions, singleNode(settings, address), 'node');
   const nodes = replicas.map((r) => r.node);
+  const replicaIds = nodes.map((r) => r.id);
+  const nameInRepmgr = repmgr?.records.find(({ type, active }) => type === 'primary' && active)?.name;
   const primary: DiscoveredNode = {
     ...toDiscoveredNode(address, info),
-    ...choosePrimaryId(
-      info,
-      address,
-      nodes.map((r) => r.id),
-      repmgr?.records.find(({ type, active }) => type === 'primary' && active)?.name,
-    ),
+    ...choosePrimaryId(info, address, replicaIds, nameInRepmgr),
   };
   return {
     // Make the default name unique, because clusters with the same name cannot be upgraded concurrently.
@@ -296,12 +290,11 @@ async function discoverReplica(
   const { identity } = primary.info;
   const colon = primary.address.lastIndexOf(':');
   const host =
-    follower.address === null || isLoopback(follower.address)
-      ? primary.address.slice(0, colon)
-      : follower.address;
+    follower.address === null || isLoopback(follower.address) ? hostOf(primary.address) : follower.address;
   const address = `${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}${primary.address.slice(colon)}`;
   const decide: string[] = [];
   let id = follower.name;
+  // `walreceiver` is PostgreSQL's default `application_name`, so it does not identify a node.
   const isShared = primary.info.followers.filter((f) => f.name === id).length > 1;
   if (!NodeName.safeParse(id).success || id === 'walreceiver' || isShared) {
     const taken = [nameFrom(primary.address), ...primary.nodes.map((n) => n.id)];

@@ -85,6 +85,14 @@ export const hostScriptError = (id: string, purpose: string, { code, stderr }: T
 
 export const linesOf = (text: string): string[] => text.split('\n').filter((line) => line !== '');
 
+/** Runs a script like {@link runChecked}, and returns its nonempty output lines. */
+export const runForLines = async (...input: Parameters<typeof runChecked>): Promise<string[]> =>
+  linesOf(await runChecked(...input));
+
+/** Runs a command that prints one value, and returns that value without the trailing newline. */
+export const runForValue = async (hostCtx: HostContext, purpose: string, script: string): Promise<string> =>
+  (await runChecked(hostCtx, purpose, { script, args: [] })).trim();
+
 /** Returns the items for which the shell command `test` fails. The command receives each item in `$item`. */
 export const filterFailing = async (
   hostCtx: HostContext,
@@ -93,12 +101,10 @@ export const filterFailing = async (
 ): Promise<string[]> =>
   items.length === 0
     ? []
-    : linesOf(
-        await runChecked(hostCtx, 'check the required files', {
-          script: `for item; do ${test} || printf '%s\\n' "$item"; done`,
-          args: items,
-        }),
-      );
+    : runForLines(hostCtx, 'check the required files', {
+        script: `for item; do ${test} || printf '%s\\n' "$item"; done`,
+        args: items,
+      });
 
 /** Returns the text of a file, or an empty string if it does not exist. */
 export const readHostText = (hostCtx: HostContext, path: string): Promise<string> =>

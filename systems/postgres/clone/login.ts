@@ -39,14 +39,8 @@ export function connectionFor({ conninfo, env }: Login, upstream: Member) {
   );
   // The inherited HOME may belong to the SSH user. With an empty HOME, libpq looks up the current user's
   // directory.
-  return {
-    options,
-    env: {
-      HOME: '',
-      ...Object.fromEntries(libpqEnv),
-      ...(password !== undefined && { PGPASSWORD: password }),
-    },
-  };
+  const baseEnv = { HOME: '', ...Object.fromEntries(libpqEnv) };
+  return { options, env: { ...baseEnv, ...(password !== undefined && { PGPASSWORD: password }) } };
 }
 
 /**
@@ -65,6 +59,7 @@ export async function loginObstacles(
     const conninfo = `${formatConninfo(options)} dbname=replication replication=true`;
     const args = [`${login.bin}/psql`, '-XwAt', '-c', 'IDENTIFY_SYSTEM', '-d', conninfo];
     const { code, stdout, stderr } = await runUnchecked(hostCtx, { script: '"$@"', args, env });
+    // The first column of IDENTIFY_SYSTEM is the system identifier.
     if (code === 0 && stdout.startsWith(`${member.identity}|`)) continue;
     const failure =
       code === 0

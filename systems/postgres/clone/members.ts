@@ -1,11 +1,13 @@
 import { type ClusterSpec, nodeSpec, type NodeSpec, RollgateError } from '../../../core/index.js';
-import { locatePrimary, type Server, serverOf } from '../server/primary.js';
+import { ifReachable, locatePrimary, type Server, serverOf } from '../server/primary.js';
 import { yieldsRows } from '../server/query.js';
 import type { Sessions } from '../server/sessions.js';
-import { ifUnreachable } from '../server/unreachable.js';
 import type { Settings } from './settings.js';
 
-/* Queries the running members of a cluster for the facts that are needed to plan and create a clone. */
+/*
+ * Reads the configuration and replication state of a cluster's running nodes (members). Cluster growth and
+ * major upgrades use them to plan and create a clone, which is a base backup of the primary on another host.
+ */
 
 /** A tablespace outside the primary's data directory. */
 export interface Tablespace {
@@ -16,20 +18,29 @@ export interface Tablespace {
 
 /** A running node with a snapshot of its configuration and replication state. */
 export interface Member extends Server {
+  /** The node's entry in the cluster file. */
   readonly spec: NodeSpec;
   readonly settings: Settings;
+  /** The names of the settings on the server's command line, which override the configuration files. */
   readonly onCommandLine: readonly string[];
   /** The system identifier. */
   readonly identity: string;
+  /** The directory of the PostgreSQL binaries. */
   readonly bin: string;
+  /** The directory of loadable modules (`$libdir`). */
   readonly libraries: string;
   /** The configuration files from which the server reads settings. */
   readonly files: readonly string[];
+  /** The LC_COLLATE and LC_CTYPE values of all databases. */
   readonly locales: readonly string[];
   readonly tablespaces: readonly Tablespace[];
+  /** The WAL senders, one for each replication client of this node. */
   readonly senders: readonly {
+    /** The client's `application_name` in lowercase. For a replica, this is its node ID. */
     readonly name: string;
+    /** Whether the client has caught up and is streaming. */
     readonly streams: boolean;
+    /** Whether the client replays WAL, unlike `pg_basebackup` and `pg_receivewal`. */
     readonly applies: boolean;
   }[];
   /** The replication slots. `reader` is the `application_name` of the active consumer. */
@@ -47,6 +58,11 @@ export interface Members {
   readonly replicas: readonly Member[];
 }
 
+/**
+ * Selects one row, whose columns are the properties of {@link Member}. `LIKE '/%'` excludes tablespaces
+ * inside the data directory, which have no absolute location. A Unix socket has no client address, so it
+ * counts as loopback.
+ */
 const statement = `
   SELECT (SELECT json_object_agg(name, setting) FROM pg_settings) AS settings,
          ARRAY(SELECT name FROM pg_settings WHERE source = 'command line') AS "onCommandLine",
@@ -63,6 +79,7 @@ const statement = `
                  FROM pg_replication_slots LEFT JOIN pg_stat_replication ON pid = active_pid) AS slots,
          coalesce(host(inet_client_addr()), '127.0.0.1') AS worker`;
 
+/** Returns the cluster without the given nodes, so that queries skip nodes that have no server yet. */
 export const omitNodes = (cluster: ClusterSpec, ...ids: readonly string[]): ClusterSpec => ({
   ...cluster,
   nodes: cluster.nodes.filter((n) => !ids.includes(n.id)),
@@ -98,6 +115,6 @@ export const streamingFrom = ({ senders }: Member): string[] =>
 export const parseListSetting = (value = ''): string[] =>
   value.split(',').flatMap((entry) => entry.trim().replaceAll('"', '') || []);
 
-/** A server that has just started rejects connections until it has replayed enough WAL to be consistent. */
-export const acceptsConnections = (server: Server): Promise<boolean> =>
-  server.on((client) => yieldsRows(client, 'SELECT')).catch(ifUnreachable(false));
+/** Tests a connection. A starting server rejects it until it has replayed enough WAL to be consistent. */
+export const acceptsConnections = async (server: Server): Promise<boolean> =>
+  (await ifReachable(server.on((client) => yieldsRows(client, 'SELECT')))) ?? false;

@@ -6,7 +6,14 @@ import type { GrowthRequest } from '../../../core/ports/growth.js';
 import { logoutCheckScript } from '../../../shell/watchdog.js';
 import { sqlState } from '../server/query.js';
 import { isManaged } from '../server/sessions.js';
-import { filterFailing, isBelow, linesOf, type HostContext, runChecked } from './host-context.js';
+import {
+  filterFailing,
+  type HostContext,
+  isBelow,
+  runChecked,
+  runForLines,
+  runForValue,
+} from './host-context.js';
 import { parseListSetting, type Member } from './members.js';
 import { type Settings, unmetMinimums } from './settings.js';
 import { backupName } from './slot.js';
@@ -44,6 +51,7 @@ export async function sourceObstacles(
   const add = (message: string, remedy: string): void =>
     void obstacles.push({ code: 'PG_GROWTH_SOURCE', node, message, remedy });
   const joining = Object.keys(slots).map((id) => id.toLowerCase());
+  // A resumed run may already use WAL senders for these nodes, which must not be counted twice.
   const cloneSenders = [...joining, ...(begun.length > 0 ? [backupName] : [])];
   if (settings['wal_level'] === 'minimal')
     add(
@@ -65,10 +73,10 @@ export async function sourceObstacles(
     );
   }
   for (const [id, name] of Object.entries(slots)) {
+    // An idle slot (no `reader`), or one that this node or its base backup uses, can be reused.
+    const allowedReaders = [null, id.toLowerCase(), backupName];
     const isTaken = primary.slots.some(
-      (s) =>
-        s.name === name &&
-        (s.isLogical || (s.reader !== null && ![id.toLowerCase(), backupName].includes(s.reader))),
+      (s) => s.name === name && (s.isLogical || !allowedReaders.includes(s.reader)),
     );
     if (isTaken || Object.values(slots).filter((other) => other === name).length > 1) {
       add(
@@ -80,9 +88,10 @@ export async function sourceObstacles(
   // A base backup omits the contents of these directories, such as `lost+found` of a mounted `pg_wal`.
   const omitted = ['wal', 'dynshmem', 'notify', 'replslot', 'serial', 'snapshots', 'stat_tmp', 'subtrans'];
   const script = `find "$1/" -ignore_readdir_race -mindepth 1 ! -type l ! -readable -print -prune ${omitted.map((name) => `-o -path "$1/pg_${name}" -prune`).join(' ')}`;
-  const unreadable = linesOf(
-    await runChecked(hostCtx, 'inspect the data directory', { script, args: [hostCtx.dataDir] }),
-  );
+  const unreadable = await runForLines(hostCtx, 'inspect the data directory', {
+    script,
+    args: [hostCtx.dataDir],
+  });
   if (unreadable.length > 0)
     add(
       `a base backup would fail because the server on ${node} cannot read ${listed(unreadable)}`,
@@ -161,6 +170,8 @@ export function cloneDirectoryObstacles(
     );
   });
   if (obstacles.length > 0 || !sizes) return obstacles;
+  // Check each device once. Data without a directory of its own goes into the data directory, which is listed
+  // first.
   return [...new Map(directories.map((p) => [p.device, p])).values()].flatMap(
     ({ device, path, freeBytes }) => {
       const onDevice = [...sizes].filter(
@@ -195,12 +206,8 @@ export async function findBinDir(
   const hasBinaries = ['psql', 'pg_basebackup', ...extra].map((name) => `[ -x "$bin/${name}" ]`).join(' && ');
   const script = `major=$1; shift; for bin; do bin=\${bin:-$(dirname "$(command -v postgres)")}
     ${hasBinaries} && "$bin/postgres" --version | grep -q ") $major[^0-9]" && echo "$bin" && break; done; true`;
-  return linesOf(
-    await runChecked(hostCtx, 'locate the PostgreSQL binaries', {
-      script,
-      args: [String(major), ...directories],
-    }),
-  )[0];
+  const args = [String(major), ...directories];
+  return (await runForLines(hostCtx, 'locate the PostgreSQL binaries', { script, args }))[0];
 }
 
 /** @throws SYSTEM_REFUSED if the host cannot run jobs that outlive the worker's connection. */
@@ -252,12 +259,10 @@ export async function softwareObstacles(
   const libraries = parseListSetting(settings['shared_preload_libraries']).map((name) =>
     resolve(bin, relative(primary.bin, primary.libraries), `${name.replace(/^\$libdir\/|\.so$/g, '')}.so`),
   );
+  // `locale` prints a warning if LC_ALL names a locale that is not installed.
+  const hasLocale = '[ -z "$(env LC_ALL="$item" locale charmap 2>&1 >/dev/null)" ]';
   const missing = [
-    ...(
-      await findMissing('[ -z "$(env LC_ALL="$item" locale charmap 2>&1 >/dev/null)" ]', [
-        ...new Set(locales),
-      ])
-    ).map((name) => `the locale ${name}`),
+    ...(await findMissing(hasLocale, [...new Set(locales)])).map((name) => `the locale ${name}`),
     ...(await findMissing('[ -r "$item" ]', libraries)),
   ];
   if (missing.length > 0) {
@@ -270,16 +275,9 @@ export async function softwareObstacles(
       },
     ];
   }
-  const [libc = '', primaryLibc = ''] = await Promise.all(
-    [hostCtx, primaryHost].map(async (host) =>
-      (
-        await runChecked(host, 'determine the C library version', {
-          script: 'getconf GNU_LIBC_VERSION || echo no glibc',
-          args: [],
-        })
-      ).trim(),
-    ),
-  );
+  const readLibc = (host: HostContext): Promise<string> =>
+    runForValue(host, 'determine the C library version', 'getconf GNU_LIBC_VERSION || echo no glibc');
+  const [libc, primaryLibc] = await Promise.all([readLibc(hostCtx), readLibc(primaryHost)]);
   if (libc === primaryLibc) return [];
   return [
     {

@@ -48,12 +48,8 @@ export async function dropSlot(
           WHERE pid IN (SELECT active_pid FROM ${slot}) AND lower(application_name) IN (lower($2), $3)`,
         [name, node, backupName],
       );
-      if (
-        await yieldsRows(client, `SELECT pg_drop_replication_slot(slot_name) FROM ${slot} AND NOT active`, [
-          name,
-        ])
-      )
-        return true;
+      const dropIfIdle = `SELECT pg_drop_replication_slot(slot_name) FROM ${slot} AND NOT active`;
+      if (await yieldsRows(client, dropIfIdle, [name])) return true;
       return !(await yieldsRows(client, `SELECT FROM ${slot}`, [name]));
     });
   if (await waitUntil(tryDrop, { timeoutMs: 10_000, pollMs: 50 }, ctx)) return;

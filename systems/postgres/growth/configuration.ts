@@ -4,7 +4,7 @@ import { loadScript } from '../../../shell/load-script.js';
 import {
   filterFailing,
   isBelow,
-  linesOf,
+  runForLines,
   type HostContext,
   runChecked,
   realPath,
@@ -66,6 +66,7 @@ interface Installation {
   readonly bin: string;
   /** See `DiskLayout.configDir`. */
   readonly configDir: string;
+  /** The command and environment with which the node's service will start, if known. */
   readonly next: NextStart | undefined;
   /** Whether `bin` is a newer major version, which inherits only the settings that it recognizes. */
   readonly isNewerMajor?: true;
@@ -114,6 +115,8 @@ export async function predictConfiguration(
   const absent = await filterFailing(hostCtx, '[ -e "$item" ]', [internalFile, autoFile]);
   const externalFile = externalConfigFile(hostCtx, next);
   const fallbackFile = isBelow(primaryDataDir, primaryFile) ? undefined : primaryFile;
+  // Prefer the service's file, then the one in the node's data directory. Otherwise, the base backup supplies
+  // the file (`undefined`), unless the primary keeps it elsewhere, in which case the same path is assumed.
   const file = externalFile ?? (absent.includes(internalFile) ? fallbackFile : internalFile);
   const isCopied = file === undefined || absent.includes(autoFile);
   const written = isCopied ? await readServerFile(primary, autoConf) : await readHostText(hostCtx, autoFile);
@@ -123,6 +126,8 @@ export async function predictConfiguration(
     file === undefined
       ? await readCopiedSettings(primary, text)
       : await readOfflineSettings(hostCtx, bin, file, text);
+  // A value comes from the primary if the file that sets it does: postgresql.auto.conf if it has an entry,
+  // and postgresql.conf otherwise.
   const isInherited = (name: string): boolean =>
     readSetting(text, name) === undefined ? file === undefined : isCopied;
   const changes = [
@@ -146,9 +151,10 @@ async function omitUnknownSettings(hostCtx: HostContext, bin: string, text: stri
   const script = `program=$1; shift
 for name; do ! LC_ALL=C "$program" -C "$name" -D /dev/null --config_file=/dev/null 2>&1 | grep -q 'unrecognized configuration' || echo "$name"; done`;
   const args = [`${bin}/postgres`, ...lines.flatMap((line) => nameOf(line) ?? [])];
-  const unknown = linesOf(
-    await runChecked(hostCtx, 'check which settings the postgres binary supports', { script, args }),
-  );
+  const unknown = await runForLines(hostCtx, 'check which settings the postgres binary supports', {
+    script,
+    args,
+  });
   return lines.filter((line) => !unknown.includes(nameOf(line) ?? '')).join('\n');
 }
 
@@ -305,6 +311,8 @@ async function requiredSettings(
   // If the primary is behind address translation, a node's address does not imply its port or listen address.
   const isDirect =
     primary.settings['port'] === String(upstream.port) && (await listens(primary.settings, upstream.host));
+  // A standby may have higher limits than its primary. After its promotion, the other nodes would have lower
+  // ones, so this is allowed only if it is never promoted.
   const mayExceed = (name: string): boolean =>
     spec.promote === 'never' && Number(settings[name]) > Number(primary.settings[name]);
   const slots = cluster.nodes.length - 1;

@@ -3,12 +3,13 @@ import { loadScript } from '../../../shell/load-script.js';
 import {
   changeHost,
   type CloneJob,
+  type HostContext,
   hostScriptError,
   linesOf,
-  type HostContext,
-  runChecked,
   realPath,
+  runChecked,
   runCloneJob,
+  runForLines,
 } from '../clone/host-context.js';
 import type { Tablespace } from '../clone/members.js';
 import type { CloneDirectory } from '../clone/prerequisites.js';
@@ -61,21 +62,18 @@ export async function inspectDiskLayout(
 /** Runs a background job. All jobs share one directory, so each terminates its predecessor. */
 async function runGrowthJob(hostCtx: HostContext, purpose: string, job: CloneJob): Promise<void> {
   const { id, dataDir } = hostCtx;
-  const create = {
-    script: `${workScript}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`,
-    args: [dataDir],
-  };
+  const script = `${workScript}\nmkdir -p -m 700 "$work" && printf %s "$work/job"`;
+  const create = { script, args: [dataDir] };
   const directory = await changeHost(hostCtx, `create a working directory next to ${dataDir}`, create);
   const result = await runCloneJob(hostCtx, directory, job);
   if (result.code !== 0) throw hostScriptError(id, purpose, result);
 }
 
-interface Backup {
+interface Backup extends Pick<DiskLayout, 'directories'> {
   readonly bin: string;
   readonly options: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly tablespaces: readonly Tablespace[];
-  readonly directories: readonly CloneDirectory[];
 }
 
 /**
@@ -95,12 +93,8 @@ export function stageBaseBackup(
     return `--tablespace-mapping=${[from, to].map((path) => path.replaceAll('=', '\\=')).join('=')}`;
   });
   const args = [bin, ...staged.map((s) => s.to), '--', ...options, ...mappings];
-  return runGrowthJob(hostCtx, 'take a base backup', {
-    script: copyScript,
-    args,
-    env,
-    isIdentifiedByArgs: true,
-  });
+  const job = { script: copyScript, args, env, isIdentifiedByArgs: true };
+  return runGrowthJob(hostCtx, 'take a base backup', job);
 }
 
 export const discardCopy = (hostCtx: HostContext): Promise<void> =>
@@ -161,11 +155,9 @@ export async function moveDirectoriesAside(
     });
   const movedPath = await resolvedHost.data.moveAside(suffix, launch, ctx);
   await resolvedHost.data.create(ctx);
-  const [kept] = linesOf(
-    await runChecked(hostCtx, 'move the tablespace and WAL directories aside', {
-      script: linksAsideScript,
-      args: [movedPath, suffix],
-    }),
-  );
+  const [kept] = await runForLines(hostCtx, 'move the tablespace and WAL directories aside', {
+    script: linksAsideScript,
+    args: [movedPath, suffix],
+  });
   return kept === undefined ? {} : { kept };
 }

@@ -77,11 +77,13 @@ export const parseHbaRules = (text: string): string[][] =>
  * https://www.postgresql.org/docs/17/auth-pg-hba-conf.html
  */
 export function hbaAllows(text: string, connection: HbaConnection): Match {
+  // These are the verdicts of earlier rules that may or may not match.
   const possible = new Set<boolean>();
   for (const [type = '', database = '', user = '', network = '', method = ''] of parseHbaRules(text)) {
     if (type.startsWith('include')) return undefined;
     if (!['host', 'hostnogssenc', connection.isEncrypted ? 'hostssl' : 'hostnossl'].includes(type)) continue;
     const matches = [
+      // The keyword `all` does not match physical replication connections.
       matchesName(database, connection.database, connection.database !== 'replication'),
       matchesName(user, connection.user),
       matchesAddress(network, connection.from),

@@ -1,7 +1,7 @@
 import { type ClusterSpec, type EffectContext, nodeSpec, type Obstacle } from '../../../core/index.js';
 import type { GrowthPreflight, GrowthRequest } from '../../../core/ports/growth.js';
 import { loginObstacles } from '../clone/login.js';
-import { type HostContext, createHostContext, runChecked } from '../clone/host-context.js';
+import { type HostContext, createHostContext, runForValue } from '../clone/host-context.js';
 import { queryMembers, type Member, type Members, streamingFrom, omitNodes } from '../clone/members.js';
 import {
   errorToObstacle,
@@ -24,27 +24,35 @@ import { type GrowthDependencies, type Joiner, inspectJoiner } from './joiner.js
 import { isRuleSatisfied, eligibleStandbys, ruleOf, readStandbyRules } from './synchronous-standbys.js';
 
 /**
- * Runs the read-only preflight checks for adding or rebuilding replicas. The result contains the blockers,
- * the notes for the plan, the codes of existing blockers that the run resolves (`cures`), and the baseline
- * for a rollback (`before`).
+ * Runs the read-only preflight checks of `rollgate grow` for a cluster without Patroni. It checks that the
+ * cluster can spare the nodes to rebuild, checks the host of each joiner (a node to add or rebuild), decides
+ * whether to enable synchronous replication, and checks that the primary can serve the base backups.
+ * In this file, a rule is the parsed value of `synchronous_standby_names`.
+ *
+ * @param request Lists node IDs. `members` stay as they are, `add` and `rebuild` are the joiners, and `begun`
+ * are the joiners that a run has already started to create.
+ * @returns The blockers (`obstacles`) and notes for the plan, and:
+ * - `cures`: The codes of blockers from the general cluster checks that must not block this run.
+ * - `effects`: The plan's descriptions of copying the data (`fill`) and of enlisting the replica (`admit`).
+ * - `before`: The original settings and the decisions made here, which the run and its rollback use.
  */
 export async function inspect(
   deps: GrowthDependencies,
   cluster: ClusterSpec,
-  wanted: GrowthRequest,
+  request: GrowthRequest,
   ctx: EffectContext,
 ): Promise<GrowthPreflight> {
-  const joining = [...wanted.rebuild, ...wanted.add];
+  const joining = [...request.rebuild, ...request.add];
   const members = await queryMembers(deps.sessions, omitNodes(cluster, ...joining));
   const { primary, replicas } = members;
-  const source = createHostContext(deps.host(primary.spec), ctx);
+  const primaryHost = createHostContext(deps.host(primary.spec), ctx);
   const [sizes, primaryDisks] = await Promise.all([
     queryDirectorySizes(primary),
-    inspectDiskLayout(source, []),
+    inspectDiskLayout(primaryHost, []),
   ]);
   const hasSeparateWal = ({ directories }: Pick<Joiner, 'directories'>): boolean =>
     directories.some((p) => p.link === 'pg_wal');
-  const obstacles = rebuildObstacles(cluster, members, wanted);
+  const obstacles = rebuildObstacles(cluster, members, request);
   const notes: string[] = [];
   const slots = Object.fromEntries(joining.map((id) => [id, slotOf(id)]));
 
@@ -53,27 +61,22 @@ export async function inspect(
     const hostCtx = createHostContext(deps.host(spec), ctx);
     try {
       const joiner = await inspectJoiner(deps.secrets, cluster, hostCtx, members);
+      // The result is a blocker instead of a description if the host lacks the PostgreSQL binaries.
       if ('code' in joiner) {
         obstacles.push(joiner);
         continue;
       }
+      // A copy in progress already occupies disk space, so skip the checks for free space and empty directories.
+      const sizesToFit = request.begun.includes(id) ? undefined : sizes;
       obstacles.push(
-        ...cloneDirectoryObstacles(
-          hostCtx,
-          joiner.directories,
-          wanted.begun.includes(id) ? undefined : sizes,
-        ),
-        ...(await joinerObstacles(deps, cluster, { hostCtx, source }, joiner, members)),
+        ...cloneDirectoryObstacles(hostCtx, joiner.directories, sizesToFit),
+        ...(await joinerObstacles(deps, cluster, { hostCtx, primaryHost }, joiner, members)),
       );
       // A rebuilt node keeps its slot name, because settings such as `synchronized_standby_slots` may refer
       // to it.
       const slot = joiner.configuration.settings['primary_slot_name'];
-      if (
-        slot &&
-        wanted.rebuild.includes(id) &&
-        !replicas.some((r) => r.settings['primary_slot_name'] === slot)
-      )
-        slots[id] = slot;
+      const isUsedByReplica = replicas.some((r) => r.settings['primary_slot_name'] === slot);
+      if (slot && request.rebuild.includes(id) && !isUsedByReplica) slots[id] = slot;
       notes.push(`${id} will connect for replication ${joiner.loginNote}`);
       if (hasSeparateWal(primaryDisks) && !hasSeparateWal(joiner))
         notes.push(
@@ -85,21 +88,28 @@ export async function inspect(
   }
 
   const rule = ruleOf(primary);
+  // Count the replicas that could acknowledge commits after the run. Only promotable ones qualify.
   const eligibleCount =
     eligibleStandbys(members).length +
     joining.filter((id) => nodeSpec(cluster, id).promote !== 'never').length;
-  const wantsSynchronous =
-    !rule && (wanted.synchronous ?? wanted.members.length + wanted.rebuild.length === 1);
+  // Unless the request says otherwise, a single server that gains replicas becomes synchronous, while a
+  // cluster that already has replicas keeps its replication mode.
+  const wasSingleServer = request.members.length + request.rebuild.length === 1;
+  const wantsSynchronous = !rule && (request.synchronous ?? wasSingleServer);
   const becomesSynchronous = wantsSynchronous && eligibleCount >= 2;
   if (wantsSynchronous && !becomesSynchronous)
     notes.push(
       'replication remains asynchronous, because a single synchronous standby would block commits whenever it is down',
     );
-  notes.push(...synchronousStandbyNotes(primary, wanted));
+  notes.push(...synchronousStandbyNotes(primary, request));
+  // Listing standbys resolves PG_ASYNCHRONOUS only if `synchronous_commit` makes commits wait for them.
   const waits = waitsForStandbys(primary.settings);
   return {
-    obstacles: [...(await sourceObstacles(primary, source, wanted, slots)), ...obstacles],
-    cures: [...causedByJoiners(primary, wanted), ...(becomesSynchronous && waits ? ['PG_ASYNCHRONOUS'] : [])],
+    obstacles: [...(await sourceObstacles(primary, primaryHost, request, slots)), ...obstacles],
+    cures: [
+      ...causedByJoiners(primary, request),
+      ...(becomesSynchronous && waits ? ['PG_ASYNCHRONOUS'] : []),
+    ],
     notes,
     joinsAs: 'replica',
     effects: {
@@ -111,13 +121,13 @@ export async function inspect(
         ...(becomesSynchronous
           ? ['sets synchronous_standby_names to ANY 1 on every node once two replicas are streaming']
           : []),
-        ...(rule && wanted.add.length > 0
+        ...(rule && request.add.length > 0
           ? ['adds the node to synchronous_standby_names on every node']
           : []),
       ],
     },
     before: encodeBaseline({
-      added: [...wanted.add],
+      added: [...request.add],
       becomesSynchronous,
       rules: await readStandbyRules(members),
       slots,
@@ -125,43 +135,41 @@ export async function inspect(
   };
 }
 
-function synchronousStandbyNotes(primary: Member, wanted: GrowthRequest): string[] {
+function synchronousStandbyNotes(primary: Member, request: GrowthRequest): string[] {
   const rule = ruleOf(primary);
   const notes: string[] = [];
   if (acceptsAnyStandby(primary.settings))
     notes.push(
       `${primary.node} retains all WAL written during each base backup. rollgate does not stream WAL during the backup, because the * in synchronous_standby_names would make pg_basebackup count as a synchronous standby`,
     );
-  for (const id of wanted.rebuild) {
+  for (const id of request.rebuild) {
     if (rule && matchingStandbys(rule, [id]).length === 0)
       notes.push(`${id} is not listed in synchronous_standby_names and will not be added to that setting`);
   }
   return notes;
 }
 
+/** Checks a joiner's software, settings and pg_hba.conf, and its replication connections. */
 async function joinerObstacles(
   { sessions }: GrowthDependencies,
   cluster: ClusterSpec,
-  { hostCtx, source }: Readonly<Record<'hostCtx' | 'source', HostContext>>,
+  { hostCtx, primaryHost }: Readonly<Record<'hostCtx' | 'primaryHost', HostContext>>,
   joiner: Joiner,
   { primary, replicas }: Members,
 ): Promise<Obstacle[]> {
   const { configuration, bin, configDir, conninfo, login } = joiner;
   await requireBackgroundJobs(hostCtx);
+  // Without a `user` option, libpq connects with the name of the system user.
   const replicator =
-    conninfo.get('user') ??
-    (
-      await runChecked(hostCtx, 'determine the PostgreSQL system user', { script: 'id -un', args: [] })
-    ).trim();
-  const rules = { ...(await readJoinerHba(hostCtx, primary, configuration, configDir)), replicator };
+    conninfo.get('user') ?? (await runForValue(hostCtx, 'determine the PostgreSQL system user', 'id -un'));
+  const hba = { ...(await readJoinerHba(hostCtx, primary, configuration, configDir)), replicator };
+  // After a switchover, the node may have to stream from any promotable member.
+  const upstreams = [primary, ...replicas.filter((r) => r.spec.promote !== 'never')];
   return [
-    ...(await softwareObstacles(hostCtx, source, primary, { bin, settings: configuration.settings })),
+    ...(await softwareObstacles(hostCtx, primaryHost, primary, { bin, settings: configuration.settings })),
     ...(await configurationObstacles(cluster, hostCtx, primary, configuration, joiner)),
-    ...(await hostRuleObstacles(cluster, primary, hostCtx.spec, rules)),
-    ...(await loginObstacles(sessions, hostCtx, login, [
-      primary,
-      ...replicas.filter((r) => r.spec.promote !== 'never'),
-    ])),
+    ...(await hostRuleObstacles(cluster, primary, hostCtx.spec, hba)),
+    ...(await loginObstacles(sessions, hostCtx, login, upstreams)),
   ];
 }
 
@@ -173,6 +181,7 @@ function rebuildObstacles(
 ): Obstacle[] {
   const obstacles: Obstacle[] = [];
   for (const [index, id] of rebuild.entries()) {
+    // Nodes are rebuilt in order, so the earlier ones are streaming again by this node's turn.
     const remaining = new Set([
       ...streamingFrom(primary),
       ...rebuild.slice(0, index).map((name) => name.toLowerCase()),
@@ -198,6 +207,7 @@ function rebuildObstacles(
   return obstacles;
 }
 
+/** Returns a result that blocks the plan because the checks themselves failed. */
 export const failedInspection = (error: unknown): GrowthPreflight => ({
   obstacles: [errorToObstacle(error)],
   cures: [],
@@ -213,6 +223,8 @@ export const failedInspection = (error: unknown): GrowthPreflight => ({
  */
 export function causedByJoiners(primary: Member, { members, rebuild, begun }: GrowthRequest): string[] {
   const known = [...members, ...rebuild, ...begun, backupName].map((id) => id.toLowerCase());
+  // PG_REPLICA_LEFT_OUT reports a replica that is not a member, as a joiner is. The blocker remains if any
+  // other client replays WAL (`applies`). A backup in progress is attributed to the run that has `begun`.
   const hasUnknownReplica = primary.senders.some((s) => s.applies && !known.includes(s.name));
   return [
     ...(hasUnknownReplica ? [] : ['PG_REPLICA_LEFT_OUT']),

@@ -80,6 +80,8 @@ export async function admitToRule(
     );
   }
   const isAdded = baseline.added.includes(node);
+  // A new rule also lists the primary, which becomes a standby after a switchover. A new node adopts the
+  // primary's rule. A rebuilt node is not added to rules that the operator wrote.
   const desiredRule = (member: Member): StandbyRule | undefined => {
     if (!primaryRule) return { method: 'ANY', count: 1, names: [primary.node, ...eligible] };
     const current = ruleOf(member);

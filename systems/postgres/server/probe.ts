@@ -183,6 +183,7 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
   };
 }
 
+/** The notice handler sets this flag during a query. A function hides it from TypeScript's narrowing. */
 const wasWarned = (session: Session): boolean => session.warned;
 
 interface Session {

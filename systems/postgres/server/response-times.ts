@@ -47,20 +47,15 @@ export function queryInTime<T extends object>(
   query: () => Promise<T>,
 ): Promise<T | string> {
   const { address } = nodeSpec(cluster, node);
-  return measureResponse(
-    address,
-    settingsOf(cluster).responseTimeout ?? derivedTimeout(address, shortestMs),
-    query,
-  );
+  const timeoutMs = settingsOf(cluster).responseTimeout ?? derivedTimeout(address, shortestMs);
+  return measureResponse(address, timeoutMs, query);
 }
 
 /** Derives a timeout in milliseconds from the recent response times of `address`. */
 export function derivedTimeout(address: string, shortestMs: number): number {
   const { current, previous } = slowestOf(address);
-  return Math.max(
-    shortestMs,
-    Math.min(maxResponseTimeoutMs, Math.ceil(margin * Math.max(current, previous))),
-  );
+  const withMargin = Math.ceil(margin * Math.max(current, previous));
+  return Math.max(shortestMs, Math.min(maxResponseTimeoutMs, withMargin));
 }
 
 /** Records the response time of `query`. Returns its result, or a message if it fails or times out. */

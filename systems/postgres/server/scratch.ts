@@ -77,12 +77,8 @@ export function createScratch(sessions: Sessions): ScratchFacet {
       const startedAt = Date.now();
       const options = { statementTimeoutMs: timeoutMs };
       const scratch = await locateScratch(cluster, serverOf(sessions, cluster, from));
-      const written = await sessions.on(
-        scratch,
-        from,
-        (client) => writeCanary(client, canary, token),
-        options,
-      );
+      const writeToken = (client: ClientBase): Promise<boolean> => writeCanary(client, canary, token);
+      const written = await sessions.on(scratch, from, writeToken, options);
       if (!written) return { seenOn: [], ms: Date.now() - startedAt };
       const seenOn = new Set<string>();
       const hasToken = (client: ClientBase): Promise<boolean> =>
@@ -94,11 +90,8 @@ export function createScratch(sessions: Sessions): ScratchFacet {
         await Promise.all(checks);
         return seenOn.size === nodes.length;
       };
-      await waitUntil(
-        isReplicated,
-        { timeoutMs: startedAt + timeoutMs - Date.now(), pollMs, soon: true },
-        ctx,
-      );
+      const remainingMs = startedAt + timeoutMs - Date.now();
+      await waitUntil(isReplicated, { timeoutMs: remainingMs, pollMs, soon: true }, ctx);
       return { seenOn: nodes.filter((node) => seenOn.has(node)), ms: Date.now() - startedAt };
     },
   };

@@ -1,11 +1,10 @@
 import type { ClientBase } from 'pg';
 import { type ClusterSpec, type EffectContext, type HostLookup, nodeSpec } from '../../../core/index.js';
 import { shadowName } from './objects.js';
-import type { Server } from './primary.js';
+import { ifReachable, type Server } from './primary.js';
 import { yieldsRows, scalar } from './query.js';
 import type { Sessions } from './sessions.js';
 import { queryAutoSetting } from './system-setting.js';
-import { ifUnreachable } from './unreachable.js';
 
 /*
  * A slot that waits for its reader retains WAL for as long as a run is blocked. `max_slot_wal_keep_size` bounds that
@@ -62,7 +61,5 @@ export async function removeSlotLimit(client: ClientBase): Promise<void> {
 
 /** Reverts {@link limitSlots} on every running node. A node that is down must not prevent a rollback. */
 export async function removeSlotLimits(sessions: Sessions, cluster: ClusterSpec): Promise<void> {
-  for (const { id } of cluster.nodes) {
-    await sessions.on(cluster, id, removeSlotLimit).catch(ifUnreachable(undefined));
-  }
+  for (const { id } of cluster.nodes) await ifReachable(sessions.on(cluster, id, removeSlotLimit));
 }

@@ -55,15 +55,14 @@ export const createFollow =
     const states = await Promise.all(
       targets.map(async (target) => ({ target, ...(await syncHostState(target.hostCtx)) })),
     );
+    // A clone cannot be reused once it has a promotion LSN (`position`), has been upgraded (`identity`) or
+    // has become the data directory. A spare has a complete base backup (`copied`) and none of these.
     const usedUp = states.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
     const spares = states.filter((n) => n.copied !== undefined && !usedUp.includes(n));
     const hasFailed = states.some((n) => n.attempted !== undefined);
     if (usedUp.length > 0) await deps.migration.stopStream(pair, 'forward', ctx);
-    await wipe(
-      deps,
-      pair,
-      usedUp.map((n) => n.hostCtx),
-    );
+    const usedUpHosts = usedUp.map((n) => n.hostCtx);
+    await wipe(deps, pair, usedUpHosts);
     const preferred = chooseStandbyHosts(targets.map((s) => s.hostCtx));
     const chosen =
       hasFailed && spares.length > 0 ? spares : states.filter((n) => preferred.includes(n.hostCtx));
@@ -110,6 +109,7 @@ async function makeStandby(
     const { code } = error as Partial<RollgateError>;
     if (code === 'MIGRATION_RESTART') {
       await wipe(deps, pair, [hostCtx]);
+      // An old clone may merely have fallen too far behind, so try once more with a new base backup.
       if (wasCopiedEarlier) return makeStandby(deps, pair, primary, target, maxRate);
     } else if (code !== 'SYSTEM_REFUSED') throw error;
     // If the primary restarted or changed, that explains the failure, and an automatic retry uses the current

@@ -3,9 +3,8 @@ import { loginObstacles } from '../clone/login.js';
 import {
   filterFailing,
   isBelow,
-  linesOf,
+  runForLines,
   createHostContext,
-  runChecked,
   runUnchecked,
   summarizeStderr,
 } from '../clone/host-context.js';
@@ -92,9 +91,10 @@ async function extensionObstacles(
     [oldBin, primary.settings['server_version'] ?? ''],
     [newBin, version],
   ] as const) {
-    const missing = linesOf(
-      await runChecked(hostCtx, 'list the installed extensions', { script, args: [bin, ...names] }),
-    );
+    const missing = await runForLines(hostCtx, 'list the installed extensions', {
+      script,
+      args: [bin, ...names],
+    });
     if (missing.length === 0) continue;
     obstacles.push({
       code: 'PG_EXTENSION_MISSING',

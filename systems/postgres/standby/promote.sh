@@ -5,12 +5,14 @@
 # runs after the promotion. Exit code 75 allows a retry, and 76 means that the clone is unusable.
 # https://www.postgresql.org/docs/18/runtime-config-wal.html#RUNTIME-CONFIG-WAL-RECOVERY-TARGET
 . ./server.sh
+# Record the LSN once, and only if the standby is stopped. A running one may have replayed past it.
 [ -n "$(read_state position)" ] || { ! server_pid "$old" >/dev/null && write_state position "$1"; }
 [ "$(read_state position)" = "$1" ] || fail_with_log 76 "the standby was not prepared for promotion at LSN $1"
 [ -z "$(read_state promoted)" ] || exit 0
 # An inclusive target would replay a commit at the LSN, which the logical slot would then send again.
 pid=$(server_pid "$old") || start_server "$old_bin" "$old" --recovery_target_lsn="$1" --recovery_target_inclusive=false --recovery_target_action=promote
 await 'NOT pg_is_in_recovery()'
+# The last line of the new timeline's history file has the LSN at which the promotion actually occurred.
 timeline=$(run_sql -c 'SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)') || exit 75
 promoted_at=$(grep -s . "$old/pg_wal/$timeline.history" | tail -n 1 | cut -f 2)
 [ "$promoted_at" = "$1" ] || { stop_server "$old"; fail_with_log 76 "the standby was promoted at LSN ${promoted_at:-(unknown)} instead of $1"; }

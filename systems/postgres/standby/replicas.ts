@@ -28,11 +28,9 @@ export const createAddReplicas =
     const hosts = hostContextsFor(deps, destination, ctx);
     const states = await readHostStates(hosts);
     const joining = states.filter((n) => n.promoted === undefined);
-    await wipe(
-      deps,
-      pair,
-      joining.filter((n) => n.identity === undefined).map((n) => n.hostCtx),
-    );
+    // A host without the target's system identifier (`identity`) has at most a spare clone of the source.
+    const spareHosts = joining.filter((n) => n.identity === undefined).map((n) => n.hostCtx);
+    await wipe(deps, pair, spareHosts);
     await removeStandbySlots(deps, pair, ctx);
 
     const primary = await queryPrimary(sessions, destination);
@@ -59,6 +57,7 @@ export const createAddReplicas =
       await waitForConnections(deps, destination, hostCtx);
     }
     await removeSlotLimits(sessions, destination);
+    // The state file `whole` marks the target as complete, and stores this mode for the finalization.
     const commitMode = ruleOf(await queryPrimary(sessions, pair.source)) ? 'synchronous' : 'asynchronous';
     for (const hostCtx of hosts) await syncHostState(hostCtx, 'whole', commitMode);
     return isManaged(destination) ? bootReminders(hosts) : [];

@@ -1,12 +1,12 @@
+import type { ClientBase } from 'pg';
 import type { ClusterSpec, EffectContext, NodeId, Pair } from '../../../core/index.js';
 import type { HostContext } from '../clone/host-context.js';
 import { reserveSlot } from '../clone/slot.js';
 import { createWalLimit } from '../major/obstacles/server.js';
 import { limitRetainedWal } from '../major/stream/wal-retention.js';
 import { dropSlot } from '../major/stream/publication.js';
-import { type Server, serverOf } from '../server/primary.js';
+import { ifReachable, type Server, serverOf } from '../server/primary.js';
 import { isManaged } from '../server/sessions.js';
-import { ifUnreachable } from '../server/unreachable.js';
 import type { StandbyDependencies } from './target-node.js';
 
 /*
@@ -47,13 +47,10 @@ export async function dropSlots(
   names: readonly string[],
   ctx: EffectContext,
 ): Promise<void> {
-  for (const { id } of source.nodes) {
-    await serverOf(sessions, source, id)
-      .on(async (client) => {
-        for (const name of names) await dropSlot(client, name, ctx);
-      })
-      .catch(ifUnreachable(undefined));
-  }
+  const dropAll = async (client: ClientBase): Promise<void> => {
+    for (const name of names) await dropSlot(client, name, ctx);
+  };
+  for (const { id } of source.nodes) await ifReachable(serverOf(sessions, source, id).on(dropAll));
 }
 
 /** Drops the slots of all standbys, and removes them from Patroni's `ignore_slots`. This is idempotent. */

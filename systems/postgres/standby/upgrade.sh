@@ -16,12 +16,14 @@ if [ -z "$(read_state upgraded)" ]; then
   [ "$(control_value "$old_bin" "$old" 'Database cluster state')" = 'shut down' ] || { start_server "$old_bin" "$old"; await true; stop_server "$old"; }
   init_cluster "$@"; upgrade --jobs "$JOBS"; write_state upgraded yes
 fi
+# Fence the new cluster. Record the roles first, because the query no longer finds them afterward.
 if [ -z "$(read_state identity)" ]; then
   stop_server "$new"; start_server "$new_bin" "$new"; await true
   [ -n "$(read_state logins)" ] || { roles=$(run_sql -c "$LOGINS_SQL") && write_state logins "$roles"; } || exit 75
   printf '%s\n' "$FENCE_SQL" | run_sql >/dev/null || exit 75
   stop_server "$new"; write_state identity "$(control_value "$new_bin" "$new" 'Database system identifier')"
 fi
+# Install the configuration, and rename the new cluster to the data directory.
 if [ -d "$new" ]; then
   unknown=$(configure) && write_state unknown "$(printf '%s\n' "$(read_state unknown)" "$unknown" | sort -u)" || exit
   flush_listed find "$new" -maxdepth 3 -type f -name '*.conf' -print && mv -T "$new" "$data" && flush "${data%/*}/" || exit

@@ -29,7 +29,7 @@ import {
   rollgateSlots,
   streamName,
 } from '../server/objects.js';
-import { isUnreachable, primaryOrError, locatePrimary } from '../server/primary.js';
+import { isUnreachable, locatePrimary, onPrimary, primaryOrError } from '../server/primary.js';
 import { transaction } from '../server/query.js';
 import { isManaged, settingsOf } from '../server/sessions.js';
 import { catchUp } from './follow.js';
@@ -140,17 +140,13 @@ export const createUpgrade =
   (deps: StandbyDependencies): StandbyStart['upgrade'] =>
   async (pair, node, { jobs }, ctx) => {
     const primary = await queryPrimary(deps.sessions, pair.source);
-    const target = await requireTargetNode(
-      deps,
-      pair,
-      primary,
-      hostContextFor(deps, pair.destination, node, ctx),
-    );
+    const hostCtx = hostContextFor(deps, pair.destination, node, ctx);
+    const target = await requireTargetNode(deps, pair, primary, hostCtx);
     const { args, env } = await newClusterInput(primary, target);
     const exempt = await exemptRoles(primary, pair, target.login.conninfo.get('user'));
     const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;
     const method = await primary.on((client) => chooseFenceMethod(client, pair.destination));
-    const output = await runStandbyJob(target.hostCtx, `upgrade the standby to ${target.version}`, {
+    const output = await runStandbyJob(hostCtx, `upgrade the standby to ${target.version}`, {
       script: upgradeScript,
       args,
       env: {
@@ -239,9 +235,8 @@ export const createStart =
       );
     }
     await createBookkeeping(sessions, destination);
-    await (
-      await locatePrimary(sessions, destination)
-    ).on((client) =>
+    // Record the roles that the fence set to NOLOGIN in the bookkeeping table. A retry finds the entry and stops.
+    await onPrimary(sessions, destination, (client) =>
       transaction(client, async () => {
         if ((await readFact(client, loginsFact)) !== undefined) return;
         await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));

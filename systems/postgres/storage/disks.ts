@@ -87,10 +87,8 @@ export function storageServerFor(
       ctx.heartbeat({ node, kind: name });
       const env = { PGUSER: user, PGDATABASE: database };
       const job = { script: scripts[name], args, env, isIdentifiedByArgs: name === 'copy' };
-      return requireOutput(
-        name,
-        await runCloneJob({ ...hostCtx, dataDir: data }, `${data}.rollgate-storage-job`, job),
-      );
+      const result = await runCloneJob({ ...hostCtx, dataDir: data }, `${data}.rollgate-storage-job`, job);
+      return requireOutput(name, result);
     },
   };
 }

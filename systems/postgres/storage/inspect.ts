@@ -48,20 +48,14 @@ export async function inspect(
     const server = serverFor(node);
     const locationKey = (n: ChangingNode): string =>
       `${endpointOf(serverFor(n.node).spec).host} ${requestedDirectory(n.to)}`;
-    const invalid = validateRequest(
-      to,
-      nodes.filter((n) => locationKey(n) === locationKey({ node, to })).length > 1,
-    );
+    const isShared = nodes.filter((n) => locationKey(n) === locationKey({ node, to })).length > 1;
+    const invalid = validateRequest(to, isShared);
     if (invalid) return [{ code: 'PG_STORAGE_WANTED', ...invalid }];
     const { view, isCutOver, wanted } = await readDisks(server, to);
     if (view.hasOther && !isCutOver) cures.add('PG_REPLAY_PAUSED').add('PG_BACKUP_IN_PROGRESS');
-    if (
-      view.hasOther &&
-      wanted !== '' &&
-      wanted !== storageChangeId(to) &&
-      (isCutOver || view.serves === 'new')
-    )
-      return [unfinished(node, wanted)];
+    // `hasOther` means that the node has a second storage, and `wanted` identifies the change that created it.
+    const hasOtherChange = view.hasOther && wanted !== '' && wanted !== storageChangeId(to);
+    if (hasOtherChange && (isCutOver || view.serves === 'new')) return [unfinished(node, wanted)];
     if (view.serves === 'new') return [];
     const facts = await queryServerFacts(server);
     return [
@@ -203,6 +197,7 @@ async function checkDisks(
   const lines = await server.read('inspect', [requestedDirectory(to)], { timeoutMs: 600_000 });
   return [...new Set(lines)].flatMap((line) => {
     const [, keyword = '', detail = ''] = /^(\w+) (.*)$/.exec(line) ?? [];
+    // `left` names the old target of a symbolic link, which matters only if a setting refers to it.
     if (keyword === 'left' && !Object.values(settings).some((v) => `${v}/`.includes(`${detail}/`))) return [];
     const finding = findings[keyword];
     if (!finding) throw new Error(`unexpected output from the storage check on ${server.node}: ${line}`);
@@ -254,13 +249,10 @@ async function checkLogin(
   for (const { id } of server.cluster.nodes)
     upstream ||= (await queryServerFacts(serverFor(id))).settings['primary_conninfo'];
   const result = await findLocalConnection(server, facts, 'try', upstream);
+  // A string is a connection string that works.
   if (typeof result === 'string') return [];
   // pg_hba.conf allows the connection, and Patroni writes the password file when the node becomes a replica.
-  if (
-    isManaged(server.cluster) &&
-    !facts.isReplica &&
-    causeMessageOf(result).includes('no password supplied')
-  )
-    return [];
+  const isPatroniPrimary = isManaged(server.cluster) && !facts.isReplica;
+  if (isPatroniPrimary && causeMessageOf(result).includes('no password supplied')) return [];
   return [{ code: 'REPLICATION_LOGIN', message: result.message, remedy: result.remedy }];
 }

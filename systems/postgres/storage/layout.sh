@@ -16,6 +16,7 @@ pivot=$(read_state pivot); inactive=${pivot:-$data}.rollgate-other
 is_cut_over() { [ -n "$pivot" ] && { [ -e "$inactive/rollgate-old" ] || [ -e "$data/rollgate-new" ]; }; }
 # `server_env NAME` prints an environment variable of the running server.
 server_env() { tr '\0' '\n' 2>/dev/null <"/proc/$(server_pid "$data")/environ" | sed -n "s/^$1=//p"; }
+# Fall back to the directory in postmaster.opts, which reads like `/usr/bin/postgres "-D" "/data"`.
 bin=$(read_state bin); [ -x "$bin/postgres" ] || bin=$(sed 's/ ".*//; s,/[^/]*$,,; q' "$data/postmaster.opts")
 libraries=$(server_env LD_LIBRARY_PATH | grep . || read_state libraries); [ -z "$libraries" ] || export LD_LIBRARY_PATH="$libraries"
 checksum_version() { control_value "$bin" "$1" 'Data page checksum version'; }

@@ -1,7 +1,7 @@
 import type { ClientBase } from 'pg';
 import type { Position } from '../../../core/index.js';
 import { sleep, waitUntil } from '../../../util/poll.js';
-import { parseLsn } from '../server/primary.js';
+import { queryLsn } from '../server/primary.js';
 import { queryValues, yieldsRows, majorVersion, scalar, sqlState } from '../server/query.js';
 import {
   applicationName,
@@ -90,8 +90,8 @@ export async function withReaders<T>(
   }
 }
 
-const queryReplayLsn = async (client: ClientBase): Promise<Position> =>
-  parseLsn((await scalar<string>(client, 'SELECT pg_last_wal_replay_lsn()::text')) ?? '');
+const queryReplayLsn = (client: ClientBase): Promise<Position> =>
+  queryLsn(client, 'SELECT pg_last_wal_replay_lsn()::text');
 
 async function readWithRetries(
   server: StorageServer,
@@ -114,11 +114,8 @@ async function readWithRetries(
     try {
       position = await pause(server, control);
       ctx.heartbeat({ node: server.node, kind: 'read' });
-      return {
-        kind: 'read',
-        position,
-        sums: await checksumDatabases(server, control, position, staysPaused),
-      };
+      const sums = await checksumDatabases(server, control, position, staysPaused);
+      return { kind: 'read', position, sums };
     } catch (error) {
       ctx.signal.throwIfAborted();
       if (!(error instanceof SnapshotError)) throw error;
@@ -135,6 +132,7 @@ async function pause({ ctx }: StorageServer, client: ClientBase): Promise<Positi
   const isPaused = async (): Promise<boolean> => {
     await client.query('SELECT pg_wal_replay_pause()');
     if (hasPauseState) return yieldsRows(client, "SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'");
+    // Before version 14, the only evidence of a pause is that the replay LSN stops advancing.
     const before = await queryReplayLsn(client);
     await sleep(200);
     return (await queryReplayLsn(client)).text === before.text;
