@@ -67,11 +67,11 @@ export interface Harness extends HarnessOptions {
    * idempotent.
    * @returns Whether the node was acting as a second primary before it was reattached.
    */
-  restoreNode(node: NodeId, callCtx?: EffectContext): Promise<boolean>;
+  restoreNode(node: NodeId, callCtx?: EffectContext): Promise<{ wasSecondPrimary: boolean }>;
   /** Throws if a killed node is running again, for example because systemd restarted it. */
   requireDown(node: NodeId): Promise<void>;
   /** Registers an idempotent undo action. Call this before making the change. */
-  addUndo(description: string, run: (ctx: EffectContext) => Promise<void>): void;
+  addUndo(description: string, run: (ctx: EffectContext) => Promise<unknown>): void;
   /** Writes to the given group (by default, the first), retrying until a write is acknowledged. */
   write(group?: GroupId): Promise<ProbeKey>;
   /** Returns whether a client can read the write. */
@@ -83,7 +83,7 @@ export interface HealthyGroup {
   readonly primary: NodeId;
   readonly epoch: number;
   /** Returns a replica that can be stopped without affecting clients, or throws if there is none. */
-  spareReplica(): NodeId;
+  requireSpareReplica(): NodeId;
 }
 
 /**
@@ -107,7 +107,7 @@ export const writesUnacknowledged = (reason: string): PreconditionError =>
 
 interface Undo {
   readonly description: string;
-  readonly run: (ctx: EffectContext) => Promise<void>;
+  readonly run: (ctx: EffectContext) => Promise<unknown>;
 }
 
 export function createHarness(
@@ -138,9 +138,7 @@ export function createHarness(
     const state = await status(node, ctx);
     if (state.kind !== 'running')
       throw new PreconditionError(`could not find the process of ${node} on its host`);
-    addUndo(`resume or restart ${node}`, async (callCtx) => {
-      await restoreNode(node, callCtx);
-    });
+    addUndo(`resume or restart ${node}`, (callCtx) => restoreNode(node, callCtx));
     await signalNode(locate(node).nodeHost, state.pid, name, ctx);
   };
   const restoreNode: Harness['restoreNode'] = async (node, callCtx = ctx) => {
@@ -148,8 +146,10 @@ export function createHarness(
     const state = await nodeHost.lifecycle.status(launch, callCtx);
     if (state.kind === 'running') await signalNode(nodeHost, state.pid, 'CONT', callCtx);
     else await nodeHost.lifecycle.start(launch, callCtx);
-    if (!system.attach || (await readCapabilities(system, cluster, callCtx)).attaches !== true) return false;
+    if (!system.attach || (await readCapabilities(system, cluster, callCtx)).attaches !== true)
+      return { wasSecondPrimary: false };
     const observeNode = async () => findNode(await system.observe(cluster, callCtx), node);
+    // Read the role first, because attaching turns a second primary into a replica.
     const beforeAttach = await poll(
       observeNode,
       (view) => view?.reachable.kind === 'known',
@@ -157,12 +157,12 @@ export function createHarness(
       callCtx,
     );
     const attached = await system.attach(cluster, spec.group, [node], callCtx);
-    return (
+    const wasSecondPrimary =
       attached.some((t) => t.node === node) &&
       beforeAttach !== undefined &&
       valueOf(beforeAttach.role) === 'primary' &&
-      !whyUnhealthy(beforeAttach)
-    );
+      !whyUnhealthy(beforeAttach);
+    return { wasSecondPrimary };
   };
   const requireDown: Harness['requireDown'] = async (node) => {
     if ((await status(node, ctx)).kind === 'stopped') return;
@@ -196,7 +196,7 @@ export function createHarness(
           problem ||= 'the group does not have exactly one primary';
         else if (epoch === undefined) problem ||= 'the epoch (leadership term) is unknown';
         else if (problem === '')
-          healthy = { group, primary, epoch, spareReplica: () => pickSpareReplica(group) };
+          healthy = { group, primary, epoch, requireSpareReplica: () => pickSpareReplica(group) };
         return healthy !== undefined;
       });
       if (healthy) return healthy;

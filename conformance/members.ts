@@ -22,8 +22,8 @@ export const members: Check = {
     const { membership } = system;
     if (!membership || !(await harness.offers()).membership)
       return unsupported('the adapter does not support membership changes');
-    const { spareReplica } = await harness.waitHealthy();
-    const id = spareReplica();
+    const { requireSpareReplica } = await harness.waitHealthy();
+    const id = requireSpareReplica();
     const readRole = async (): Promise<string | undefined> =>
       (await membership.members(cluster, ctx)).find((m) => m.node === id)?.role;
     harness.announce(`Removing ${id} from the cluster and adding it back`);

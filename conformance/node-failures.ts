@@ -7,7 +7,9 @@ import type { Harness } from './harness.js';
 
 /*
  * Conformance checks that freeze or kill a node and verify that the adapter reports the failure and the
- * recovery accurately. `rollgate adapter test` runs them only with `--break-nodes`.
+ * recovery accurately. `rollgate adapter test` runs them only with `--break-nodes`. A finding of kind
+ * `holds` means that a check passed, and `seen` describes what it observed. The harness restores the node
+ * after each check, even one that returns early.
  */
 
 /** How many times a resumed node's report of zero lag is verified by reading a recent write from it. */
@@ -37,24 +39,24 @@ async function checkOutageReport(
   const { view, ms } = await observe();
   const reported = reportedFields(view, id);
   const unhealthy = nodesOf(view).flatMap((n) => (n.id === id ? [] : (whyUnhealthy(n)?.observed ?? [])));
-  const finding =
-    reported.length > 0
-      ? fails(
-          `${id} was ${condition}, but the adapter still reported its state (${reported.join(', ')})`,
-          'Make "observe" query the node on every call and exit with an error if the node does not respond.',
-        )
-      : ms > timeouts.requestMs
-        ? fails(
-            `observing the cluster took ${ms} ms while ${id} was ${condition}`,
-            `Set a timeout on each request to a node, so that "observe" finishes within ${timeouts.requestMs} ms.`,
-          )
-        : unhealthy.length > 0
-          ? fails(
-              `other nodes were not reported as healthy while ${id} was ${condition}: ${unhealthy.join('; ')}`,
-              'Make "observe" query only the requested node, so that one failed node does not affect the results for the others.',
-            )
-          : passes(`${id} was reported as unknown and the other nodes as healthy (observed in ${ms} ms)`);
-  return { ...finding, ms };
+  const timedFailure = (seen: string, remedy: string) => ({ ...fails(seen, remedy), ms });
+  if (reported.length > 0)
+    return timedFailure(
+      `${id} was ${condition}, but the adapter still reported its state (${reported.join(', ')})`,
+      'Make "observe" query the node on every call and exit with an error if the node does not respond.',
+    );
+  if (ms > timeouts.requestMs)
+    return timedFailure(
+      `observing the cluster took ${ms} ms while ${id} was ${condition}`,
+      `Set a timeout on each request to a node, so that "observe" finishes within ${timeouts.requestMs} ms.`,
+    );
+  if (unhealthy.length > 0)
+    return timedFailure(
+      `other nodes were not reported as healthy while ${id} was ${condition}: ${unhealthy.join('; ')}`,
+      'Make "observe" query only the requested node, so that one failed node does not affect the results for the others.',
+    );
+  const summary = `${id} was reported as unknown and the other nodes as healthy (observed in ${ms} ms)`;
+  return { ...passes(summary), ms };
 }
 
 export const frozenNode: Check = {
@@ -63,8 +65,8 @@ export const frozenNode: Check = {
   breaks: 'freezes a replica for a few seconds (SIGSTOP)',
   async run(harness) {
     const { cluster, system, timeouts, ctx, observe, until } = harness;
-    const { primary, spareReplica } = await harness.waitHealthy();
-    const id = spareReplica();
+    const { primary, requireSpareReplica } = await harness.waitHealthy();
+    const id = requireSpareReplica();
     harness.announce(`Freezing ${id} for a few seconds`);
     await harness.freeze(id);
     const finding = await checkOutageReport(harness, id, 'frozen');
@@ -75,6 +77,8 @@ export const frozenNode: Check = {
       return (await system.scratch.prove(cluster, canary, ctx)).seenOn;
     };
     const token = (n: number): string => `${ctx.runId}-frozen-${n}`;
+    // With no nodes to read from, the call only writes. The second call then tries for 500 ms to read the
+    // token on the frozen node, which can succeed only if the adapter queries another node.
     await writeCanary(token(0), [], timeouts.requestMs);
     const readableOn = await writeCanary(token(0), [id], 500).catch((error: unknown): readonly NodeId[] => {
       // Some systems throw an error for an unresponsive node instead of omitting it from the result.
@@ -100,6 +104,7 @@ export const frozenNode: Check = {
       await writeCanary(token(verified), [], timeouts.requestMs);
       const node = findNode((await observe()).view, id);
       if (!node || whyLagExceeds(node, 0, '')) return false;
+      // The node reports no lag, so the token must be readable without waiting (a timeout of 0).
       if (!(await writeCanary(token(verified), [id], 0)).includes(id))
         throw new CheckFailure(
           `${id} reported no lag, but an earlier write could not be read on that node`,
@@ -137,16 +142,18 @@ export const deadNode: Check = {
   claim: 'a dead node is reported as unknown',
   breaks: 'kills a replica (SIGKILL) and restarts it',
   async run(harness) {
-    const { spareReplica } = await harness.waitHealthy();
-    const id = spareReplica();
+    const { requireSpareReplica } = await harness.waitHealthy();
+    const id = requireSpareReplica();
     harness.announce(`Killing and restarting ${id}`);
     // Persist the replication settings first, as a run does before it stops a node.
     await harness.system.keepUpstream?.(harness.cluster, id, harness.ctx);
     await harness.kill(id);
     const finding = await checkOutageReport(harness, id, 'dead');
+    // If a service manager restarted the node in the meantime, the finding proves nothing about the adapter.
     await harness.requireDown(id);
     if (finding.kind !== 'holds') return finding;
-    if (await harness.restoreNode(id)) {
+    const { wasSecondPrimary } = await harness.restoreNode(id);
+    if (wasSecondPrimary) {
       return fails(
         `${id} restarted as a second primary; any writes that it accepted before it was reattached are lost`,
         `Make "attach" and "transfer" persist the node's role across restarts. Alternatively, make a restarted node reject writes and report "serving": false until "attach" is called for it.`,
@@ -175,8 +182,9 @@ export const deadPrimary: Check = {
   claim: 'an acknowledged write survives a primary crash',
   breaks: 'kills the primary (SIGKILL) and restarts it',
   async run(harness) {
-    const { primary, group, spareReplica } = await harness.waitHealthy();
-    spareReplica();
+    const { primary, group, requireSpareReplica } = await harness.waitHealthy();
+    // The replica itself is not needed. This call throws unless the group tolerates the loss of a node.
+    requireSpareReplica();
     if (valueOf(group.durability) !== 'quorum') {
       return {
         kind: 'not-tried',
@@ -186,14 +194,12 @@ export const deadPrimary: Check = {
     harness.announce(`Killing and restarting primary ${primary}`);
     const key = await harness.write();
     await harness.kill(primary);
-    const leader = (view: ClusterView): NodeId | undefined =>
-      view.groups.find((g) => g.id === group.id)?.primaries[0];
     let newPrimary: NodeId | undefined;
     // Only systems with leadership transfer are expected to elect a new primary. For other systems, the write
     // is checked after the old primary restarts.
     if ((await harness.offers()).switchover === 'transfer') {
       await harness.until((view) => {
-        newPrimary = leader(view);
+        newPrimary = view.groups.find((g) => g.id === group.id)?.primaries[0];
         return newPrimary !== undefined && newPrimary !== primary;
       });
       await harness.requireDown(primary);

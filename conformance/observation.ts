@@ -65,10 +65,8 @@ export const stableObservations: Check = {
     const changed = nodesOf(first).flatMap((node) => {
       const later = findNode(second, node.id);
       return (['identity', 'version', 'role', 'epoch', 'startedAt'] as const).flatMap((fact) => {
-        const [before, after] = [
-          valueOf<string | number>(node[fact]),
-          later && valueOf<string | number>(later[fact]),
-        ];
+        const before = valueOf<string | number>(node[fact]);
+        const after = later && valueOf<string | number>(later[fact]);
         return before === after
           ? []
           : [

@@ -53,6 +53,7 @@ function describeRegression(
   if (levels[0] !== levels[1])
     return `the feature level of ${current.id} changed from ${levels.map((level) => level ?? 'unknown').join(' to ')}`;
   const upstream = valueOf(current.upstream);
+  // A primary has no upstream, so its own ID is used and it counts as attached.
   const wasAttached = oldPrimaries.includes(valueOf(previous.upstream) ?? previous.id);
   const isDetached = primaries.length === 1 && !primaries.includes(upstream ?? current.id);
   return wasAttached && isDetached

@@ -107,6 +107,8 @@ export async function runChecks(options: RunChecksOptions): Promise<readonly Che
     for (const check of checks) {
       signal.throwIfAborted();
       const failed = results.filter((t) => t.kind === 'fails' || t.kind === 'blocked');
+      // A failure of `requiredFields` blocks all later checks. Any other nondisruptive failure blocks only
+      // the disruptive checks (those with `breaks`).
       const prerequisite = failed.find(
         (t) => t.name === requiredFields.name || (check.breaks !== undefined && isNondisruptive(t)),
       );
@@ -127,6 +129,7 @@ export async function runChecks(options: RunChecksOptions): Promise<readonly Che
       harness.addUndo(`release the data directory lock on ${node.id}`, (undoCtx) =>
         host(node).lock.release(runId, undoCtx),
       );
+    // Test data may exist if this test reached its first write, or if an earlier test was killed.
     if (before ?? needsRecovery)
       harness.addUndo('delete the test data', (undoCtx) => system.scratch.drop(cluster, undoCtx));
     await cleanUp();

@@ -20,7 +20,7 @@ export const storage: Check = {
     // replica.
     const offers = await Promise.all(cluster.nodes.map(async ({ id }) => facet?.another?.(cluster, id, ctx)));
     if (!facet || offers.every((offer) => offer === undefined)) return none;
-    const node = (await harness.waitHealthy()).spareReplica();
+    const node = (await harness.waitHealthy()).requireSpareReplica();
     const to = await facet.another?.(cluster, node, ctx);
     if (!to) return none;
     const target = { node, to };
@@ -66,6 +66,7 @@ async function switchAndRevert(change: Change): Promise<Finding> {
       `the storage comparison failed after the import: ${imported.observed}`,
       'Make "digest" cover the data as of the requested log entry and ignore later writes.',
     );
+  // This comparison must not pass, because the new engine does not receive writes yet.
   const later = await facet.compare(cluster, target, await write(change), ctx);
   if (later.verdict === 'pass') {
     return fails(
@@ -192,6 +193,7 @@ async function rollBack(change: Change, ctx: EffectContext): Promise<void> {
   const { harness, facet, target } = change;
   const { cluster } = harness;
   if (!change.stopsNode) await start(change, ctx);
+  // `serves` is the active engine. The old engine must be brought up to date (`feed`) before it serves again.
   const { serves } = await facet.look(cluster, target, ctx);
   if (serves === 'new') await facet.feed(cluster, target, ctx);
   if (serves !== 'old') await cutOver(change, 'old', ctx);

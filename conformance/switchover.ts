@@ -40,8 +40,9 @@ export const switchover: Check = {
 async function switchAndRevert(harness: Harness, group: GroupId, groups: number): Promise<string> {
   const before = await harness.waitHealthy(group);
   const { primary } = before;
-  const other = before.spareReplica();
+  const other = before.requireSpareReplica();
   const isAsynchronous = valueOf(before.group.durability) === 'asynchronous';
+  // Each round makes two switchovers, and the minimum applies to all groups together.
   const rounds = isAsynchronous ? Math.ceil(minAsyncSwitchovers / 2 / groups) : 1;
   harness.announce(
     `Switching over from ${primary} to ${other} and back${rounds > 1 ? `, ${rounds} times` : ''}`,
@@ -59,12 +60,8 @@ async function switchAndRevert(harness: Harness, group: GroupId, groups: number)
     const { system, cluster, ctx } = harness;
     if (system.switchover?.kind === 'fence')
       await system.switchover.prepare(cluster, from.primary, [to], ctx);
-    const {
-      result: epoch,
-      acknowledged,
-      lost,
-      tookMs,
-    } = await whileWriting(harness, group, () => switchOver(harness, from, to));
+    const load = await whileWriting(harness, group, () => switchOver(harness, from, to));
+    const { result: epoch, acknowledged, lost, tookMs } = load;
     if (lost > 0) {
       throw new CheckFailure(
         `the switchover from ${from.primary} to ${to} lost ${lost} of ${acknowledged} acknowledged writes`,
@@ -117,11 +114,8 @@ async function switchOver(
   to: NodeId,
   prefix = '',
 ): Promise<number> {
-  const {
-    primary,
-    epoch: after,
-    refused,
-  } = await reconcile(harness, { group: group.id, move: { from, to, epoch } }, harness.ctx);
+  const request = { group: group.id, move: { from, to, epoch } };
+  const { primary, epoch: after, refused } = await reconcile(harness, request, harness.ctx);
   if (refused) throw new CheckFailure(`${prefix}${refused.message}`, refused.remedy);
   if (primary === to && after !== undefined && after > epoch) return after;
   throw new CheckFailure(

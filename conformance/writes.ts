@@ -76,10 +76,8 @@ export const ledger: Check = {
     for (const [writer, { group }] of cluster.nodes.entries()) {
       const client = probe.connect(cluster, { name: 'adapter-test', group });
       try {
-        const outcome = await client.write(
-          { runId: ctx.runId, writer: writer + 1, seq: 1 },
-          timeouts.requestMs,
-        );
+        const key = { runId: ctx.runId, writer: writer + 1, seq: 1 };
+        const outcome = await client.write(key, timeouts.requestMs);
         if (outcome.kind !== 'acknowledged') reason = outcome.reason;
         outcomes.push(outcome.kind);
         // Read in the same session, as the probe does, to exercise the adapter's session mode.

@@ -5,7 +5,7 @@ import { RollgateError } from '../core/index.js';
  * Presents the activity's fencing token (`EffectContext.token`) to every host before a cluster-wide change.
  * The service does not check fencing tokens itself. Without this check, a stalled worker could request an
  * outdated change after the run has moved on or rolled back.
- * @throws EFFECT_OVERTAKEN if a host has received a newer token, or HOST_UNKNOWN if no host is reachable.
+ * @throws EFFECT_OVERTAKEN if a host has received a newer token, or the first error if all claims fail.
  */
 export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: EffectContext): Promise<void> {
   const claims = cluster.nodes.map((node) => host(node).lock.claim(ctx));
@@ -13,7 +13,8 @@ export async function claimHosts(host: HostLookup, cluster: ClusterSpec, ctx: Ef
     c.status === 'rejected' && c.reason instanceof Error ? [c.reason] : [],
   );
   ctx.signal.throwIfAborted();
-  // Unreachable hosts are tolerated, on the assumption that they have no newer token than the others.
+  // If at least one host accepts the token, every error except EFFECT_OVERTAKEN is ignored, whether the host
+  // was unreachable or failed in another way. Such hosts are assumed to have no newer token than the others.
   const isSuperseded = (e: Error): boolean => e instanceof RollgateError && e.code === 'EFFECT_OVERTAKEN';
   const failure =
     failures.find(isSuperseded) ?? (failures.length === claims.length ? failures[0] : undefined);

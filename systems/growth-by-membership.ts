@@ -75,8 +75,7 @@ export function growthByMembership(deps: Dependencies): GrowthFacet {
       return kept === undefined ? {} : { kept };
     },
     async fill(cluster, { node }, ctx) {
-      const spec = nodeSpec(cluster, node);
-      await host(spec).data.create(ctx);
+      await host(nodeSpec(cluster, node)).data.create(ctx);
       await membership.addLearner(cluster, node, ctx);
     },
     start: (cluster, { node }, ctx) => membership.startMember(cluster, node, ctx),
@@ -130,6 +129,8 @@ function requireRemovable(state: ClusterState, node: NodeId): void {
   const isUp = (member: Member): boolean =>
     nodesOf(state.view).some(({ id, reachable }) => id === member.node && valueOf(reachable) === true);
   const quorum = Math.floor(voters.length / 2) + 1;
+  // The removal is rejected either way. The second message covers the case in which `node` alone is down and
+  // the other voters are too few for a quorum, so restarting them would not help.
   if (others.length >= quorum || !others.every(isUp) || isServing(state, node))
     throw new RollgateError('GATE_HELD', reason, restoreVotersRemedy);
   throw new RollgateError(
@@ -160,12 +161,8 @@ async function moveDataAside(
     return undefined;
   for (let n = 1; ; n++) {
     try {
-      const keptPath = await nodeHost.data.moveAside(
-        n === 1 ? suffix : `${n}.${suffix}`,
-        launch(cluster, spec.id),
-        ctx,
-        startBlocker,
-      );
+      const name = n === 1 ? suffix : `${n}.${suffix}`;
+      const keptPath = await nodeHost.data.moveAside(name, launch(cluster, spec.id), ctx, startBlocker);
       const exists = {
         artifact: '/bin',
         executable: 'sh',
@@ -200,6 +197,7 @@ async function inspect(
   };
   let state: ClusterState;
   try {
+    // `add` lists the new nodes, and `begun` the nodes that have already started to join.
     const nodes = cluster.nodes.filter(({ id }) => !wanted.add.includes(id) || wanted.begun.includes(id));
     state = await readState(deps, { ...cluster, nodes }, ctx);
   } catch (error) {

@@ -56,7 +56,7 @@ export const prefixEnd = (prefix: string): string =>
 /** Returns the smallest key that sorts after `key`. */
 export const keyAfter = (key: string): string => `${key}\0`;
 
-interface KeyRange {
+export interface KeyRange {
   readonly key: string;
   /** The exclusive end of the range. If omitted, only `key` is read. */
   readonly end?: string;

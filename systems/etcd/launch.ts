@@ -14,11 +14,8 @@ import type { EtcdSettings } from './settings.js';
  * @throws SPEC_INVALID if the cluster file lacks a peer address or the node's data directory.
  */
 export function launch(cluster: ClusterSpec, node: NodeId): LaunchSpec {
-  return launchAmong(
-    cluster,
-    node,
-    cluster.nodes.map((n) => n.id),
-  );
+  const members = cluster.nodes.map((n) => n.id);
+  return launchAmong(cluster, node, members);
 }
 
 /**

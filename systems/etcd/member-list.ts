@@ -29,10 +29,9 @@ export interface ListedMember extends Member {
  */
 export async function readMembers(etcd: EtcdConnection, node: NodeId): Promise<readonly ListedMember[]> {
   const response = await post(etcd, node, '/v3/cluster/member/list', { linearizable: true }, Members);
-  const { peers } = settingsOf(etcd.cluster);
   return response.members.map((m) => ({
     id: m.ID,
-    node: nodeByPeer(etcd.cluster, peers, m.peerURLs),
+    node: nodeByPeer(etcd.cluster, m.peerURLs),
     role: m.isLearner ? 'learner' : 'voter',
     started: m.name !== '',
     name: m.name,
@@ -44,9 +43,10 @@ export async function readMembers(etcd: EtcdConnection, node: NodeId): Promise<r
 /** Matches a member to a node by peer address, which unlike the member name is unique. */
 function nodeByPeer(
   cluster: ClusterSpec,
-  peers: Readonly<Record<NodeId, string>>,
+
   urls: readonly string[],
 ): NodeId | undefined {
+  const { peers } = settingsOf(cluster);
   const addresses = urls.map(withoutScheme);
   return cluster.nodes.find((n) => addresses.includes(peers[n.id] ?? ''))?.id;
 }

@@ -8,7 +8,7 @@ import { certificateFault } from './certificates.js';
 import { gatewayFault } from './gateway.js';
 import { ownerKey, readRange } from './keys.js';
 import { type ListedMember, readMembers } from './member-list.js';
-import { type MemberStatus, readClusterLevel, readStatus } from './status.js';
+import { leadersOfLatestTerm, type MemberStatus, readClusterLevel, readStatus } from './status.js';
 
 /*
  * Queries every etcd member for the raw data from which observe.ts builds the cluster view. None of the
@@ -49,6 +49,8 @@ export async function queryMembers(etcd: EtcdContext): Promise<readonly MemberRe
       firstRound.push(query);
       const { failure, ...report } = await query;
       if (!report.initialStatus) return { ...report, failure: failure ?? 'no response' };
+      // Every callback adds its query before its first `await`, so this waits for all nodes, including the
+      // leader.
       await Promise.all(firstRound);
       const status = await orUnknown(readStatus(etcd, spec.id), etcd.ctx);
       return status.kind === 'known'
@@ -113,8 +115,7 @@ function interpretQuorumRead(result: PromiseSettledResult<void>): Observed<boole
  * commit.
  */
 export function leaderOf(reports: readonly MemberReport[]): MemberReport | undefined {
-  const latest = Math.max(...reports.map((r) => r.status?.term ?? 0));
-  const leaders = reports.filter((r) => r.status?.leads === true && r.status.term === latest);
+  const leaders = leadersOfLatestTerm(reports);
   return leaders.length === 1 ? leaders[0] : undefined;
 }
 

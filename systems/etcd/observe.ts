@@ -1,10 +1,7 @@
 import {
-  type ClusterSpec,
   type ClusterView,
-  type EffectContext,
   type FeatureLevelView,
   type GroupView,
-  type HostLookup,
   known,
   type NodeView,
   type Observed,
@@ -40,7 +37,7 @@ interface Context {
 
 /** Observes all nodes concurrently. An unresponsive node yields unknown values instead of an error. */
 export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
-  const { cluster, ctx, host } = etcd;
+  const { cluster } = etcd;
   const reports = await queryMembers(etcd);
   const level = await readGroupLevel(etcd, reports);
   const context: Context = {
@@ -49,7 +46,7 @@ export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
     members: membersOf(reports),
     maxLagEntries: settingsOf(cluster).maxLagEntries,
   };
-  const mismatches = await Promise.all(reports.map((r) => hostMismatches(host, r, cluster, context, ctx)));
+  const mismatches = await Promise.all(reports.map((r) => hostMismatches(etcd, r, context)));
   const groups = [...new Set(cluster.nodes.map((n) => n.group))];
   return {
     cluster: cluster.name,
@@ -62,11 +59,9 @@ export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
 }
 
 async function hostMismatches(
-  host: HostLookup,
+  { host, cluster, ctx }: EtcdOperation,
   report: MemberReport,
-  cluster: ClusterSpec,
   { members }: Context,
-  ctx: EffectContext,
 ): Promise<Obstacle[]> {
   // The WRONG_ADDRESS blocker already covers an address that reaches a different member.
   if (members.kind === 'known' && addressMismatch(report, members.value) !== undefined) return [];

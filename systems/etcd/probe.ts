@@ -13,7 +13,7 @@ import {
 import { errorCode } from '../../util/errors.js';
 import { createEtcdClient, toBase64, type EtcdClient, settingsOf } from './client.js';
 import { EtcdError } from './errors.js';
-import { keyAfter, prefixEnd, type KeyPage, readRange } from './keys.js';
+import { keyAfter, type KeyPage, type KeyRange, prefixEnd, readRange } from './keys.js';
 
 /*
  * The etcd client of the write probe, a process that writes throughout a run to measure downtime and detect
@@ -36,18 +36,16 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
   return {
     registers: () => Promise.resolve(registers),
 
-    connect(cluster, { name }) {
-      return createProbeClient(createEtcdClient(secrets), cluster, name, connected++);
-    },
+    connect: (cluster, { name }) => createProbeClient(createEtcdClient(secrets), cluster, name, connected++),
 
     async *readBack(cluster, runId) {
       const client = createEtcdClient(secrets);
       const prefix = ledgerPrefix(cluster, runId);
       try {
         for (let from: string | undefined = prefix; from !== undefined;) {
-          const { kvs, more }: KeyPage = await readFromAny(
-            cluster,
-            pageReader(client, cluster, from, prefixEnd(prefix)),
+          const range: KeyRange = { key: from, end: prefixEnd(prefix), limit: pageSize, keysOnly: true };
+          const { kvs, more }: KeyPage = await readFromAny(cluster, (node) =>
+            readRange({ client, cluster }, node, range, { timeoutMs: 10_000 }),
           );
           for (const { key } of kvs) {
             const probeKey = parseLedgerKey(runId, key.slice(prefix.length));
@@ -62,16 +60,6 @@ export function createProbe(secrets: SecretResolver): ProbeFacet {
     },
   };
 }
-
-const pageReader =
-  (client: EtcdClient, cluster: ClusterSpec, key: string, end: string) =>
-  (node: NodeId): Promise<KeyPage> =>
-    readRange(
-      { client, cluster },
-      node,
-      { key, end, limit: pageSize, keysOnly: true },
-      { timeoutMs: 10_000 },
-    );
 
 /** Returns the first successful result. Any member will do, because the read is linearizable. */
 async function readFromAny<T>(cluster: ClusterSpec, read: (node: NodeId) => Promise<T>): Promise<T> {

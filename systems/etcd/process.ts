@@ -48,10 +48,8 @@ export async function runOnHost(
   [executable, ...args]: readonly [string, ...string[]],
   ctx: EffectContext,
 ): Promise<string> {
-  const { code, stdout, stderr } = await host.exec.run(
-    { artifact: '/bin', executable, args, timeoutMs: 10_000 },
-    ctx,
-  );
+  const tool = { artifact: '/bin', executable, args, timeoutMs: 10_000 };
+  const { code, stdout, stderr } = await host.exec.run(tool, ctx);
   if (code === 0) return stdout;
   throw new Error(`${[executable, ...args].join(' ')} failed with exit code ${code}: ${stderr.trim()}`);
 }

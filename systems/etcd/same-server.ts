@@ -103,10 +103,8 @@ function parseMemberId(head: Buffer): string | undefined {
     const length = head.readBigInt64LE(offset);
     const bytes = Number(BigInt.asUintN(56, length));
     const padding = length < 0n ? Number((BigInt.asUintN(64, length) >> 56n) & 7n) : 0;
-    const { type, data } = decodeMessage(
-      'Record',
-      head.subarray(offset + lengthBytes, offset + lengthBytes + bytes),
-    );
+    const record = head.subarray(offset + lengthBytes, offset + lengthBytes + bytes);
+    const { type, data } = decodeMessage('Record', record);
     if (type === metadataRecord && Buffer.isBuffer(data)) {
       const { NodeID } = decodeMessage('Metadata', data);
       return typeof NodeID === 'string' ? hex(NodeID) : undefined;

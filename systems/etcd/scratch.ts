@@ -27,12 +27,8 @@ export function createScratch(client: EtcdClient): ScratchFacet {
         if (!(await ownsPrefix(etcd, node))) await put(etcd, node, ownerKey(cluster), marker);
       });
       const isEmpty = (nodes: readonly NodeId[]): boolean => nodes.length === 0;
-      const missing = await poll(
-        () => votersWithoutMarker(etcd),
-        isEmpty,
-        { timeoutMs: 30_000, pollMs: 50 },
-        ctx,
-      );
+      const limits = { timeoutMs: 30_000, pollMs: 50 };
+      const missing = await poll(() => votersWithoutMarker(etcd), isEmpty, limits, ctx);
       if (isEmpty(missing)) return;
       throw new RollgateError(
         'CANARY_MISSING',

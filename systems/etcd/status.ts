@@ -143,11 +143,14 @@ export async function readStatuses(etcd: EtcdContext): Promise<Statuses> {
 export function latestLeader(
   statuses: Statuses,
 ): { readonly node: NodeId; readonly status: MemberStatus } | undefined {
-  const latest = Math.max(...statuses.map((s) => s.status?.term ?? 0));
-  for (const { node, status } of statuses) {
-    if (status?.leads === true && status.term === latest) return { node, status };
-  }
-  return undefined;
+  const [leader] = leadersOfLatestTerm(statuses);
+  return leader?.status && { node: leader.node, status: leader.status };
+}
+
+/** Returns the nodes that lead in the latest reported term. Several do so only if their clusters differ. */
+export function leadersOfLatestTerm<T extends { readonly status?: MemberStatus }>(nodes: readonly T[]): T[] {
+  const latest = Math.max(...nodes.map((n) => n.status?.term ?? 0));
+  return nodes.filter((n) => n.status?.leads === true && n.status.term === latest);
 }
 
 /**

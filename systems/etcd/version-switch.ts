@@ -84,12 +84,8 @@ export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
         ctx.signal.throwIfAborted();
         const done = error instanceof EtcdError && error.message === noDowngrade;
         if (!done && !mayHaveSucceeded(error)) {
-          throw asRollgateError(
-            error,
-            state.recipient,
-            'cancel the downgrade',
-            "Check the leader's server log.",
-          );
+          const remedy = "Check the leader's server log.";
+          throw asRollgateError(error, state.recipient, 'cancel the downgrade', remedy);
         }
         outcome = `${state.recipient}: ${messageOf(error)}`;
       }

@@ -146,10 +146,8 @@ async function verifyJoined(adapter: AdapterContext & Dependencies, node: NodeId
     throw error;
   });
   if (!state || state.role === 'none') return false;
-  const members = await adapter.observe(
-    { ...cluster, nodes: cluster.nodes.filter((n) => n.id !== node) },
-    ctx,
-  );
+  const nodes = cluster.nodes.filter((n) => n.id !== node);
+  const members = await adapter.observe({ ...cluster, nodes }, ctx);
   const [identity] = nodesOf(members).flatMap((n) => valueOf(n.identity) ?? []);
   if (identity === undefined) return false;
   // If the cluster ID comes from a configuration file, a separate cluster has the same ID.

@@ -1,61 +1,64 @@
 import { counted } from '../../core/format.js';
-import type { ClusterSpec, EffectContext, LeadershipFacet, NodeId } from '../../core/index.js';
-import { messageOf, RollgateError } from '../../core/index.js';
+import type { ClusterSpec, EffectContext, LeadershipFacet, NodeId, Observed } from '../../core/index.js';
+import { known, messageOf, RollgateError, unknown, valueOf } from '../../core/index.js';
 import { waitUntil } from '../../util/poll.js';
 import { orUnknown } from '../failures.js';
-import { type AdapterDependencies, callAdapter } from './adapter.js';
+import { type AdapterContext, type AdapterDependencies, callAdapter } from './adapter.js';
 import { requestChange } from './request-change.js';
 import type { Describe } from './describe.js';
 
 const rejoinMs = 30_000;
 const pollMs = 200;
 
+/** Returns the number of Raft groups or partitions that the node leads, which the adapter reports as `leads`. */
+async function countLedGroups(adapter: AdapterContext, node: NodeId): Promise<Observed<number>> {
+  const state = await orUnknown(callAdapter(adapter, node, 'observe', {}), adapter.ctx);
+  if (state.kind === 'unknown') return state;
+  const { leads } = state.value;
+  return leads === undefined ? unknown('the adapter does not report "leads"') : known(leads);
+}
+
 /**
  * Supports custom services whose nodes lead many Raft groups or partitions. Before a node stops, `handOver`
  * calls the adapter's `drain` operation until the node reports that it leads none. Afterward, `allow` makes
- * the node electable again.
+ * the node electable again with `rejoin`. Each method does nothing if the adapter (the operator's executable
+ * that controls the service) lacks the operation.
  */
 export function createLeadership(deps: AdapterDependencies, describe: Describe): LeadershipFacet {
   const supports = async (cluster: ClusterSpec, verb: 'drain' | 'rejoin', ctx: EffectContext) =>
     (await describe(cluster, ctx)).verbs.includes(verb);
-  /** Returns the number of groups that the node leads, or the reason why that is unknown. */
-  const countLed = async (
-    cluster: ClusterSpec,
-    node: NodeId,
-    ctx: EffectContext,
-  ): Promise<number | string> => {
-    const state = await orUnknown(callAdapter({ ...deps, cluster, ctx }, node, 'observe', {}), ctx);
-    if (state.kind === 'unknown') return state.reason;
-    return state.value.leads ?? 'the adapter does not report "leads"';
-  };
   return {
     async handOver(cluster, node, timeoutMs, ctx) {
       if (!(await supports(cluster, 'drain', ctx))) return;
-      let led = await countLed(cluster, node, ctx);
+      const adapter = { ...deps, cluster, ctx };
+      let ledGroups = await countLedGroups(adapter, node);
       // Skip the drain if the count is unknown, so that a node whose new version fails to start can still be
       // stopped.
-      if (typeof led === 'string') return;
+      if (valueOf(ledGroups) === undefined) return;
       const deadline = performance.now() + timeoutMs;
       let lastError = '';
       // Drain even a node that currently leads nothing, so that it is not elected before it stops.
       const tryDrain = async (): Promise<boolean> => {
+        // An attempt close to the deadline still gets one second to complete.
         const remainingMs = Math.max(1000, deadline - performance.now());
         try {
-          await requestChange({ ...deps, cluster, ctx }, node, 'drain', {}, remainingMs);
+          await requestChange(adapter, node, 'drain', {}, remainingMs);
         } catch (error) {
           ctx.signal.throwIfAborted();
+          // EFFECT_OVERTAKEN means that a newer fencing token superseded this activity. Other errors are
+          // retried.
           if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
           lastError = `; ${messageOf(error)}`;
           return false;
         }
-        led = await countLed(cluster, node, ctx);
-        return led === 0;
+        ledGroups = await countLedGroups(adapter, node);
+        return valueOf(ledGroups) === 0;
       };
       if (await waitUntil(tryDrain, { timeoutMs, pollMs }, ctx)) return;
       const remaining =
-        typeof led === 'string'
-          ? `the number of groups that the node still leads is unknown (${String(led)})`
-          : `the node still leads ${counted(led, 'group')}`;
+        ledGroups.kind === 'unknown'
+          ? `the number of groups that the node still leads is unknown (${ledGroups.reason})`
+          : `the node still leads ${counted(ledGroups.value, 'group')}`;
       throw new RollgateError(
         'GATE_HELD',
         `${node} did not transfer leadership of all its Raft groups or partitions within ${timeoutMs} ms: ${remaining}${lastError}`,

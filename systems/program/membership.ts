@@ -114,6 +114,7 @@ export function createMembership(deps: AdapterDependencies, observe: Observe): M
     promoteLearner: (cluster, node, ctx) =>
       change(cluster, node, 'promote', (member) => member?.role === 'voter', ctx),
     async removeMember(cluster, node, options, ctx) {
+      // Reject the removal if the responding server is not the process that the host would stop.
       const foreign = (await observe(cluster, ctx)).obstacles.find(
         (o) => o.code === otherServer && o.node === node,
       );
@@ -130,8 +131,7 @@ export function createMembership(deps: AdapterDependencies, observe: Observe): M
       };
       await change(cluster, node, 'remove', isGone, ctx);
       // The process may keep running without noticing its removal.
-      const spec = nodeSpec(cluster, node);
-      await deps.host(spec).lifecycle.stop(launch(cluster, node), options, ctx);
+      await deps.host(nodeSpec(cluster, node)).lifecycle.stop(launch(cluster, node), options, ctx);
     },
   };
 }

@@ -113,14 +113,8 @@ function connect(
       const limits = callOptions(timeoutMs, await describe());
       for (let tried = 1; ; tried++) {
         try {
-          const { entries } = await invokeAdapter(
-            deps,
-            cluster,
-            node(),
-            'read',
-            { prefix, stale: false },
-            limits,
-          );
+          const request = { prefix, stale: false };
+          const { entries } = await invokeAdapter(deps, cluster, node(), 'read', request, limits);
           return parseKey(entries.find(([key]) => key === prefix)?.[1]);
         } catch (error) {
           cursor++;

@@ -8,25 +8,30 @@ import { readStatuses, seriesOf } from '../status.js';
 import { binaryNames } from './verify-restore.js';
 
 /**
- * Checks during planning that the worker can obtain the binaries for the test restore of a backup. The
- * restore uses the version that the member runs. Backups are taken at the start of a run and before the
- * cluster version changes, so targets in another release series are needed too. Versions with a declared
- * directory are skipped, because the artifact check covers them.
+ * Checks during planning that the worker can obtain `etcd` and `etcdutl`, and returns a blocker for each
+ * version that it cannot obtain. A run verifies each backup by restoring it on the worker host, with the
+ * version that the member runs at that time. The check fetches the binaries and then discards them.
+ * @param targets The versions that the run will install.
  */
 export async function checkRestoreBinaries(
   etcd: EtcdOperation,
   targets: readonly string[],
 ): Promise<readonly Obstacle[]> {
   const { cluster, ctx, host } = etcd;
+  // If rollgate starts etcd itself, the binaries are in declared directories. Only nodes that a service
+  // manager starts may need a fetch, and the first such node represents them all.
   const node = cluster.nodes.find((n) => host(n).lifecycle.usesServiceConfig);
   if (!node) return [];
   const running = (await readStatuses(etcd)).flatMap((s) => s.status?.version ?? []);
+  // The first backup uses a running version. Another backup precedes a change of the cluster version, which
+  // happens only for a target in another release series (such as 3.6 after 3.5).
   const otherSeries = targets.filter((target) =>
     running.some((version) => seriesOf(version) !== seriesOf(target)),
   );
   const obstacles: Obstacle[] = [];
   for (const version of new Set([...running, ...otherSeries])) {
     const artifact = cluster.artifacts[version];
+    // Another preflight check covers versions with a directory in `spec.artifacts`.
     if (artifact?.path !== undefined) continue;
     const directory = await mkdtemp(join(tmpdir(), 'rollgate-programs-'));
     try {

@@ -83,11 +83,11 @@ export async function withPrivateMember<T>(
 
 /** Stops the private member on a scratch node if one is running. */
 export const stopPrivateMember = (host: NodeHost, ctx: EffectContext): Promise<void> =>
-  host.lifecycle.stop(
-    privateLaunch(host.node, { name: host.node.id, client: 0, peer: 0 }, []),
-    stopLimits,
-    ctx,
-  );
+  host.lifecycle.stop(lookupSpec(host.node), stopLimits, ctx);
+
+/** Returns a launch specification for finding or stopping the process, for which the ports are irrelevant. */
+const lookupSpec = (node: NodeSpec): LaunchSpec =>
+  privateLaunch(node, { name: node.id, client: 0, peer: 0 }, []);
 
 export const artifactAbsent = (cluster: ClusterSpec, version: string): RollgateError =>
   new RollgateError(
@@ -158,8 +158,7 @@ async function waitUntilHealthy(
   { node: scratch, lifecycle }: NodeHost,
 ): Promise<void> {
   const readHealth = async (): Promise<Observed<string>> => {
-    const launch = privateLaunch(scratch, { name: scratch.id, client: 0, peer: 0 }, []);
-    const status = await lifecycle.status(launch, ctx);
+    const status = await lifecycle.status(lookupSpec(scratch), ctx);
     if (status.kind === 'stopped') throw exitedEarly(scratch);
     // An exceeded quota blocks only writes.
     return orUnknown(client.get(cluster, scratch.id, '/health?exclude=NOSPACE', { signal: ctx.signal }), ctx);

@@ -55,12 +55,8 @@ export async function verifyRestore(
   try {
     const directory = await ensureScratchDirectory(files, ctx);
     const copy = { names: binaryNames, directory: join(directory, 'programs') };
-    const binaries = await origin.scratch.fetchBinaries(
-      version,
-      source.cluster.artifacts[version],
-      copy,
-      ctx,
-    );
+    const artifact = source.cluster.artifacts[version];
+    const binaries = await origin.scratch.fetchBinaries(version, artifact, copy, ctx);
     const cluster = { ...source.cluster, artifacts: { [version]: binaries } };
     const tool: Etcdutl = { host: files, cluster, version };
     const path = await copyIntoDirectory(snapshot.path, directory, 'snapshot.db');

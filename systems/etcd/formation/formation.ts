@@ -1,4 +1,4 @@
-import type { FormationFacet, NodeSpec } from '../../../core/index.js';
+import type { FormationFacet } from '../../../core/index.js';
 import { RollgateError } from '../../../core/index.js';
 import { stopPrivateMember } from '../backup/private-member.js';
 import { checkDatabase, toolTimeoutMs } from '../backup/snapshot-file.js';
@@ -57,6 +57,8 @@ const finalizeSeed =
     const { suffix, kept } =
       (await readMilestone(files, finalizing)) ?? (await beginFinalize(workspace, files, version));
 
+    // The directories show how far an earlier attempt got. If both have data, nothing has moved. If only the
+    // scratch directory has data, the first rename is done. If only the node has data, both renames are done.
     const isInScratch = await hasData(workspace.seed, ctx);
     const isInPlace = await hasData(host, ctx);
     if (isInScratch && isInPlace) await host.data.moveAside(suffix, launch(cluster, seed), ctx);
@@ -126,24 +128,14 @@ const discardSeed =
     if (files !== undefined && record !== undefined) {
       const isInPlace = await hasData(host, ctx);
       if (isInPlace && !(await hasData(workspace.seed, ctx))) return;
-      if (!isInPlace) await deps.host(withDataDir(node, record.kept)).copies.moveTo(node, ctx);
+      const original = { ...node, host: { ...node.host, dataDir: record.kept } };
+      if (!isInPlace) await deps.host(original).copies.moveTo(node, ctx);
       await deleteMilestone(files, finalizing);
     }
-    for (const scratch of [workspace.snapshotCopy, workspace.seedCopy, workspace.inspectionCopy])
-      await stopPrivateMember(scratch, ctx);
+    const copies = [workspace.snapshotCopy, workspace.seedCopy, workspace.inspectionCopy];
+    for (const scratch of copies) await stopPrivateMember(scratch, ctx);
     // Delete the milestones (`files`) last, so that a retry after a crash can still read them.
-    for (const scratch of [
-      workspace.snapshotCopy,
-      workspace.seedCopy,
-      workspace.inspectionCopy,
-      workspace.seed,
-      workspace.files,
-    ]) {
+    for (const scratch of [...copies, workspace.seed, workspace.files]) {
       await scratch.copies.removeScratch(ctx);
     }
   };
-
-const withDataDir = (node: NodeSpec, dataDir: string): NodeSpec => ({
-  ...node,
-  host: { ...node.host, dataDir },
-});

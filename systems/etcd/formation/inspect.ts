@@ -1,13 +1,13 @@
 import type { FormationFacet, NodeId, Observed, StandaloneView } from '../../../core/index.js';
 import { known, messageOf, unknown } from '../../../core/index.js';
 import { countKeys, readHash, readRevision } from '../backup/kv-hash.js';
-import { stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
+import { withPrivateMember } from '../backup/private-member.js';
 import { checkDatabase, toolTimeoutMs } from '../backup/snapshot-file.js';
 import type { EtcdContext, EtcdDeps } from '../context.js';
 import { launch } from '../launch.js';
 import { readMembers } from '../member-list.js';
 import { compareSeries, readClusterLevel, readStatus, seriesOf } from '../status.js';
-import { type Workspace, openWorkspace } from './workspace.js';
+import { copyData, openWorkspace, type Workspace } from './workspace.js';
 import { isResponding, bytesForCopy } from './snapshot.js';
 import { databasePath, readStoredState, type StoredState } from './stored-membership.js';
 
@@ -66,12 +66,7 @@ async function inspectContent(
   }
 }
 
-interface DirectoryFacts {
-  readonly path: string;
-  readonly bytes: number;
-  readonly freeBytes: number;
-  readonly empty: boolean;
-}
+type DirectoryFacts = NonNullable<Awaited<ReturnType<Workspace['host']['data']['inspect']>>>;
 
 const unknownContent = (reason: string): Content => ({
   series: unknown(reason),
@@ -129,8 +124,7 @@ async function inspectStopped(workspace: Workspace, facts: DirectoryFacts): Prom
   try {
     const tool = { host, cluster, version };
     await checkDatabase(tool, databasePath(facts.path), toolTimeoutMs(facts.bytes), ctx);
-    await stopPrivateMember(workspace.inspectionCopy, ctx);
-    await host.copies.copyTo(workspace.inspectionCopy.node, launch(cluster, node.id), ctx);
+    await copyData(workspace, host, workspace.inspectionCopy);
     const options = { version, name: node.id };
     const checked = await withPrivateMember(workspace, workspace.inspectionCopy, options, (member) =>
       inspectRunning(member, member.node),

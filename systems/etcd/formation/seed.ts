@@ -3,16 +3,17 @@ import { type FormationFacet, messageOf, RollgateError } from '../../../core/ind
 import { digestFile } from '../../backup-file.js';
 import { countKeys, readHashAt, formatHash, type KvHash, parseHash, sameHash } from '../backup/kv-hash.js';
 import type { PrivateMember } from '../backup/private-member.js';
-import { ensureScratchDirectory, stopPrivateMember, withPrivateMember } from '../backup/private-member.js';
+import { ensureScratchDirectory, withPrivateMember } from '../backup/private-member.js';
 import { restoreSnapshot, toolTimeoutMs } from '../backup/snapshot-file.js';
 import { settingsOf } from '../client.js';
 import type { EtcdDeps } from '../context.js';
-import { launch, peerUrl } from '../launch.js';
+import { peerUrl } from '../launch.js';
 import { readMembers } from '../member-list.js';
 import {
+  copyData,
+  deleteMilestone,
   filesDirectory,
   finalizing,
-  deleteMilestone,
   hasData,
   missingError,
   openWorkspace,
@@ -78,8 +79,7 @@ export const verifySeed =
       return { verdict: 'unknown', observed, required };
     }
     try {
-      await stopPrivateMember(workspace.seedCopy, ctx);
-      await workspace.seed.copies.copyTo(workspace.seedCopy.node, launch(cluster, seed), ctx);
+      await copyData(workspace, workspace.seed, workspace.seedCopy);
       const actual = await withPrivateMember(
         workspace,
         workspace.seedCopy,

@@ -8,7 +8,6 @@ import { countKeys, formatHash, readHash } from '../backup/kv-hash.js';
 import {
   chownToDirectoryOwner,
   ensureScratchDirectory,
-  stopPrivateMember,
   withPrivateMember,
 } from '../backup/private-member.js';
 import { checkDatabase, fetchSnapshot, toolTimeoutMs } from '../backup/snapshot-file.js';
@@ -17,14 +16,15 @@ import { launch } from '../launch.js';
 import { processUnknown } from '../process.js';
 import { readStatus } from '../status.js';
 import {
+  copyData,
+  deleteMilestone,
   filesDirectory,
   finalizing,
-  deleteMilestone,
-  type Workspace,
   openWorkspace,
   readMilestone,
   seedRestored,
   snapshotTaken,
+  type Workspace,
   writeMilestone,
 } from './workspace.js';
 import { databasePath, requireStandalone } from './stored-membership.js';
@@ -42,7 +42,7 @@ export const takeSnapshot =
     if (existing !== undefined) return existing;
 
     await requireStopped(workspace);
-    const { host } = workspace;
+    const { host, snapshotCopy } = workspace;
     const dataDir = await requireSpaceForCopy(workspace);
     await requireStandalone(seed, dataDir);
     // This check blocks if a running etcd has locked the file, and detects corruption before anything is
@@ -51,16 +51,12 @@ export const takeSnapshot =
     await checkDatabase({ host, cluster, version }, databasePath(dataDir), toolTimeoutMs(bytes), ctx);
 
     const dataFingerprint = await fingerprint(dataDir);
-    await stopPrivateMember(workspace.snapshotCopy, ctx);
-    await host.copies.copyTo(workspace.snapshotCopy.node, launch(cluster, seed), ctx);
+    await copyData(workspace, host, snapshotCopy);
     const files = await ensureScratchDirectory(workspace.files, ctx);
-    const snapshot = await withPrivateMember(
-      workspace,
-      workspace.snapshotCopy,
-      { version, name: seed },
-      (member) => saveSnapshot(member, member.node, files),
+    const snapshot = await withPrivateMember(workspace, snapshotCopy, { version, name: seed }, (member) =>
+      saveSnapshot(member, member.node, files),
     );
-    await workspace.snapshotCopy.copies.removeScratch(ctx);
+    await snapshotCopy.copies.removeScratch(ctx);
     await deleteMilestone(files, seedRestored);
     await writeMilestone(files, snapshotTaken, { ...snapshot, fingerprint: dataFingerprint, version });
     return snapshot;

@@ -7,6 +7,8 @@ import { readJson, writeJson } from '../../backup-file.js';
 import { settingsOf } from '../client.js';
 import type { EtcdContext, EtcdOperation } from '../context.js';
 import { requireWalInDataDir } from '../membership/start-member.js';
+import { stopPrivateMember } from '../backup/private-member.js';
+import { launch } from '../launch.js';
 
 /*
  * The temporary directories and progress records of cluster formation, which turns a standalone etcd into the
@@ -105,6 +107,16 @@ export const deleteMilestone = (directory: string, step: { name: string }): Prom
 /** Returns the directory of the snapshot and the milestones, or undefined if it does not exist. */
 export const filesDirectory = async (workspace: Workspace): Promise<string | undefined> =>
   (await workspace.files.data.inspect(workspace.ctx))?.path;
+
+/** Copies the data of `from` to a scratch node, after stopping any etcd that an earlier attempt left there. */
+export async function copyData(
+  { cluster, node, ctx }: Workspace,
+  from: NodeHost,
+  to: NodeHost,
+): Promise<void> {
+  await stopPrivateMember(to, ctx);
+  await from.copies.copyTo(to.node, launch(cluster, node.id), ctx);
+}
 
 export async function hasData(host: NodeHost, ctx: EffectContext): Promise<boolean> {
   const facts = await host.data.inspect(ctx);

@@ -13,6 +13,7 @@ const scriptActions = {
   list: 'list incomplete initial syncs',
   drop: 'clean up an incomplete initial sync',
 } as const;
+type Action = keyof typeof scriptActions;
 
 /** A syncing member writes continuously, so this long without a write means that the sync has stalled. */
 export const idleSeconds = 120;
@@ -29,11 +30,7 @@ export const idleSeconds = 120;
 export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
   const dataDir = DataDirectory.parse(host.node.host) ?? '';
   type RunOptions = Partial<Pick<ToolRun, 'args' | 'env' | 'input'>>;
-  const run = async (
-    action: keyof typeof scriptActions,
-    id: string,
-    options: RunOptions = {},
-  ): Promise<string[]> => {
+  const run = async (action: Action, id: string, options: RunOptions = {}): Promise<string[]> => {
     const args = ['-c', script, 'sh', action, dataDir, id, ...(options.args ?? [])];
     const tool = { ...options, artifact: '/bin', executable: 'sh', args, timeoutMs: 120_000 };
     const { code, stdout, stderr } = await host.exec.run(tool, ctx);
@@ -44,11 +41,7 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
       `Check the contents and permissions of ${dataDir} on the host, then retry.`,
     );
   };
-  const claimAndRun = async (
-    action: keyof typeof scriptActions,
-    id: string,
-    options?: RunOptions,
-  ): Promise<void> => {
+  const claimAndRun = async (action: Action, id: string, options?: RunOptions): Promise<void> => {
     await host.lock.claim(ctx);
     await run(action, id, options);
   };

@@ -34,6 +34,7 @@ export async function inspectGrowth(
   etcd: EtcdOperation,
   wanted: GrowthRequest,
 ): Promise<Pick<GrowthPreflight, 'obstacles' | 'effects'>> {
+  // `members` are the current members, and `begun` are the nodes that have already started to join.
   const existing = withOnly(etcd.cluster, [...wanted.members, ...wanted.rebuild, ...wanted.begun]);
   const list = await readLeaderView({ ...etcd, cluster: existing });
   const check = { ...etcd, wanted, list };
@@ -117,12 +118,11 @@ async function connectError(
   address: string,
 ): Promise<string> {
   const spec = nodeSpec(cluster, from);
+  // For example, `[::1]:2380` becomes `/dev/tcp/::1/2380`.
   const path = address.replace(/^\[?(.*?)\]?:(\d+)$/, '/dev/tcp/$1/$2');
   const args = ['-c', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
-  const { code, stderr } = await host(spec).exec.run(
-    { artifact: '/bin', executable: 'sh', args, timeoutMs: 20_000 },
-    ctx,
-  );
+  const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 20_000 };
+  const { code, stderr } = await host(spec).exec.run(tool, ctx);
   return code === 0
     ? ''
     : stderr.replace(/\n.*/s, '').replace(/^\/dev\/tcp\S*: (line \d+: )?/, '') || 'timed out after 5 s';

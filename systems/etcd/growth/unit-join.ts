@@ -37,7 +37,7 @@ interface UnitNode extends EtcdOperation {
 
 function openNode({ host, cluster, node, ctx }: UnitNode) {
   const spec = nodeSpec(cluster, node);
-  return { spec, ctx, host: host(spec), sync: initialSyncOn(host(spec), ctx) };
+  return { ctx, host: host(spec), sync: initialSyncOn(host(spec), ctx) };
 }
 
 const readMember = async (unit: UnitNode) => memberOf(await readLeaderView(unit), unit.node);
@@ -73,6 +73,8 @@ export async function joinCluster(unit: UnitNode): Promise<void> {
   const { host, sync, ctx } = openNode(unit);
   const member = await readMember(unit);
   if (member?.role === 'voter') return;
+  // A matching join record means that an earlier attempt completed the sync. Otherwise, a sync that is still
+  // making progress (`works`) continues, and any other sync starts over.
   if (member && (await readJoinRecord(host, ctx)) === member.id) return sync.commit(member.id);
   const isSyncing = member !== undefined && (await sync.status(member.id)).state === 'works';
   const id = isSyncing ? member.id : await startSync(unit);

@@ -3,13 +3,13 @@ import { isIP, isIPv4 } from 'node:net';
 import type { ClusterSpec, EffectContext, NodeHost, NodeSpec, Obstacle } from '../../../core/index.js';
 import { DataDirectory } from '../../data-directory.js';
 import { settingsOf } from '../client.js';
-import { isLoopback } from '../discover.js';
 import { peerUrl } from '../launch.js';
 import { withoutScheme } from '../member-list.js';
 import { forceNewClusterObstacles } from '../next-version/next-version.js';
 import { whyConfigRejected } from '../next-version/validate-config.js';
 import { runOnHost } from '../process.js';
 import { memberNameOf, settingOf, type UnitConfig, readUnitConfig } from './unit-settings.js';
+import { isLoopback } from '../discover.js';
 
 interface Joiner {
   readonly host: NodeHost;
@@ -53,11 +53,8 @@ export async function unitObstacles(
   if (settingOf(unit, 'initial-advertise-peer-urls') !== peer)
     problems.push(['initial-advertise-peer-urls', peer]);
   const others = cluster.nodes.filter(({ id }) => id !== host.node.id).map(({ address }) => address);
-  if (
-    settingOf(unit, 'advertise-client-urls')
-      .split(',')
-      .some((url) => others.includes(withoutScheme(url)))
-  )
+  const advertised = settingOf(unit, 'advertise-client-urls').split(',');
+  if (advertised.some((url) => others.includes(withoutScheme(url))))
     problems.push(['advertise-client-urls', client]);
   const remedy = `Correct the etcd configuration of ${host.node.id} or the cluster file. If you edit the systemd unit, run systemctl daemon-reload. Do not start the node yourself.`;
   const obstacles: Obstacle[] = problems.map(([name, needed, specificRemedy]) => ({
@@ -66,12 +63,8 @@ export async function unitObstacles(
     remedy: specificRemedy ?? remedy,
     message: `etcd setting ${name} on ${host.node.id} is ${settingOf(unit, name) || 'not set'}, but must be ${needed}`,
   }));
-  const rejection = await whyConfigRejected(
-    host,
-    { artifact: '', executable: unit.program, args: [] },
-    unit,
-    ctx,
-  );
+  const command = { artifact: '', executable: unit.program, args: [] };
+  const rejection = await whyConfigRejected(host, command, unit, ctx);
   if (rejection !== undefined) {
     const message = `etcd rejects the configuration of ${host.node.id}: ${rejection}`;
     obstacles.push({ code: 'JOINER_SETTINGS', node: host.node.id, message, remedy });
@@ -137,6 +130,7 @@ async function checkTlsFiles(
 ): Promise<Problem[]> {
   const { host, unit, ctx } = joiner;
   const cert = `${prefix}cert-file`;
+  // With auto-tls (`1`, `t` or `true`), etcd generates its own certificate.
   if (settingOf(unit, cert) === '' && /^[1tT]/.test(settingOf(unit, `${prefix}auto-tls`))) return [];
   const problems: Problem[] = [];
   const ca = `${prefix}trusted-ca-file`;

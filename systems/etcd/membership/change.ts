@@ -137,12 +137,8 @@ export async function readLeaderView(etcd: EtcdContext): Promise<LeaderView> {
     return { leader: leader.id, clusterId, members: await readMembers(etcd, leader.id) };
   } catch (error) {
     ctx.signal.throwIfAborted();
-    throw asRollgateError(
-      error,
-      leader.id,
-      'list the cluster members',
-      `Check the server log of ${leader.id}, then retry.`,
-    );
+    const remedy = `Check the server log of ${leader.id}, then retry.`;
+    throw asRollgateError(error, leader.id, 'list the cluster members', remedy);
   }
 }
 

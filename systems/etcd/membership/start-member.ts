@@ -84,6 +84,7 @@ async function requireMemberData(host: NodeHost, member: ListedMember, ctx: Effe
   const facts = await host.data.inspect(ctx);
   const empty = facts === undefined || facts.empty;
   const ownerId = empty ? undefined : await readJoinRecord(host, ctx);
+  // Data without a join record is accepted, because promotion deletes the record.
   if (!empty && (ownerId === undefined || ownerId === member.id)) return;
   const problem = ownerId === undefined ? 'is empty' : `belongs to member ${hex(ownerId)}`;
   throw new RollgateError(
@@ -160,11 +161,6 @@ export async function readJoinRecord(host: NodeHost, ctx: EffectContext): Promis
 export const writeJoinRecord = (host: NodeHost, memberId: string, ctx: EffectContext): Promise<void> =>
   host.files.write(joinRecordFile, `${memberId}\n`, ctx);
 
-/** Deletes the join record. After promotion, the member list itself shows that the member has joined. */
-async function deleteJoinRecord(host: NodeHost, ctx: EffectContext): Promise<void> {
-  if ((await readJoinRecord(host, ctx)) !== undefined) await host.files.remove(joinRecordFile, ctx);
-}
-
 export const notAMember = (node: NodeId): RollgateError =>
   new RollgateError(
     'SYSTEM_REFUSED',
@@ -225,6 +221,7 @@ export async function promoteLearner(etcd: EtcdOperation, node: NodeId): Promise
       `Make sure that ${node} is running and reachable from the worker and the other members, then retry.`,
     );
   }
-  const spec = nodeSpec(cluster, node);
-  await deleteJoinRecord(host(spec), ctx);
+  // After promotion, the member list itself shows that the member has joined.
+  const nodeHost = host(nodeSpec(cluster, node));
+  if ((await readJoinRecord(nodeHost, ctx)) !== undefined) await nodeHost.files.remove(joinRecordFile, ctx);
 }

@@ -1,11 +1,4 @@
-import type {
-  ClusterSpec,
-  Dependents,
-  EffectContext,
-  NodeHost,
-  NodeSpec,
-  Obstacle,
-} from '../../../core/index.js';
+import type { ClusterSpec, Dependents, NodeHost, NodeSpec, Obstacle } from '../../../core/index.js';
 import { messageOf } from '../../../core/index.js';
 import { loadScript } from '../../../shell/load-script.js';
 import type { EtcdOperation } from '../context.js';
@@ -33,10 +26,9 @@ const readVersions = async (etcd: EtcdOperation) =>
  * check that cannot run yields a note instead of a blocker.
  */
 export async function checkNextConfig(etcd: EtcdOperation, targets: readonly string[]): Promise<Dependents> {
-  const { cluster, ctx } = etcd;
   const versions = await readVersions(etcd);
   const results = await Promise.all(
-    cluster.nodes.map((node) => checkMember(etcd.host(node), cluster, versions.get(node.id), targets, ctx)),
+    etcd.cluster.nodes.map((node) => checkMember(etcd, etcd.host(node), versions.get(node.id), targets)),
   );
   return { notes: results.flatMap((r) => r.notes), obstacles: results.flatMap((r) => r.obstacles) };
 }
@@ -59,11 +51,10 @@ export async function checkV2Data(
 }
 
 async function checkMember(
+  { cluster, ctx }: EtcdOperation,
   host: NodeHost,
-  cluster: ClusterSpec,
   runningVersion: string | undefined,
   targets: readonly string[],
-  ctx: EffectContext,
 ): Promise<Dependents> {
   let configs: StartupConfigs;
   try {

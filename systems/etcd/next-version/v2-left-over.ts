@@ -48,16 +48,10 @@ export async function v2DataObstacles(
       return [unchecked(id, reason, installRemedy)];
     }
     const walDir = await findWalDirectory(host, cluster, ctx).catch(() => undefined);
-    const args = [
-      'check',
-      'v2store',
-      `--data-dir=${dataDir}`,
-      ...(walDir === undefined ? [] : [`--wal-dir=${walDir}`]),
-    ];
-    const { code, stdout, stderr } = await host.exec.run(
-      { artifact, executable: 'etcdutl', args, timeoutMs: 300_000 },
-      ctx,
-    );
+    const args = ['check', 'v2store', `--data-dir=${dataDir}`];
+    if (walDir !== undefined) args.push(`--wal-dir=${walDir}`);
+    const tool = { artifact, executable: 'etcdutl', args, timeoutMs: 300_000 };
+    const { code, stdout, stderr } = await host.exec.run(tool, ctx);
     if (code === 0) return [];
     const output = `${stdout}\n${stderr}`.trim();
     const custom = v2Detected.exec(output)?.[0];
