@@ -131,11 +131,8 @@ async function transfer(copy: TableCopy, range: TableRange): Promise<CopySize> {
   // Both databases have the same encoding, so no conversion is needed.
   const options = `(FORMAT text, ENCODING ${source.escapeLiteral(sourceTable.encoding)})`;
   const columns = sourceTable.columns.join(', ');
-  const out = source.query(
-    copyTo(
-      `COPY (SELECT ${sourceTable.columns.map((c) => `t.${c}`).join(', ')} FROM ${rows}) TO STDOUT ${options}`,
-    ),
-  );
+  const selectList = sourceTable.columns.map((column) => `t.${column}`).join(', ');
+  const out = source.query(copyTo(`COPY (SELECT ${selectList} FROM ${rows}) TO STDOUT ${options}`));
   const list = sourceTable.columns.length === 0 ? '' : ` (${columns})`;
   const sink = destination.query(copyFrom(`COPY ${targetTable.name}${list} FROM STDIN ${options}`));
   const meter = new Transform({

@@ -93,11 +93,10 @@ export function createInspect(sessions: Sessions): MigrationFacet['inspect'] {
 /** Reports the target's additional superusers, because they gain full access to the migrated data. */
 async function superuserNotes(source: Inspected, destination: Inspected): Promise<string[]> {
   const roles = await targetOnlySuperusers(source.client, destination.client);
-  return roles.length === 0
-    ? []
-    : [
-        `these roles are superusers on ${serverLabel(destination)} but not on ${serverLabel(source)}: ${roles.join(', ')}`,
-      ];
+  if (roles.length === 0) return [];
+  return [
+    `these roles are superusers on ${serverLabel(destination)} but not on ${serverLabel(source)}: ${roles.join(', ')}`,
+  ];
 }
 
 /**
@@ -109,13 +108,11 @@ export async function fenceNotes(source: Inspected, destination: Inspected): Pro
     method === 'login'
       ? `${when}, database ${settingsOf(cluster).database} on ${cluster.name} rejects all client connections, including those of superusers, monitoring and backup tools`
       : `${when}, a trigger on each table in ${cluster.name} rejects all client writes (creating and dropping the trigger briefly locks the table)`;
+  const targetMethod = await chooseFenceMethod(source.client, destination.cluster);
+  const sourceMethod = await chooseFenceMethod(source.client, source.cluster, destination.versionNumber);
   return [
-    note(destination, 'until the cutover', await chooseFenceMethod(source.client, destination.cluster)),
-    note(
-      source,
-      'after the cutover',
-      await chooseFenceMethod(source.client, source.cluster, destination.versionNumber),
-    ),
+    note(destination, 'until the cutover', targetMethod),
+    note(source, 'after the cutover', sourceMethod),
   ];
 }
 

@@ -53,11 +53,8 @@ export async function dumpSchema(
 ): Promise<string> {
   const { source, destination } = servers;
   const binary = settingsOf(destination.cluster).pgDump ?? settingsOf(source.cluster).pgDump ?? 'pg_dump';
-  const baseEnv = Object.fromEntries(
-    inheritedVariables.flatMap((name) =>
-      process.env[name] === undefined ? [] : [[name, process.env[name]]],
-    ),
-  );
+  const inherited = inheritedVariables.filter((name) => process.env[name] !== undefined);
+  const baseEnv = Object.fromEntries(inherited.map((name) => [name, process.env[name]]));
   await requireVersion(servers, binary, baseEnv, ctx);
   const conninfo = parseConninfo(await subscriptionConninfo(sessions, source.cluster, source.node));
   const env = {
@@ -79,6 +76,7 @@ export async function dumpSchema(
     `--exclude-schema=${bookkeeping}`,
     '--no-password',
   ];
+  // Retry only lock timeouts, which `pg_dump` implements with `statement_timeout`.
   const dump = await poll(
     () => execute(binary, args, env, ctx).catch((error: unknown) => ({ error })),
     (result) =>

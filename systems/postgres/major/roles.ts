@@ -60,19 +60,22 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     await client.query(suppressLogging);
     const onTarget = new Map((await readRoles(client)).map((role) => [role.name, role]));
     const recorded = new Set((await readFact<string[]>(client, rolesFact)) ?? []);
+    // On a retry, the roles that an earlier attempt created exist already, but do not count as shared.
     const created = source.roles.filter(({ name }) => recorded.has(name) || !onTarget.has(name));
     const shared = source.roles.filter((role) => !created.includes(role));
     const existing = shared.flatMap(({ name }) => onTarget.get(name) ?? []);
     const fenced = [...created, ...shared.filter((role) => !isOperational(onTarget.get(role.name) ?? role))];
     const names = namesOf(source.roles);
     const known = new Set([...names, ...onTarget.keys()]);
+    // Record the undo statements only once, while the target is still in its original state.
     if ((await readFact(client, databaseFact)) === undefined) {
       await writeFact(client, databaseFact, [
         ...(await settingsUndo(client, source, namesOf(shared), known)),
         ...rolesUndo(existing, await readMemberships(client), source.memberships),
       ]);
     }
-    const users = [settingsOf(pair.source).user, settingsOf(pair.destination).user];
+    const targetUser = settingsOf(pair.destination).user;
+    const users = [settingsOf(pair.source).user, targetUser];
     for (const statement of [
       ...created.flatMap((role) => roleStatements(role, onTarget.get(role.name))),
       ...shared
@@ -83,9 +86,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
       await client.query(statement);
     }
     // Replication runs as this role, and may depend on what an operator has set for it on the destination.
-    const kept = (await readSettings(client)).filter(
-      ({ role }) => role === settingsOf(pair.destination).user,
-    );
+    const kept = (await readSettings(client)).filter(({ role }) => role === targetUser);
     await copySettings(client, { ...source, settings: [...source.settings, ...kept] }, names, known);
     await fenceIdleDatabase(client, pair.destination);
     await writeFact(client, rolesFact, [...new Set([...recorded, ...namesOf(created)])]);

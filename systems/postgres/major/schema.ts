@@ -64,25 +64,25 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
     yieldsRows(client, "SELECT FROM pg_namespace WHERE nspname = 'public'"),
   );
   const [definitions, rest] = [await dump('pre-data'), await dump('post-data')];
-  const before = [...definitions, ...rest.filter(isValidatedCheck)];
-  const after = rest.filter((statement) => !isValidatedCheck(statement));
+  const beforeCopy = [...definitions, ...rest.filter(isValidatedCheck)];
+  const afterCopy = rest.filter((statement) => !isValidatedCheck(statement));
   await copyRoles(sessions, pair, ctx);
 
-  const progress = { statement: 0, of: before.length };
+  const progress = { statement: 0, of: beforeCopy.length };
   const session = { name: 'schema', settings, progress: () => ({ ...progress }) };
   await longSession(destination, ctx, session, (client) =>
     exclusiveTransaction(client, async () => {
       if (await isSchemaCopied(client)) return;
       await requireEmpty({ client, cluster: pair.destination, node: destination.node });
       if (!hasPublic) await client.query('DROP SCHEMA IF EXISTS public');
-      for (const statement of before.filter(isUserStatement)) {
+      for (const statement of beforeCopy.filter(isUserStatement)) {
         await apply(client, statement, destination.node);
         progress.statement += 1;
       }
       await suspendForcedRls(client);
       await fenceIdleDatabase(client, pair.destination);
       await writeFact(client, preData, { at: new Date().toISOString() });
-      await writeFact(client, postData, after.filter(isUserStatement));
+      await writeFact(client, postData, afterCopy.filter(isUserStatement));
     }),
   );
 }
@@ -199,7 +199,7 @@ export function schemaStatements(dump: string): SchemaStatement[] {
   let words: string[] = [];
   let parentheses = 0;
   let blocks = 0;
-  let last = '';
+  let previousWord = '';
 
   for (const token of tokenize(dump)) {
     if (token.kind === 'comment') {
@@ -223,8 +223,8 @@ export function schemaStatements(dump: string): SchemaStatement[] {
     if (words.length < 4) words.push(word);
     if (!createsRoutine(words)) continue;
     // `begin` and `atomic` are valid unquoted names, so only the pair counts. `case` and `end` are reserved.
-    if (word === 'atomic' && last === 'begin' && blocks === 0) blocks = 1;
-    last = word;
+    if (word === 'atomic' && previousWord === 'begin' && blocks === 0) blocks = 1;
+    previousWord = word;
     if (word === 'case' && blocks > 0) blocks += 1;
     if (word === 'end' && blocks > 0) blocks -= 1;
   }
@@ -239,7 +239,10 @@ const setsUp = (sql: string): boolean => /^(?:SET\s|SELECT\s+pg_catalog\.set_con
 const createsRoutine = (words: readonly string[]): boolean =>
   /^create (?:or replace )?(?:function|procedure)\b/.test(words.join(' '));
 
-/** Parses the comment that `pg_dump` writes before each entry. Names in it never contain line breaks. */
+/**
+ * Parses the comment that `pg_dump` writes before each entry, such as `-- Name: orders; Type: TABLE; Schema:
+ * public; Owner: app`. Names in it never contain line breaks.
+ */
 function parseEntryHeader(comment: string): string | undefined {
   const match = /^-- (?:Data for )?Name: (.*); Type: ([^;]*); Schema: (.*); Owner: /.exec(comment);
   if (!match) return undefined;

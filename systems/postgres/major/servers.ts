@@ -25,7 +25,10 @@ export const pairPrimaries = async (sessions: Sessions, pair: Pair): Promise<Ser
   destination: await locatePrimary(sessions, pair.destination),
 });
 
-/** Locates the publisher and the subscriber of a direction concurrently, with `primaryOf` or `primaryOrError`. */
+/**
+ * Locates the publisher and the subscriber of a direction concurrently, with `locatePrimary` or
+ * `primaryOrError`.
+ */
 export const streamPrimaries = <T>(
   sessions: Sessions,
   pair: Pair,
@@ -33,3 +36,9 @@ export const streamPrimaries = <T>(
   locate: (sessions: Sessions, cluster: ClusterSpec) => Promise<T>,
 ): Promise<[sender: T, receiver: T]> =>
   Promise.all([locate(sessions, pair[senderOf(direction)]), locate(sessions, pair[receiverOf(direction)])]);
+
+/** Runs `body` for both clusters concurrently. */
+export async function onBothSides<T>(body: (side: Side) => Promise<T>): Promise<Record<Side, T>> {
+  const [source, destination] = await Promise.all([body('source'), body('destination')]);
+  return { source, destination };
+}

@@ -23,7 +23,7 @@ import type { Sessions } from '../../server/sessions.js';
 import { dropFacts, factTable, hasBookkeeping, markerTable, readFact, writeFact } from '../bookkeeping.js';
 import { largeObjectsRemedy } from '../obstacles/objects.js';
 import { restoreForcedRls, suspendForcedRls } from '../row-security.js';
-import { streamPrimaries } from '../servers.js';
+import { onBothSides, streamPrimaries } from '../servers.js';
 import { unmute } from '../stream/muting.js';
 import type { ClientRoles } from './clients.js';
 import {
@@ -57,13 +57,27 @@ import { waitForStandbyFlush } from './standbys.js';
 import { openWriters, countStrayWrites } from './stray-writes.js';
 
 /*
- * The second half of a switch between the clusters of a major upgrade. After fence.ts has fenced the sender
- * (the cluster that had the writes), this module activates the receiver. The direction is `forward` for a
- * cutover and `back` for a failback.
+ * The second half of the cutover (direction `forward`) or failback (`back`) of a major upgrade. After
+ * fence.ts has fenced the sender (the cluster that had the writes), this module activates, or "opens", the
+ * receiver. See ../README.md for the whole sequence.
+ *
+ * The fence keeps clients out in two layers: roles lose `LOGIN`, and the *database fence*, a database
+ * setting, stops the roles that must keep it. Three types describe the same fence in different places:
+ * - `SideFence` is the result that the workflow got from fence.ts. It may be stale by now.
+ * - `FenceFact` is the authoritative record on the sender. A fact is a JSON row in the bookkeeping table.
+ * - `FenceIdentity` is only the final LSN (`position`) and the start time (`from`). Stored on the receiver,
+ *   it is the single-use *permit* to accept writes.
+ *
+ * In a `FenceFact`, `logins` lists the roles that lost `LOGIN`, and `stay` the standby roles that keep it.
+ * `marker` names the last row replicated to the receiver, and `checkMs` is the timeout for finding stray
+ * writes, which bypassed the fence.
  */
 
 interface CutOverOptions {
-  /** Called after each step, so that tests can interrupt the cutover there. */
+  /**
+   * Lets tests interrupt the cutover after each step: fence verified (`closed`), publication muted, second
+   * check passed (`verified`) and receiver activated (`opened`).
+   */
   readonly onStep?: (step: 'closed' | 'muted' | 'verified' | 'opened') => Promise<void>;
   /** The timeout of each check for writes that bypassed the fence. Writes are blocked during the check. */
   readonly decodeMs?: number;
@@ -74,11 +88,11 @@ interface CutOverOptions {
 /**
  * Enables writes on the receiver. A repeated call returns the recorded result.
  *
- * 1. Verify that the sender is still fenced and that no write has bypassed the fence.
- * 2. Mute the sender's publication, so that it does not send replicated rows back, and check for writes
- *    again.
- * 3. In one transaction on the receiver, consume the permit that the fence left there, advance the sequences,
- *    enable logins and unmute the publication. The permit can be used only once, and `unfence` revokes it.
+ * 1. Verify that the sender is still fenced and has no stray writes, and read its sequences and roles.
+ * 2. Mute the sender's publication, so that it does not send replicated rows back. Wait until Patroni's
+ *    standbys have that change, and check for stray writes again.
+ * 3. Activate the receiver in one transaction; see {@link enableWrites}.
+ * 4. Confirm the activation, and terminate the sessions that the receiver's own fence had made read-only.
  *
  * @throws FENCE_VOID if the fence was changed or bypassed
  * @throws SYSTEM_REFUSED
@@ -107,23 +121,23 @@ export async function cutOver(
   });
   await Promise.allSettled([receiverCheck, senderCheck]);
   const { node } = receiver;
-  // Check the receiver first. If it is already active, replication writes to the sender and fails the fence
-  // check.
-  const before = await receiverCheck;
-  if (before.open) {
+  // Evaluate the receiver's result first. If an earlier call has activated it, its replicated rows look like
+  // stray writes on the sender, so a failure of `senderCheck` must be ignored.
+  const receiverState = await receiverCheck;
+  if (receiverState.open) {
     await receiver.on(endReadOnlySessions);
-    return recordedOpening(before, identity, node);
+    return recordedResult(receiverState, identity, node);
   }
-  const { fence, last, sequences, clients } = await senderCheck;
+  const { fence, checkedXid, sequences, clients } = await senderCheck;
   await onStep('closed');
   await sender.on(async (client) => {
-    const muted = await prepareToReceive(client, sender.node, direction, fence, last);
-    if (!muted) return;
+    const mutedFence = await prepareToReceive(client, sender.node, direction, fence, checkedXid);
+    if (!mutedFence) return;
     await onStep('muted');
     const timeoutMs = standbysMs ?? Math.max(5000, fence.checkMs ?? 0);
     const lagReason = await waitForStandbyFlush(client, sender, direction, timeoutMs, ctx);
     if (lagReason !== undefined) throw fenceVoidError(lagReason);
-    await requireNoStrays(client, sender.node, direction, muted, expected, decodeMs);
+    await requireNoStrays(client, sender.node, direction, mutedFence, expected, decodeMs);
   });
   await onStep('verified');
   const opened: Omit<OpenedFact, 'at'> = {
@@ -136,16 +150,17 @@ export async function cutOver(
   const at = new Date();
   await onStep('opened');
   await Promise.all([requireOpen(receiver, direction), receiver.on(endReadOnlySessions)]);
-  return toOpening({ ...opened, at: at.toISOString() }, node);
+  return toResult({ ...opened, at: at.toISOString() }, node);
 }
 
+/** Verifies that the sender's record matches the workflow's fence, and that both layers are intact. */
 async function requireFenced(
   client: ClientBase,
   node: string,
   direction: Direction,
   expected: SideFence,
   decodeMs: number | undefined,
-): Promise<{ fence: FenceFact; last: string | null }> {
+): Promise<{ fence: FenceFact; checkedXid: string | null }> {
   const { fence } = await readSideState(client, senderOf(direction));
   if (fence?.position?.text !== expected.position.text || fence.from !== expected.from) {
     throw fenceVoidError(
@@ -160,7 +175,8 @@ async function requireFenced(
     throw fenceVoidError(`clients are still connected to the fenced node ${node}: ${connected.join(', ')}`);
   const largeObjects =
     (await scalar<number>(client, 'SELECT count(*)::int FROM pg_largeobject_metadata')) ?? 0;
-  // A failback must remain possible. The run reports the destination's large objects afterwards, and keeps them.
+  // Large objects are not replicated, but they do not block a failback, which must remain possible. The run
+  // reports the target's large objects afterward, and keeps them.
   if (direction === 'forward' && largeObjects > 0) {
     throw new RollgateError(
       'FENCE_VOID',
@@ -169,15 +185,17 @@ async function requireFenced(
     );
   }
   // Check before muting. Writes found at this point were still replicated, so none is lost.
-  const last = await requireNoStrays(client, node, direction, fence, expected, decodeMs);
+  const checkedXid = await requireNoStrays(client, node, direction, fence, expected, decodeMs);
+  // Repair statements are returned only if the database fence is no longer intact.
   if ((await fenceRepairSql(client)) !== undefined)
     throw fenceVoidError(`the database fence on ${node} was lifted`);
-  return { fence, last };
+  return { fence, checkedXid };
 }
 
 /**
  * Verifies that no write has bypassed the fence.
- * @returns the new value for {@link FenceFact.last}
+ * @returns the transaction ID up to which this holds, which can spare the next check from decoding the WAL,
+ * or `null` if it is unknown
  */
 async function requireNoStrays(
   client: ClientBase,
@@ -218,19 +236,26 @@ const prepareToReceive = (
   node: string,
   direction: Direction,
   fence: FenceFact,
-  last: string | null,
+  checkedXid: string | null,
 ): Promise<FenceFact | undefined> =>
   transaction(client, async () => {
-    let muted: FenceFact | undefined;
+    let mutedFence: FenceFact | undefined;
+    // Only a legacy upgrade, started by a release that prevents loops by origin filtering, has no `marker`.
     if (fence.marker !== undefined) {
       await commitDurably(client);
-      muted = await muteSender(client, direction, fence, last);
-      if (!muted) throw fenceVoidError(`the fence on ${node} was lifted or replaced during the cutover`);
+      mutedFence = await muteSender(client, direction, fence, checkedXid);
+      if (!mutedFence) throw fenceVoidError(`the fence on ${node} was lifted or replaced during the cutover`);
     }
+    // Rows are applied as the table owner, so forced row security would stop replication.
     await suspendForcedRls(client);
-    return muted;
+    return mutedFence;
   });
 
+/**
+ * Consumes the permit, advances the sequences, lifts the receiver's own fence and unmutes its publication,
+ * all in one transaction. `unfence` deletes the same permit before it reopens the sender, so only one of the
+ * two can succeed.
+ */
 async function enableWrites(
   client: ClientBase,
   node: string,
@@ -257,8 +282,9 @@ async function enableWrites(
         `${node} is missing the last write replicated before the fence at LSN ${opened.fence.position}, possibly because the node crashed`,
       );
     await writeSequences(client, sequences);
-    const { fence } = await readSideState(client, side);
-    const logins = fence?.logins ?? (await readFact<readonly string[]>(client, loginsFact));
+    const { fence: receiverFence } = await readSideState(client, side);
+    // A target that has never been active has no fence record. Its list was saved when the roles were copied.
+    const logins = receiverFence?.logins ?? (await readFact<readonly string[]>(client, loginsFact));
     if (logins === undefined) {
       throw new RollgateError(
         'SYSTEM_REFUSED',
@@ -279,15 +305,15 @@ async function enableWrites(
  * Returns the result of an earlier activation.
  * @throws FENCE_VOID if it belongs to a different fence
  */
-function recordedOpening({ opened }: SideState, identity: FenceIdentity, node: string): CutoverResult {
+function recordedResult({ opened }: SideState, identity: FenceIdentity, node: string): CutoverResult {
   if (opened?.fence.position === identity.position && opened.fence.from === identity.from)
-    return toOpening(opened, node);
+    return toResult(opened, node);
   throw fenceVoidError(
     `${node} is already accepting writes, ${opened ? `after a different cutover at LSN ${opened.fence.position}` : 'although no cutover is recorded'}`,
   );
 }
 
-const toOpening = ({ direction, sequences, at, fence }: OpenedFact, node: string): CutoverResult => ({
+const toResult = ({ direction, sequences, at, fence }: OpenedFact, node: string): CutoverResult => ({
   direction,
   node,
   sequences,
@@ -316,15 +342,8 @@ const fenceVoidError = (reason: string): RollgateError =>
  * Reports whether each cluster accepts clients, based on the recorded state and the actual roles. A cluster
  * without the bookkeeping schema accepts clients if its database is not fenced and a client role can log in.
  */
-export async function observeOpenSides(
-  sessions: Sessions,
-  pair: Pair,
-): Promise<Record<Side, Observed<boolean>>> {
-  const [source, destination] = await Promise.all([
-    observeOpen(sessions, pair, 'source'),
-    observeOpen(sessions, pair, 'destination'),
-  ]);
-  return { source, destination };
+export function observeOpenSides(sessions: Sessions, pair: Pair): Promise<Record<Side, Observed<boolean>>> {
+  return onBothSides((side) => observeOpen(sessions, pair, side));
 }
 
 async function observeOpen(sessions: Sessions, pair: Pair, side: Side): Promise<Observed<boolean>> {
@@ -339,6 +358,8 @@ async function observeOpen(sessions: Sessions, pair: Pair, side: Side): Promise<
     // The database fence also stops a role to which configuration management has granted LOGIN again.
     if ((await recordedFenceMethod(client)) !== undefined && (await fenceRepairSql(client)) === undefined)
       return known(false);
+    // Without an intact database fence, only NOLOGIN keeps clients out. A former sender must have disabled
+    // all but the standby roles, and a new target only the copied application roles.
     const saved = fence?.logins ?? (await readFact<readonly string[]>(client, loginsFact)) ?? [];
     const leaking = fence
       ? logins.filter((role) => !fence.stay.includes(role))

@@ -145,6 +145,8 @@ export const requireNoFencedWrites = (
         `Terminate these sessions and point their clients at the target cluster. Then run: rollgate retry ${source.cluster.name}`,
       );
     }
+    // This fact exists once any write was found. The audit above reported none, so an operator has marked
+    // them all as repaired.
     const wasRepaired = (await readFact(client, resolvedFact)) !== undefined;
     const isVerified = options.compared === true || (await readFact(client, verifiedFact)) !== undefined;
     if ((wasRepaired || result.kind === 'unverified') && !isVerified) {

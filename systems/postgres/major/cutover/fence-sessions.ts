@@ -36,6 +36,10 @@ import {
  * Prepares for fence.ts. Everything slow, such as opening sessions, creating triggers and starting the
  * watchdog, happens here, before writes are blocked. The sender is the cluster to be fenced, and the receiver
  * will take over its writes.
+ *
+ * The sender's fence record (`FenceFact`, a JSON row in the bookkeeping table) gets its `position`, the final
+ * LSN, when the fence is complete. Only then does the receiver get its permit, the row that allows it to
+ * accept writes.
  */
 
 /** The sessions and catalog data of one fencing attempt. */

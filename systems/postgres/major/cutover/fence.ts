@@ -27,9 +27,17 @@ import { idIfLast, prepareAuditSlot } from './stray-writes.js';
 import { unfence } from './unfence.js';
 
 /*
- * The first half of a switch between the clusters of a major upgrade. It fences the sender (the cluster that
- * has the writes) and waits for the receiver to catch up. Afterward, cut-over.ts activates the receiver, or
- * unfence.ts reverts the fence.
+ * The first half of the cutover or failback of a major upgrade. It fences the sender (the cluster that has
+ * the writes) and waits for the receiver to catch up. Afterward, cut-over.ts activates the receiver, or
+ * unfence.ts reverts the fence. See ../README.md.
+ *
+ * The fence is recorded on the sender as a `FenceFact` (a JSON row in the bookkeeping table), stored on the
+ * receiver as a `FenceIdentity` (the permit), and returned to the workflow as a `SideFence`. In these,
+ * `position` is the final LSN, `from` the time at which writes were first blocked, `until` the time at which
+ * a watchdog lifts an incomplete fence, and `stay` the standby roles that keep `LOGIN`.
+ *
+ * `control` and `locker` are sessions on the sender, and `peer` is one on the receiver. `priorFence` is the
+ * record of an interrupted attempt, which this one resumes.
  */
 
 /**
@@ -83,7 +91,7 @@ export async function fence(
   try {
     await requireSameReceiver(prepared, direction);
     await requireAllSent(prepared.control, prepared.sender.node, direction);
-    const checkMs = await prepare(prepared, direction, options.maxWritePauseMs, deadline, ctx);
+    const checkMs = await waitUntilReady(prepared, direction, options.maxWritePauseMs, deadline, ctx);
     const lockDeadline =
       prepared.priorFence || !options.hold ? deadline : await pauseClients(prepared, options, deadline, ctx);
     return await applyFence(prepared, direction, { ...options, onStep, checkMs }, lockDeadline, ctx);
@@ -124,7 +132,7 @@ async function requireSameReceiver({ peer, receiver }: FenceSessions, direction:
  * @returns the time limit for the checks behind the fence, ms
  * @throws FENCE_LATE
  */
-async function prepare(
+async function waitUntilReady(
   prepared: FenceSessions,
   direction: Direction,
   pauseMs: number,
@@ -139,10 +147,13 @@ async function prepare(
       await waitForLowLag(prepared, direction, pauseMs, deadline, ctx);
       await requireStandbys(prepared, direction, Math.max(0, deadline - Date.now()), ctx);
     }
+    // An upgrade that an earlier release started has no audit slot to prepare.
     if (markers === legacyMarkerTable) return pauseMs;
     const decodeMs = await sender.on((client) => prepareAuditSlot(client, sender.node, direction, trialMs), {
       statementTimeoutMs: Math.max(10_000, trialMs),
     });
+    // The real check gets at least four times the duration of the trial. A resumed fence already blocks
+    // writes, so it does not wait for a faster trial.
     if (decodeMs < trialMs || priorFence) return Math.ceil(Math.max(pauseMs, 4 * decodeMs));
     ctx.heartbeat();
     if (Date.now() + trialMs >= deadline) {
@@ -215,20 +226,21 @@ async function applyFence(
   const startedAt = prepared.priorFence
     ? Date.now()
     : await blockWriters(prepared.locker, prepared.tables, { pauseMs, deadline }, ctx);
-  const remainingMs = (): number => {
+  // Returns the rest of the allowed pause in milliseconds, and throws once the pause is exceeded.
+  const requireTimeLeft = (): number => {
     if (Date.now() > startedAt + pauseMs)
       throw lateError(`writes were paused for ${Date.now() - startedAt} ms, but the limit is ${pauseMs} ms`);
     return startedAt + pauseMs - Date.now();
   };
   // Limit each step to the remaining pause, in case a server stops responding.
   const step = <T>({ node }: Server, action: () => Promise<T>): Promise<T> =>
-    withinPause(node, remainingMs(), action);
+    withinPause(node, requireTimeLeft(), action);
   await onStep?.('locked');
   const fact = await step(sender, () =>
-    disableLogins(prepared, direction, new Date(startedAt).toISOString(), remainingMs()),
+    disableLogins(prepared, direction, new Date(startedAt).toISOString(), requireTimeLeft()),
   );
   await onStep?.('closed');
-  const remaining = await step(sender, () => endEarlierClients(control, 'server', remainingMs(), ctx));
+  const remaining = await step(sender, () => endEarlierClients(control, 'server', requireTimeLeft(), ctx));
   if (remaining.length > 0)
     throw lateError(`sessions on ${sender.node} did not terminate in time: ${remaining.join(', ')}`);
   await onStep?.('gone');
@@ -237,28 +249,28 @@ async function applyFence(
   const [position, senderId] = await step(sender, () =>
     Promise.all([writeMarker(control, markers, marker), holders.sender.take()]),
   );
-  if (!(await step(receiver, () => waitForMarker(peer, markers, marker, remainingMs(), ctx))))
+  if (!(await step(receiver, () => waitForMarker(peer, markers, marker, requireTimeLeft(), ctx))))
     throw lateError(`${receiver.node} did not catch up with ${sender.node} within ${pauseMs} ms`);
   const receiverId = await step(receiver, () => holders.receiver.take());
   await onStep?.('applied');
 
   // Until the LSN is recorded, the receiver cannot be activated. Afterward, `unfence` must consult the
   // receiver.
-  const reached = { position, checkMs, ...(markers !== legacyMarkerTable && { marker }) };
-  await step(sender, () => recordPosition(control, direction, fact, reached));
-  await step(sender, () => requireStandbys(prepared, direction, remainingMs(), ctx));
+  const completion = { position, checkMs, ...(markers !== legacyMarkerTable && { marker }) };
+  await step(sender, () => recordPosition(control, direction, fact, completion));
+  await step(sender, () => requireStandbys(prepared, direction, requireTimeLeft(), ctx));
   const [senderHeld, receiverHeld] = await Promise.all([
-    step(sender, () => holders.sender.confirm(control, remainingMs(), ctx)),
+    step(sender, () => holders.sender.confirm(control, requireTimeLeft(), ctx)),
     step(receiver, async () => {
       const identity: FenceIdentity = { position: position.text, from: fact.from };
       await writeFact(peer, permitFact(receiverOf(direction)), identity);
-      return holders.receiver.confirm(peer, remainingMs(), ctx);
+      return holders.receiver.confirm(peer, requireTimeLeft(), ctx);
     }),
   ]);
   requireHeld(senderHeld, sender.node);
   requireHeld(receiverHeld, receiver.node);
   await onStep?.('permitted');
-  remainingMs();
+  requireTimeLeft();
   const at = new Date().toISOString();
   const snapshots = { sender: { id: senderId }, receiver: { id: receiverId } };
   return sideFenceFrom({

@@ -29,8 +29,9 @@ const batchBytes = 256 * 2 ** 20;
 const incoming = (side: Side): Direction => (side === 'source' ? 'back' : 'forward');
 
 /**
- * Returns the LSN from which local writes are not replicated, or `undefined` if they are. A new target is
- * fenced from the start.
+ * Returns the LSN from which local writes are not replicated, or `undefined` if they are. After a cutover,
+ * this is the LSN at which the publication was muted (`fence.muted`). A new target has no fence record and
+ * has never accepted writes, so all of its WAL counts.
  */
 async function fencedSince(client: ClientBase, side: Side): Promise<string | undefined> {
   const { open, fence } = await readSideState(client, side);
@@ -94,6 +95,8 @@ async function auditBatch(client: ClientBase, side: Side, since: string, end: nu
   try {
     const statement = locallyChangedTables(incoming(side));
     const rows = await queryRows<{ name: string; lsn: string }>(client, statement, [since, lsn]);
+    // The upsert only raises LSNs. Its second row creates `resolvedFact` for the operator to update, and
+    // never overwrites it.
     for (const row of rows) {
       await client.query(
         `INSERT INTO ${factTable} AS fact VALUES ($1, to_jsonb($2::text)), ($3, '"0/0"')

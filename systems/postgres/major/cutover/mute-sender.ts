@@ -8,30 +8,43 @@ import { fenceFact, type FenceFact, readSideState } from './side-state.js';
 import { countStrayWrites } from './stray-writes.js';
 
 /*
- * Mutes and unmutes the publication of a fenced cluster (the sender) during a cutover. A muted publication
- * publishes no operations; see stream/muting.ts. The publication and the `muted` field of the fence record
- * change in one commit, under that record's row lock. Only a fence with a recorded LSN is ever muted, so code
- * that lifts a fence without one, including the watchdog, need not unmute.
+ * Mutes and unmutes the sender, the cluster that gives up the writes in the cutover of a major upgrade. The
+ * two clusters subscribe to each other, so the sender would otherwise send the receiver's rows back. A muted
+ * publication publishes no operations, so a client write that bypasses the fence (the block on client access)
+ * is then never replicated.
+ *
+ * The state is in the sender's fence record (`FenceFact`), a JSON row or "fact" in the bookkeeping table:
+ * - `attempt` identifies the fencing attempt that owns the record.
+ * - `muted` is the LSN at which the publication was muted, and is absent while it publishes.
+ * - `last` is the transaction ID (XID) up to which no client write was found. While it is the newest XID, the
+ *   check for such writes can skip decoding the WAL. `null` forces decoding.
+ *
+ * The publication and `muted` change in one commit, under the record's row lock. Only a completed fence,
+ * whose final LSN is recorded, is ever muted, so code that lifts an incomplete fence need not unmute.
  */
 
 /**
- * Mutes the sender. It must be the first write in the caller's transaction. Idempotent.
- * @param last the transaction ID up to which no client write was found; see {@link FenceFact.last}
- * @returns the updated fence, or `undefined`, without muting, if the fence was lifted or replaced
+ * Mutes the sender in the caller's transaction. Idempotent. Call it before any other write in that
+ * transaction, so that the record's row lock is taken before other locks, as in {@link unmuteSender}.
+ * @param checkedXid the XID up to which the caller found no client write, or `null` if it is unknown
+ * @returns the updated record, or `undefined`, without muting, if the fence was lifted or replaced
  */
 export async function muteSender(
   client: ClientBase,
   direction: Direction,
   { attempt }: FenceFact,
-  last: string | null,
+  checkedXid: string | null,
 ): Promise<FenceFact | undefined> {
+  // The right operand of `||` wins, so a retry keeps the original `muted` LSN, while `last` is always
+  // replaced. XIDs are consecutive: if this transaction has `checkedXid + 1`, no other one has started
+  // writing since the check, and `last` can advance to it. Otherwise, `last` becomes null.
   const fence = await scalar<FenceFact>(
     client,
     `UPDATE ${factTable} SET value = jsonb_build_object('muted', pg_current_wal_insert_lsn()::text) || value
             || jsonb_build_object('last', CASE WHEN pg_current_xact_id()::text::numeric = $3::numeric + 1
                                                THEN pg_current_xact_id()::text END)
       WHERE name = $1 AND value ->> 'attempt' = $2 RETURNING value`,
-    [fenceFact(senderOf(direction)), attempt, last],
+    [fenceFact(senderOf(direction)), attempt, checkedXid],
   );
   if (fence) await mute(client, direction);
   return fence;
@@ -51,36 +64,36 @@ interface UnsentChanges {
 const decodeMs = 3000;
 
 /**
- * Unmutes a fenced sender and runs `beforeCommit` in the same transaction. Writes made while it was muted are
- * recorded for {@link requireAllSent}. The caller must first revoke the receiver's permit to accept writes.
- * Does nothing if the sender is not fenced.
+ * Unmutes a sender whose cutover is being reverted or retried, and runs `beforeCommit` in the same
+ * transaction. Writes made while it was muted are recorded, so that {@link requireAllSent} blocks the next
+ * cutover. Does nothing if the sender is not fenced.
+ *
+ * The caller must first delete the permit, the fact that allows the receiver to accept writes. Otherwise, a
+ * concurrent cutover could activate the receiver, and its rows would loop.
  */
 export async function unmuteSender(
   client: ClientBase,
   direction: Direction,
   beforeCommit: (fence: FenceFact) => Promise<void> = () => Promise.resolve(),
 ): Promise<void> {
-  const name = fenceFact(senderOf(direction));
+  const recordName = fenceFact(senderOf(direction));
   for (;;) {
     const { fence } = await readSideState(client, senderOf(direction));
     if (!fence) return;
     const changes = await countUnsentChanges(client, direction, fence);
     const done = await transaction(client, async () => {
-      // Start over if a concurrent cutover has muted the sender in the meantime. The row lock blocks it from
-      // here on.
+      // The count is valid only for the `muted` LSN that was read above. If a concurrent cutover has changed
+      // it, no row matches and the loop starts over. From here on, the row lock blocks that cutover.
       const current = await scalar<FenceFact>(
         client,
         `UPDATE ${factTable} SET value = value - 'muted'
           WHERE name = $1 AND value ->> 'muted' IS NOT DISTINCT FROM $2 RETURNING value`,
-        [name, fence.muted ?? null],
+        [recordName, fence.muted ?? null],
       );
       if (!current) return false;
-      if (changes !== 0) {
-        await writeFact(client, unsentFact(direction), {
-          changes,
-          at: new Date().toISOString(),
-        } satisfies UnsentChanges);
-      }
+      // An unknown count (`null`) is recorded too, because changes may have been lost.
+      const unsent: UnsentChanges = { changes, at: new Date().toISOString() };
+      if (changes !== 0) await writeFact(client, unsentFact(direction), unsent);
       await beforeCommit(current);
       if (fence.muted !== undefined) await unmute(client, direction);
       return true;
@@ -89,6 +102,9 @@ export async function unmuteSender(
   }
 }
 
+/**
+ * Counts the row changes committed since the sender was muted. Returns `null` if the WAL cannot be checked.
+ */
 async function countUnsentChanges(
   client: ClientBase,
   direction: Direction,
@@ -102,9 +118,9 @@ async function countUnsentChanges(
 }
 
 /**
- * Verifies that the sender has published every change. Only then does the arrival of a marker row prove that
- * the receiver is up to date.
- * @throws GATE_HELD
+ * Verifies that the sender has published every change. The fence writes a marker row and takes its arrival as
+ * proof that the receiver is up to date, but markers are replicated even while the data is muted.
+ * @throws GATE_HELD, which blocks the cutover
  */
 export async function requireAllSent(client: ClientBase, node: string, direction: Direction): Promise<void> {
   if (await isMutedWhileOpen(client, direction)) {

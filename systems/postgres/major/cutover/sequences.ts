@@ -38,10 +38,9 @@ export async function readSequences(client: ClientBase): Promise<SequenceValue[]
       WHERE c.relpersistence <> 't' AND ${isUserSchema('n.nspname')} AND NOT ${isExtensionMember('pg_class', 'c.oid')}
       ORDER BY 1`,
   );
-  const uncalled = await readUncalled(
-    client,
-    rows.filter((row) => row.last === null).map((row) => row.name),
-  );
+  // `pg_sequence_last_value` returns NULL while `is_called` is false.
+  const uncalledNames = rows.filter((row) => row.last === null).map((row) => row.name);
+  const uncalled = await readUncalled(client, uncalledNames);
   return rows.map((row) =>
     row.last === null
       ? { name: row.name, value: uncalled.get(row.name) ?? row.min, called: false }

@@ -43,16 +43,14 @@ export async function prepareAuditSlot(
     );
   }
   const startedAt = performance.now();
-  await countChanges(
-    client,
-    { slot: auditSlot, publication: auditPublication(direction) },
-    '0/0',
-    trialMs,
-  ).catch(async (error: unknown) => {
-    if (hasSqlState(error, 'query_canceled')) await shortenNextDecoding(client);
-    // The real check reports a missing slot.
-    else if (!hasSqlState(error, 'undefined_object')) throw error;
-  });
+  const publication = auditPublication(direction);
+  await countChanges(client, { slot: auditSlot, publication }, '0/0', trialMs).catch(
+    async (error: unknown) => {
+      if (hasSqlState(error, 'query_canceled')) await shortenNextDecoding(client);
+      // The real check reports a missing slot.
+      else if (!hasSqlState(error, 'undefined_object')) throw error;
+    },
+  );
   return performance.now() - startedAt;
 }
 
@@ -91,12 +89,14 @@ export async function countStrayWrites(
   fence: Pick<FenceFact, 'last' | 'marker'>,
   { afterLsn, decodeMs }: { afterLsn: string; decodeMs: number },
 ): Promise<StrayWriteCheck> {
-  // Usually no transaction has completed since the fence, and decoding can be skipped. A newer transaction
-  // does not prove a stray write, because an automatic ANALYZE also uses a transaction ID.
+  // `fence.last` is the transaction ID up to which no stray write was found. A snapshot's xmax is one past
+  // the newest completed ID, so `last + 1` means that nothing has completed since, and decoding can be
+  // skipped. A newer ID does not prove a stray write, because an automatic ANALYZE also uses one.
   const isLatestQuery = 'SELECT pg_snapshot_xmax(pg_current_snapshot())::text::numeric = $1::numeric + 1';
   const lastXid = fence.last ?? null;
   if ((await scalar<boolean | null>(client, isLatestQuery, [lastXid])) === true)
     return { kind: 'counted', changes: 0, tables: [], last: lastXid };
+  // Only a legacy upgrade, which an earlier release started, records no marker with its fence.
   const isLegacy = fence.marker === undefined;
   const slot = isLegacy ? streamName(direction) : auditSlot;
   // Replication slots are lost in a failover.
@@ -180,12 +180,8 @@ async function countLegacyChanges(
     slot,
   ]);
   try {
-    return await countChanges(
-      client,
-      { slot, publication, options: ", 'origin', 'none'" },
-      afterLsn,
-      decodeMs,
-    );
+    const options = ", 'origin', 'none'";
+    return await countChanges(client, { slot, publication, options }, afterLsn, decodeMs);
   } finally {
     // After an error, the server has already dropped the temporary slot.
     await client.query(dropSlotSql, [slot]);

@@ -47,11 +47,10 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
     const unshared = [...sourceWords, ...targetWords].filter(
       (word) => sourceWords.includes(word) !== targetWords.includes(word),
     );
-    const [a, b] = [
-      unquoteKeywords(await read(source), unshared),
-      unquoteKeywords(await read(destination), unshared),
-    ];
-    return diffDefinitions(await alignSpelling(destination, a, b, unshared, ctx), b, ignoredRoles);
+    const onSource = unquoteKeywords(await read(source), unshared);
+    const onTarget = unquoteKeywords(await read(destination), unshared);
+    const aligned = await alignSpelling(destination, onSource, onTarget, unshared, ctx);
+    return diffDefinitions(aligned, onTarget, ignoredRoles);
   };
 }
 
@@ -212,6 +211,7 @@ const isHidden = (value: string | null): boolean =>
 function isExpected(name: string, a: Definition, b: Definition): boolean {
   if (name === 'column order') {
     const sorted = ({ aspects }: Definition): string => (aspects[name] ?? '').split(', ').sort().join(', ');
+    // If the sets of columns differ, the missing column is reported instead of the order.
     return sorted(a) !== sorted(b);
   }
   if (!a.object.startsWith('extension ')) return false;

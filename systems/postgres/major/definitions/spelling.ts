@@ -35,10 +35,9 @@ export function unquoteKeywords(definitions: readonly Definition[], words: reado
   }));
 }
 
-const mapAspects = (
-  aspects: Definition['aspects'],
-  transform: (text: string) => string,
-): Definition['aspects'] =>
+type Aspects = Definition['aspects'];
+
+const mapAspects = (aspects: Aspects, transform: (text: string) => string): Aspects =>
   Object.fromEntries(
     Object.entries(aspects).map(([name, text]) => [
       name,

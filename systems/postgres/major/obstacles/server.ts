@@ -152,6 +152,7 @@ export const streamSettingsCheck = (server: Inspected, source: Inspected): Upgra
         [names],
       )),
     ];
+    // `settings` is in order of precedence, and a Map keeps the last entry for each name.
     const effective = [...new Map([...settings].reverse().map((s) => [s.name, s])).values()];
     const rows = effective.filter(({ value }) => !['0', 'off', 'false', 'no'].includes(value));
     const { user, database } = settingsOf(server.cluster);
@@ -183,6 +184,7 @@ async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
             (SELECT count(*) FROM pg_subscription WHERE subenabled AND subname <> ALL ($1)) AS "usedWorkers"`,
     [rollgateSlots],
   );
+  // The second slot audits the fence. An upgrade that an earlier release started does not have it.
   const slots = (await isLegacyUpgrade(server.client)) ? 1 : 2;
   // Before PostgreSQL 18, `max_replication_slots` also limits the number of origins.
   const originLimit = majorOf(server) >= 18 ? 'max_active_replication_origins' : 'max_replication_slots';
@@ -199,20 +201,20 @@ async function checkCapacity(server: Inspected): Promise<Obstacle[]> {
     ['max_logical_replication_workers', 'usedWorkers', 1, 'the apply worker'],
     ['max_worker_processes', 'reservedProcesses', 1, 'the logical replication launcher'],
   ];
-  const shortages = new Map<string, { least: number; obstacle: Obstacle }>();
+  const shortages = new Map<string, { minimum: number; obstacle: Obstacle }>();
   for (const [setting, usageColumn, needed, purpose] of requirements) {
     const [limit, used] = [Number(usage.limits[setting] ?? 0), Number(usage[usageColumn])];
-    const least = used + needed;
+    const minimum = used + needed;
     // If slots and origins share a setting, only the higher requirement is reported.
-    if (least <= (shortages.get(setting)?.least ?? limit)) continue;
+    if (minimum <= (shortages.get(setting)?.minimum ?? limit)) continue;
     const obstacle: Obstacle = {
       code: 'PG_NO_ROOM',
       node: server.node,
-      message: `${setting} on ${serverLabel(server)} is ${limit}, but must be at least ${least} (${used} in use or reserved, plus ${needed} for ${purpose})`,
-      remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET ${setting} = ${least}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
+      message: `${setting} on ${serverLabel(server)} is ${limit}, but must be at least ${minimum} (${used} in use or reserved, plus ${needed} for ${purpose})`,
+      remedy: `On every ${sideName(server.side)} node, run ALTER SYSTEM SET ${setting} = ${minimum}; (or a higher value) and restart the server. Alternatively, free up some of the resources that count toward this limit.`,
       usesAlterSystem: true,
     };
-    shortages.set(setting, { least, obstacle });
+    shortages.set(setting, { minimum, obstacle });
   }
   return [...shortages.values()].map(({ obstacle }) => obstacle);
 }
@@ -460,13 +462,10 @@ export async function checkSourceWalSpace(
   }
   return {
     notes: [],
-    obstacles: [
-      {
-        code: 'PG_WAL_ROOM',
-        node: source.node,
-        message: `the WAL volume of ${source.node} has ${formatBytes(maxBytes / retainedFraction)} free, but needs at least twice max_wal_size (2 × ${formatBytes(needed)})`,
-        remedy: `Free up space on the WAL volume of ${source.node}. The source retains WAL until the target has received it.`,
-      },
-    ],
+    obstacles: obstacleOn(source, {
+      code: 'PG_WAL_ROOM',
+      message: `the WAL volume of ${source.node} has ${formatBytes(maxBytes / retainedFraction)} free, but needs at least twice max_wal_size (2 × ${formatBytes(needed)})`,
+      remedy: `Free up space on the WAL volume of ${source.node}. The source retains WAL until the target has received it.`,
+    }),
   };
 }

@@ -105,6 +105,8 @@ async function startStream(
   // Create the publication before the slot, because changes that predate it cannot be decoded.
   await ensurePublications(sessions, sender.cluster, direction, ctx);
   if (!resumes) await sender.on((client) => createSlot(client, name), longTimeout);
+  // A synchronous subscriber must flush promptly, because clients wait for it. By default, a tuned WAL writer
+  // flushes commits in groups. If that is disabled or tuning fails, the apply worker flushes each commit.
   const groupsFlushes = synchronous && settingsOf(receiver.cluster).flushEachCommit !== true;
   const flushesEach = synchronous && !(groupsFlushes && (await tuneWalWriter(sessions, receiver, ctx)));
   if (!groupsFlushes) await restoreWalWriter(sessions, receiver, ctx);
@@ -138,20 +140,20 @@ async function startStream(
  */
 async function canResume(sender: Server, receiver: Server, direction: Direction): Promise<boolean> {
   const name = streamName(direction);
-  const [{ slot, closed }, { subscription, before, replaced }] = await Promise.all([
+  const [{ slot, isFenced }, { subscription, wasSubscribed, failedOver }] = await Promise.all([
     sender.on(async (client) => ({
       slot: await readSlot(client, name),
-      closed: !(await readSideState(client, senderOf(direction))).open,
+      isFenced: !(await readSideState(client, senderOf(direction))).open,
     })),
     receiver.on(async (client) => ({
       subscription: await readSubscription(client, name),
-      before: (await readFact(client, subscribedFact(name))) !== undefined,
-      replaced: await hasFailedOver(client, receiver.node, name),
+      wasSubscribed: (await readFact(client, subscribedFact(name))) !== undefined,
+      failedOver: await hasFailedOver(client, receiver.node, name),
     })),
   ]);
-  const isInSync = subscription ? subscription.slot === name && !replaced : !before;
+  const isInSync = subscription ? subscription.slot === name && !failedOver : !wasSubscribed;
   if (slot && !slot.lost && isInSync) return true;
-  if (closed) return false;
+  if (isFenced) return false;
   throw new RollgateError(
     'MIGRATION_RESTART',
     `${receiver.node} cannot resume replication: slot ${name} on ${sender.node} is missing or unusable`,
@@ -259,11 +261,11 @@ async function observeStream(
     observe(sender, (client) => readSlot(client, name)),
     observe(receiver, (client) => readSubscription(client, name)),
   ]);
-  const dropped =
+  const dropReason =
     slot.kind === 'known' && slot.value === undefined
       ? await observe(sender, (client) => whySlotDropped(client, direction))
       : undefined;
-  const replaced =
+  const failedOver =
     receiver instanceof RollgateError
       ? known(false)
       : await observe(receiver, (client) => hasFailedOver(client, receiver.node, name));
@@ -279,13 +281,13 @@ async function observeStream(
     ...(commitWait.kind === 'known' && { commitWaitMs: commitWait.value }),
     flowing: isMuted ? known(false) : flowing(slot, subscription),
     lag:
-      replaced.kind === 'unknown'
-        ? replaced
-        : replaced.value
+      failedOver.kind === 'unknown'
+        ? failedOver
+        : failedOver.value
           ? unknown(
               `${pair[receiverOf(direction)].name} failed over after subscription ${name} was created, so its new primary may be missing changes that the previous primary acknowledged`,
             )
-          : lag(name, { sender, slot, subscription }, dropped && valueOf(dropped)),
+          : lag(name, { sender, slot, subscription }, dropReason && valueOf(dropReason)),
     ...(error !== undefined && { error }),
   };
 }
@@ -303,10 +305,7 @@ async function observe<T>(
   }
 }
 
-function flowing(
-  slot: Observed<StreamSlot | undefined>,
-  subscription: Observed<StreamSubscription | undefined>,
-): Observed<boolean> {
+function flowing(slot: StreamState['slot'], subscription: StreamState['subscription']): Observed<boolean> {
   if (slot.kind === 'known' && slot.value?.active !== true) return known(false);
   if (subscription.kind === 'known' && subscription.value?.running !== true) return known(false);
   if (slot.kind === 'unknown') return slot;
@@ -317,18 +316,17 @@ function flowing(
 function lag(
   name: string,
   { sender, slot, subscription }: Omit<StreamState, 'receiver'>,
-  dropped: string | undefined,
+  dropReason: string | undefined,
 ): Observed<number> {
   if (slot.kind === 'unknown') return slot;
   const bytes = slot.value?.lag;
   if (bytes !== undefined && bytes !== null) return known(bytes);
   // Slots are lost in a failover. https://www.postgresql.org/docs/17/logical-replication-failover.html
-  const isSlotMissing =
-    slot.value === undefined && subscription.kind === 'known' && subscription.value !== undefined;
+  const isSlotMissing = slot.value === undefined && valueOf(subscription) !== undefined;
   if (!isSlotMissing || sender instanceof RollgateError)
     return unknown(`replication slot ${name} does not exist yet`);
   return unknown(
-    `replication slot ${name} is missing on ${sender.node} (${dropped ?? 'it was dropped or lost in a failover'}), so replication cannot resume${name === streamName('forward') ? ' and you must roll back and start the upgrade again' : ''}`,
+    `replication slot ${name} is missing on ${sender.node} (${dropReason ?? 'it was dropped or lost in a failover'}), so replication cannot resume${name === streamName('forward') ? ' and you must roll back and start the upgrade again' : ''}`,
   );
 }
 
@@ -345,15 +343,13 @@ interface StreamState {
  */
 async function currentError(
   name: string,
-  state: StreamState,
+  { sender, receiver, slot, subscription }: StreamState,
   ctx: EffectContext,
 ): Promise<string | undefined> {
-  const { sender, receiver, slot, subscription } = state;
   if (!(sender instanceof RollgateError) && slot.kind === 'known' && slot.value?.lost === true)
     return `${sender.node} removed WAL that replication slot ${name} still needs (see max_slot_wal_keep_size)`;
-  if (receiver instanceof RollgateError || subscription.kind === 'unknown' || !subscription.value)
-    return undefined;
-  const before = subscription.value;
+  const before = valueOf(subscription);
+  if (receiver instanceof RollgateError || !before) return undefined;
   const read = (): Promise<StreamSubscription | undefined> =>
     receiver.on((client) => readSubscription(client, name));
   const briefly = { timeoutMs: watchMs, pollMs: 50 };

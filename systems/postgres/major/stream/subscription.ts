@@ -133,13 +133,12 @@ export async function alterSubscription(
   spec: SubscriptionSpec,
 ): Promise<void> {
   const name = client.escapeIdentifier(spec.name);
-  const statements = [
-    ...(current.conninfo === spec.conninfo ? [] : [`CONNECTION ${client.escapeLiteral(spec.conninfo)}`]),
-    ...(current.synchronousCommit === commitLevel(spec.flushesEach)
-      ? []
-      : [`SET (synchronous_commit = '${commitLevel(spec.flushesEach)}')`]),
-    ...(current.enabled ? [] : ['ENABLE']),
-  ];
+  const level = commitLevel(spec.flushesEach);
+  const statements: string[] = [];
+  if (current.conninfo !== spec.conninfo)
+    statements.push(`CONNECTION ${client.escapeLiteral(spec.conninfo)}`);
+  if (current.synchronousCommit !== level) statements.push(`SET (synchronous_commit = '${level}')`);
+  if (!current.enabled) statements.push('ENABLE');
   if (statements.length === 0) return;
   await runDdl(client, async () => {
     await client.query(suppressLogging);

@@ -44,6 +44,7 @@ export async function tuneWalWriter(
     if (written === undefined) return false;
     originals[node] = written;
   }
+  // Values that are already recorded win, because a retry reads the overrides instead of the originals.
   await receiver.on(async (client) =>
     writeFact(client, originalsFact, { ...originals, ...(await readFact<Originals>(client, originalsFact)) }),
   );

@@ -74,6 +74,7 @@ async function releaseBoth({ source, destination }: Servers, name: string): Prom
 async function findHeldCut({ source, destination }: Servers, name: string): Promise<Cut | undefined> {
   const cut = await destination.on((client) => readCut(client, name));
   if (!cut) return undefined;
+  // A cut taken before replication starts reuses the snapshot of the initial copy.
   const onSource = [await findHeldSnapshot(source, name), await findHeldSnapshot(source, exportName)];
   if (!onSource.includes(cut.snapshots.source.id)) return undefined;
   return (await findHeldSnapshot(destination, name)) === cut.snapshots.destination.id ? cut : undefined;
@@ -98,7 +99,7 @@ async function holdAndRecord(
       writePauseMs: Math.round(exact.writePauseMs * 10) / 10,
       at: exact.at,
     };
-    await servers.destination.on((client) => recordCut(client, cut));
+    await servers.destination.on((client) => writeFact(client, cutFact(name), cut));
     return cut;
   }
   await releaseBoth(servers, name);
@@ -107,7 +108,7 @@ async function holdAndRecord(
 
 /**
  * Holds a snapshot and verifies it, because a concurrent attempt may hold a different one under the same
- * name.
+ * name. `exported.sees` is the original's `pg_current_snapshot()`, which importing preserves, unlike the ID.
  */
 async function holdExactly(
   server: Server,
@@ -166,7 +167,7 @@ async function cutAtExport(
     writePauseMs: 0,
     at: new Date().toISOString(),
   };
-  await destination.on((client) => recordCut(client, cut));
+  await destination.on((client) => writeFact(client, cutFact(name), cut));
   return cut;
 }
 
@@ -186,8 +187,6 @@ async function readCut(client: ClientBase, name: string): Promise<Cut | undefine
   const value = await readFact(client, cutFact(name));
   return value === undefined ? undefined : RecordedCut.parse(value);
 }
-
-const recordCut = (client: ClientBase, cut: Cut): Promise<void> => writeFact(client, cutFact(cut.name), cut);
 
 async function forgetCut(client: ClientBase, name: string): Promise<void> {
   if (await hasBookkeeping(client)) await dropFacts(client, [cutFact(name)]);

@@ -134,6 +134,11 @@ type Attempt<T> =
   | { readonly kind: 'made'; readonly value: T }
   | { readonly kind: 'given-up'; readonly reason: string; readonly pauseMs: number };
 
+/**
+ * Makes one attempt with four sessions. On the sender, `locker` blocks writes while `exporter` takes the
+ * snapshot. On the receiver, `gate` holds the lock that pauses the apply worker while `reader` takes the
+ * snapshot.
+ */
 async function attemptCut<T>(
   { sender, receiver }: { sender: Server; receiver: Server },
   options: LockOptions & { maxWritePauseMs: number; deadline: number },
@@ -170,11 +175,8 @@ async function attemptCut<T>(
     const locked = await lockAndMark({ locker, exporter }, marker, options);
     const pauseMs = performance.now() - startedAt;
     if (!locked) {
-      return {
-        kind: 'given-up',
-        reason: `the tables on ${sender.node} could not be locked within ${maxWritePauseMs} ms`,
-        pauseMs,
-      };
+      const reason = `the tables on ${sender.node} could not be locked within ${maxWritePauseMs} ms`;
+      return { kind: 'given-up', reason, pauseMs };
     }
     await flushWal(locker);
     const applied = await snapshotAtMarker({ gate, reader }, { marker, deadline }, ctx);

@@ -2,7 +2,7 @@ import type { MigrationFacet, Mismatch, Side } from '../../../../core/index.js';
 import { RollgateError } from '../../../../core/index.js';
 import { queryValues, queryRows } from '../../server/query.js';
 import type { Sessions } from '../../server/sessions.js';
-import { otherSide, pairPrimaries } from '../servers.js';
+import { onBothSides, otherSide, pairPrimaries } from '../servers.js';
 import {
   readColumns,
   lockIfReadable,
@@ -34,10 +34,8 @@ export function createLocate({ sessions }: { sessions: Sessions }): MigrationFac
           'Retry the validation to compare the table using a new snapshot.',
         );
       });
-    const onBoth = async <T>(body: (scan: TableScan) => Promise<T>): Promise<Record<Side, T>> => {
-      const [source, destination] = await Promise.all([read('source', body), read('destination', body)]);
-      return { source, destination };
-    };
+    const onBoth = <T>(body: (scan: TableScan) => Promise<T>): Promise<Record<Side, T>> =>
+      onBothSides((side) => read(side, body));
     const key = await read('source', readKey);
     const pickKey = keySelector(key, await onBoth(({ columns }) => Promise.resolve(columns)));
     const buckets = await onBoth((scan) => readBuckets(scan, pickKey(scan.columns)));
@@ -52,12 +50,8 @@ export function createLocate({ sessions }: { sessions: Sessions }): MigrationFac
         source: surplus(rows.source, rows.destination),
         destination: surplus(rows.destination, rows.source),
       };
-      mismatches.push(
-        ...(await pairRows(read, { table, key, values }, unmatched, {
-          limit: limit - mismatches.length,
-          reported,
-        })),
-      );
+      const remaining = { limit: limit - mismatches.length, reported };
+      mismatches.push(...(await pairRows(read, { table, key, values }, unmatched, remaining)));
     }
     return mismatches;
   };
@@ -80,11 +74,9 @@ function keySelector(
  * Returns how many buckets to fetch at a time. A mismatch affects at most two, so `2 * limit` buckets are
  * enough.
  */
-function batchSize(buckets: Record<Side, ReadonlyMap<number, Bucket>>, limit: number): number {
-  const rows = Math.max(
-    1,
-    ...[...buckets.source.values(), ...buckets.destination.values()].map((b) => b.rows),
-  );
+function batchSize(buckets: Record<Side, Buckets>, limit: number): number {
+  const all = [...buckets.source.values(), ...buckets.destination.values()];
+  const rows = Math.max(1, ...all.map((bucket) => bucket.rows));
   return Math.max(1, Math.min(2 * limit, Math.floor(maxBatchRows / rows)));
 }
 
@@ -149,6 +141,7 @@ function toMismatch(pair: Comparison & Partial<Record<Side, ShownRow>>): Mismatc
   const { table, source, destination, values } = pair;
   const row = source ?? destination;
   const names = [...(row?.values.keys() ?? [])];
+  // A row without a key is identified by all of its columns, unless values must not be shown.
   const key = pair.key.length > 0 || !values ? pair.key : names;
   const others = names.filter((name) => !key.includes(name));
   const kind = source === undefined ? 'extra' : destination === undefined ? 'missing' : 'differs';
@@ -187,6 +180,10 @@ interface HashedRow {
   readonly place: string;
 }
 
+/** The buckets of a table, by number. */
+type Buckets = ReadonlyMap<number, Bucket>;
+
+/** The count must be a power of two, because {@link bucketSql} masks the hash. */
 const bucketCount = 1024;
 
 const bucketSql = (columns: readonly TableColumn[]): string =>
@@ -199,7 +196,7 @@ const bucketSql = (columns: readonly TableColumn[]): string =>
 async function readBuckets(
   { client, table, columns }: TableScan,
   keyColumns: readonly TableColumn[],
-): Promise<ReadonlyMap<number, Bucket>> {
+): Promise<Buckets> {
   // OFFSET 0 keeps the planner from flattening the subquery, which would hash every row twice.
   const { rows } = await client.query<{ bucket: number; rows: string; sum: string }>(
     `SELECT bucket, count(*)::text AS rows, sum(h)::text AS sum
@@ -223,10 +220,7 @@ const readBucketRows = (
   );
 
 /** Returns the sorted numbers of the buckets that differ. */
-function diffBuckets(
-  first: ReadonlyMap<number, Bucket>,
-  second: ReadonlyMap<number, Bucket>,
-): readonly number[] {
+function diffBuckets(first: Buckets, second: Buckets): readonly number[] {
   const all = new Set([...first.keys(), ...second.keys()]);
   return [...all]
     .filter((bucket) => {
