@@ -188,13 +188,11 @@ const readTriggers = (client: ClientBase): Promise<InstalledTrigger[]> =>
 
 async function isInstalled(client: ClientBase, runId: string): Promise<boolean> {
   const installed = await readTriggers(client);
-  return triggers.every(({ name, event, forbidden }) =>
-    installed.some(
-      (g) =>
-        g.name === name &&
-        g.event === event &&
-        g.enabled === 'A' &&
-        g.body === functionBody(runId, forbidden),
-    ),
-  );
+  return triggers.every(({ name, event, forbidden }) => {
+    const actual = installed.find((trigger) => trigger.name === name);
+    // `A` stands for ENABLE ALWAYS.
+    return (
+      actual?.event === event && actual.enabled === 'A' && actual.body === functionBody(runId, forbidden)
+    );
+  });
 }

@@ -72,10 +72,9 @@ export const createDiscard =
 async function wasFinalizedWithout(source: Server, destination: Server): Promise<boolean> {
   const { fence } = await source.on((client) => readSideState(client, 'source'));
   // A fence without a recorded LSN never permitted the target to accept writes.
-  return (
-    fence?.position !== undefined &&
-    (await destination.on((client) => compareWithReceiver(client, fence))) === 'ended'
-  );
+  if (fence?.position === undefined) return false;
+  // `ended` means that the target no longer has the bookkeeping schema of this upgrade.
+  return (await destination.on((client) => compareWithReceiver(client, fence))) === 'ended';
 }
 
 /** The facts that the copy of the roles and the schema records. */
@@ -142,11 +141,8 @@ async function dropObjects(client: ClientBase): Promise<void> {
  * the bootstrap superuser (OID 10). https://www.postgresql.org/docs/18/role-removal.html
  */
 async function dropRoles(client: ClientBase, roles: readonly string[]): Promise<void> {
-  const existing = await queryValues<string>(
-    client,
-    'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)',
-    [roles],
-  );
+  const roleQuery = 'SELECT rolname FROM pg_roles WHERE rolname = ANY ($1)';
+  const existing = await queryValues<string>(client, roleQuery, [roles]);
   if (existing.length === 0) return;
   const list = existing.map((name) => escapeIdentifier(name)).join(', ');
   const { rows: owned } = await client.query<{ database: string; first: string }>(

@@ -238,10 +238,9 @@ function databaseStatements(
   known: ReadonlySet<string>,
 ): string[] {
   const database = escapeIdentifier(name);
+  const hasOwner = owner !== null && known.has(owner);
   return [
-    ...(owner !== null && known.has(owner)
-      ? [`ALTER DATABASE ${database} OWNER TO ${escapeIdentifier(owner)}`]
-      : []),
+    ...(hasOwner ? [`ALTER DATABASE ${database} OWNER TO ${escapeIdentifier(owner)}`] : []),
     `ALTER DATABASE ${database} CONNECTION LIMIT ${connections}`,
     `COMMENT ON DATABASE ${database} IS ${nullableLiteral(comment)}`,
     `REVOKE ALL ON DATABASE ${database} FROM PUBLIC`,

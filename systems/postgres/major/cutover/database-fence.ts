@@ -67,6 +67,7 @@ export async function chooseFenceMethod(
   cluster: ClusterSpec,
   subscriber?: number,
 ): Promise<FenceMethod> {
+  // A version number is major * 10000 + minor. A subscriber that drops `options` cannot bypass the fence.
   const dropsOptions =
     subscriber !== undefined &&
     subscriber % 10_000 < (sendsOptionsFrom[Math.floor(subscriber / 10_000)] ?? 0);
@@ -157,8 +158,6 @@ export async function fenceRepairSql(client: ClientBase): Promise<string | undef
           WHERE s.setrole <> 0 AND (s.setdatabase = 0 OR d.datname = current_database()) AND starts_with(entry, 'local_preload_libraries=')`
       : `SELECT format('ALTER DATABASE %I SET ${fencedSetting} = on;', current_database()) WHERE NOT ${isFenced}
          UNION ALL (SELECT statement FROM (${unfencedTables}) t LIMIT 3)`;
-  return (
-    (await scalar<string | null>(client, `SELECT string_agg(sql, ' ') FROM (${repairs}) r (sql)`)) ??
-    undefined
-  );
+  const query = `SELECT string_agg(sql, ' ') FROM (${repairs}) r (sql)`;
+  return (await scalar<string | null>(client, query)) ?? undefined;
 }

@@ -80,18 +80,13 @@ async function audit(
   const repair = await fenceRepairSql(client);
   if (repair !== undefined) {
     const steps = `Restore the fence by running ${repair} on ${server.node}, and terminate the client sessions on that node.`;
-    return bypassed(
-      [],
-      `the fence on the ${sideName(side)} (${server.node}) was lifted outside rollgate`,
-      steps,
-    );
+    const message = `the fence on the ${sideName(side)} (${server.node}) was lifted outside rollgate`;
+    return bypassed([], message, steps);
   }
-  if (isComplete)
-    return {
-      side,
-      kind: 'intact',
-      message: `found no client writes that need repair in the WAL of ${label}`,
-    };
+  if (isComplete) {
+    const message = `found no client writes that need repair in the WAL of ${label}`;
+    return { side, kind: 'intact', message };
+  }
   const message = `could not check ${label} for client writes: the fence or the replication slot ${auditSlot} is missing or unusable`;
   return { side, kind: 'unverified', message };
 }

@@ -124,11 +124,8 @@ async function countUnsentChanges(
  */
 export async function requireAllSent(client: ClientBase, node: string, direction: Direction): Promise<void> {
   if (await isMutedWhileOpen(client, direction)) {
-    throw new RollgateError(
-      'GATE_HELD',
-      mutedWhileOpenMessage(node, direction),
-      lostChangesRemedy(direction),
-    );
+    const message = mutedWhileOpenMessage(node, direction);
+    throw new RollgateError('GATE_HELD', message, lostChangesRemedy(direction));
   }
   const unsent = await readFact<UnsentChanges>(client, unsentFact(direction));
   if (unsent === undefined) return;

@@ -215,8 +215,6 @@ function isExpected(name: string, a: Definition, b: Definition): boolean {
     return sorted(a) !== sorted(b);
   }
   if (!a.object.startsWith('extension ')) return false;
-  return (
-    name === 'default version' ||
-    (name === 'version' && b.aspects['version'] === b.aspects['default version'])
-  );
+  if (name === 'default version') return true;
+  return name === 'version' && b.aspects['version'] === b.aspects['default version'];
 }

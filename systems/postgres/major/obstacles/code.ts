@@ -155,27 +155,27 @@ export const requireTrustedCode = (sessions: Sessions, source: ClusterSpec): Pro
  * DDL guard prevents new findings after the upgrade starts.
  * https://www.postgresql.org/docs/15/logical-replication-security.html
  */
-export const applyChecks = (source: Inspected): UpgradeCheck[] =>
-  majorOf(source) >= 16
-    ? []
-    : [
-        rowCheck<{ name: string; function: string }>(
-          source,
-          'for functions that reverse replication would run',
-          `${called} SELECT DISTINCT ${relationName} AS name, f.oid::regprocedure::text AS function
+export const applyChecks = (source: Inspected): UpgradeCheck[] => {
+  if (majorOf(source) >= 16) return [];
+  return [
+    rowCheck<{ name: string; function: string }>(
+      source,
+      'for functions that reverse replication would run',
+      `${called} SELECT DISTINCT ${relationName} AS name, f.oid::regprocedure::text AS function
              FROM ${userTables} JOIN pg_roles o ON o.oid = c.relowner AND NOT o.rolsuper
              JOIN runs r ON r.relation = c.oid AND r.classid <> 'pg_statistic_ext'::regclass
             CROSS JOIN regexp_matches(r.tree, ':(?:op)?funcid ([0-9]+)', 'g') m
              JOIN pg_proc f ON f.oid = m[1]::oid JOIN pg_roles w ON w.oid = f.proowner
             WHERE NOT w.rolsuper OR ${mayRunAnything} ORDER BY 1, 2`,
-          (first, rows) => ({
-            code: 'PG_APPLY_AS_SUPERUSER',
-            message: `after the cutover, ${serverLabel(source)} would run code as a superuser although non-superusers control that code (versions before PostgreSQL 16 apply replicated rows with superuser privileges): ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
-            remedy: `Review ${first.function}, its arguments and the functions that it calls. If you trust the code, acknowledge the risk with --accept apply-as-superuser. Otherwise, drop the constraints, generated columns or indexes that use it, and recreate them after finalization.`,
-            acceptAs: 'apply-as-superuser',
-          }),
-        ),
-      ];
+      (first, rows) => ({
+        code: 'PG_APPLY_AS_SUPERUSER',
+        message: `after the cutover, ${serverLabel(source)} would run code as a superuser although non-superusers control that code (versions before PostgreSQL 16 apply replicated rows with superuser privileges): ${listed(rows.map((f) => `${f.name} (${f.function})`))}`,
+        remedy: `Review ${first.function}, its arguments and the functions that it calls. If you trust the code, acknowledge the risk with --accept apply-as-superuser. Otherwise, drop the constraints, generated columns or indexes that use it, and recreate them after finalization.`,
+        acceptAs: 'apply-as-superuser',
+      }),
+    ),
+  ];
+};
 
 /** A pattern for an identifier that neither has a qualifier nor is one. */
 const bareIdentifier = `(?:^|[^.[:alnum:]_$"])([[:alpha:]_][[:alnum:]_$]*)(?![[:alnum:]_$]|\\s*\\.)`;

@@ -107,6 +107,7 @@ export async function otherSettingObstacles(source: Inspected, destination: Insp
       return [];
     // The new version may have changed the default, or removed a built-in setting.
     if (original?.isDefault === true && other?.isDefault !== false) return [];
+    // Only the settings of extensions and applications have a dot in their name.
     if (!other && !name.includes('.')) return [];
     return [`${name} (source: ${describeValue(original)}; target: ${describeValue(other)})`];
   });

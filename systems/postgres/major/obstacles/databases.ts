@@ -75,39 +75,37 @@ export async function otherDatabasesWithRows(sessions: Sessions, server: Server)
 }
 
 /** Only one database is migrated; the others stay on the retired source. */
-export function otherDatabasesCheck(sessions: Sessions, server: Inspected): UpgradeCheck {
-  return {
-    what: 'the other databases',
-    async run() {
-      const names = await queryValues<string>(server.client, otherDatabasesQuery);
-      const obstacles: Obstacle[] = [];
-      const used: string[] = [];
-      for (const name of names) {
-        try {
-          if (await hasUserObjects(sessions, server, name)) used.push(name);
-        } catch (error) {
-          if (!isUnreachable(error)) throw error;
-          obstacles.push({
-            code: 'PG_UNKNOWN',
-            node: server.node,
-            message: `could not inspect database ${name} on ${serverLabel(server)}: ${messageOf(error)}`,
-            remedy: `Allow rollgate's role to connect to the database. If the database is empty and unused, you can instead run: DROP DATABASE ${escapeIdentifier(name)};`,
-          });
-        }
+export const otherDatabasesCheck = (sessions: Sessions, server: Inspected): UpgradeCheck => ({
+  what: 'the other databases',
+  async run() {
+    const names = await queryValues<string>(server.client, otherDatabasesQuery);
+    const obstacles: Obstacle[] = [];
+    const used: string[] = [];
+    for (const name of names) {
+      try {
+        if (await hasUserObjects(sessions, server, name)) used.push(name);
+      } catch (error) {
+        if (!isUnreachable(error)) throw error;
+        obstacles.push({
+          code: 'PG_UNKNOWN',
+          node: server.node,
+          message: `could not inspect database ${name} on ${serverLabel(server)}: ${messageOf(error)}`,
+          remedy: `Allow rollgate's role to connect to the database. If the database is empty and unused, you can instead run: DROP DATABASE ${escapeIdentifier(name)};`,
+        });
       }
-      if (used.length === 0) return obstacles;
-      const { database, user } = settingsOf(server.cluster);
-      obstacles.push({
-        code: 'PG_OTHER_DATABASES',
-        node: server.node,
-        message: `only database ${database} is migrated, but other databases on ${serverLabel(server)} also contain user objects: ${listed(used)}`,
-        remedy: `Migrate the other databases first (for example with pg_dump ${used[0] ?? ''}), then remove them with DROP DATABASE. To leave them on the source, use --accept other-databases. In that case, only ${user} and replication roles can connect to those databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
-        acceptAs: 'other-databases',
-      });
-      return obstacles;
-    },
-  };
-}
+    }
+    if (used.length === 0) return obstacles;
+    const { database, user } = settingsOf(server.cluster);
+    obstacles.push({
+      code: 'PG_OTHER_DATABASES',
+      node: server.node,
+      message: `only database ${database} is migrated, but other databases on ${serverLabel(server)} also contain user objects: ${listed(used)}`,
+      remedy: `Migrate the other databases first (for example with pg_dump ${used[0] ?? ''}), then remove them with DROP DATABASE. To leave them on the source, use --accept other-databases. In that case, only ${user} and replication roles can connect to those databases after the cutover, and rollgate does not block, detect or replicate writes to them.`,
+      acceptAs: 'other-databases',
+    });
+    return obstacles;
+  },
+});
 
 const hasUserObjects = (sessions: Sessions, server: Inspected, database: string): Promise<boolean> =>
   findsIn(
@@ -187,14 +185,13 @@ async function localeObstacles(source: Inspected, destination: Inspected): Promi
   const details = differing
     .map((n) => `${n} is ${a[n] ?? 'not set'} on the source and ${b[n] ?? 'not set'} on the target`)
     .join('; ');
+  const localeOption = a.provider === 'icu' ? 'ICU_LOCALE' : 'BUILTIN_LOCALE';
   const options = [
     `ENCODING ${escapeLiteral(a.encoding)}`,
     `LOCALE_PROVIDER ${a.provider}`,
     `LC_COLLATE ${escapeLiteral(a.collate ?? '')}`,
     `LC_CTYPE ${escapeLiteral(a.ctype ?? '')}`,
-    ...(a.provider === 'libc'
-      ? []
-      : [`${a.provider === 'icu' ? 'ICU_LOCALE' : 'BUILTIN_LOCALE'} ${escapeLiteral(a.locale ?? '')}`]),
+    ...(a.provider === 'libc' ? [] : [`${localeOption} ${escapeLiteral(a.locale ?? '')}`]),
   ].join(' ');
   return obstacleOn(destination, {
     code: 'PG_LOCALE',
@@ -251,13 +248,10 @@ async function collationObstacles(source: Inspected, destination: Inspected): Pr
       );
     }
   }
-  const findDefault = (versions: readonly CollationVersion[]) =>
-    versions.find((v) => v.name.startsWith('database '));
+  // The default collation is listed under the name of its database, which may differ between the clusters.
+  const matchKey = (name: string): string => (name.startsWith('database ') ? 'database' : name);
   for (const { name, actual } of sides[0].versions) {
-    const isDatabase = name.startsWith('database ');
-    const other = isDatabase
-      ? findDefault(sides[1].versions)
-      : sides[1].versions.find((v) => v.name === name);
+    const other = sides[1].versions.find((v) => matchKey(v.name) === matchKey(name));
     if (!other || other.actual === actual) continue;
     mismatches.push(
       `${name} has collation version ${actual ?? 'unknown'} on the source and ${other.actual ?? 'unknown'} on the target`,

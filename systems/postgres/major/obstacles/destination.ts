@@ -28,10 +28,8 @@ async function checkTablespaces(source: Inspected, destination: Inspected): Prom
     `SELECT spcname FROM pg_tablespace
       WHERE oid IN (SELECT reltablespace FROM pg_class) AND spcname !~ '^pg_' ORDER BY 1`,
   );
-  const existing = new Set(
-    await queryValues<string>(destination.client, 'SELECT spcname FROM pg_tablespace'),
-  );
-  const missing = used.filter((name) => !existing.has(name));
+  const existing = await queryValues<string>(destination.client, 'SELECT spcname FROM pg_tablespace');
+  const missing = used.filter((name) => !existing.includes(name));
   return obstaclesFrom(destination, missing, (first) => ({
     code: 'PG_TABLESPACES',
     message: `tablespaces used by the source do not exist on ${serverLabel(destination)}: ${listed(missing)}`,
@@ -68,6 +66,7 @@ async function checkSettings(source: Inspected, destination: Inspected): Promise
       WHERE s.setdatabase = 0 OR d.datname = current_database()
      UNION ALL SELECT parname, 'parameter privilege', 'PARAMETER' FROM ${parameterAcl(majorOf(source))} p ORDER BY 2, 1`,
   );
+  // Names with a dot belong to extensions or applications, and the server accepts them without knowing them.
   const unknown = await queryValues<string>(
     destination.client,
     `SELECT name FROM unnest($1::text[]) name WHERE name NOT LIKE '%.%' AND current_setting(name, true) IS NULL`,

@@ -34,6 +34,7 @@ const readDurability = (client: ClientBase): Promise<Durability> =>
 
 export async function archiveObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
+  // There is no blocker if the source does not archive, or if the target has its own, different archiver.
   if (from.archiver === '' || ![from.archiver, ''].includes(to.archiver)) return [];
   const { node } = destination;
   const remedy =
@@ -51,11 +52,10 @@ export async function archiveObstacles(source: Inspected, destination: Inspected
 /** Only a note, because synchronous reverse replication can require an empty `synchronous_standby_names` until finalization. */
 export async function synchronousNotes(source: Inspected, destination: Inspected): Promise<string[]> {
   const [from, to] = [await readDurability(source.client), await readDurability(destination.client)];
-  return from.isSynchronous && !to.isSynchronous
-    ? [
-        `${source.cluster.name} uses synchronous replication, but ${destination.cluster.name} does not (enable it on ${destination.cluster.name} after finalization)`,
-      ]
-    : [];
+  if (!from.isSynchronous || to.isSynchronous) return [];
+  return [
+    `${source.cluster.name} uses synchronous replication, but ${destination.cluster.name} does not (enable it on ${destination.cluster.name} after finalization)`,
+  ];
 }
 
 export const receiverNotes = async ({ client, cluster }: Inspected): Promise<string[]> =>

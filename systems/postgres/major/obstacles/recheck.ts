@@ -58,10 +58,10 @@ function checksFor(
           replicatedTablesCheck(sender, receiver),
         ].map(withGuardHint)
       : [];
-  if (direction === 'back') return [...serverChecks(servers[side]), ...senderChecks];
+  const common = [...serverChecks(servers[side]), ...senderChecks];
+  if (direction === 'back') return common;
   return [
-    ...serverChecks(servers[side]),
-    ...senderChecks,
+    ...common,
     ...(side === 'source'
       ? [
           otherDatabasesCheck(sessions, source),

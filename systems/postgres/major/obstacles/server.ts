@@ -138,18 +138,15 @@ export const streamSettingsCheck = (server: Inspected, source: Inspected): Upgra
        WHERE split_part(c, '=', 1) = ANY ($1) AND s.setrole = ${roles}
          AND s.setdatabase IN (0, ${currentDatabaseOid})
        ORDER BY s.setdatabase DESC`;
+    const read = ({ client }: Inspected, query: string): Promise<StreamSetting[]> =>
+      queryRows(client, query, [names]);
     const settings = [
-      ...(await queryRows<StreamSetting>(
-        server.client,
-        selectSettings('(SELECT oid FROM pg_roles WHERE rolname = current_user)'),
-        [names],
-      )),
-      ...(await queryRows<StreamSetting>(source.client, selectSettings('0'), [names])),
-      ...(await queryRows<StreamSetting>(
-        server.client,
+      ...(await read(server, selectSettings('(SELECT oid FROM pg_roles WHERE rolname = current_user)'))),
+      ...(await read(source, selectSettings('0'))),
+      ...(await read(
+        server,
         `SELECT lower(name) AS name, setting AS value FROM pg_file_settings
           WHERE lower(name) = ANY ($1) AND applied ORDER BY seqno DESC`,
-        [names],
       )),
     ];
     // `settings` is in order of precedence, and a Map keeps the last entry for each name.
@@ -314,21 +311,19 @@ export function checkVersions(source: Inspected, destination: Inspected): Obstac
 const readSystemId = ({ client }: Inspected): Promise<string | undefined> =>
   scalar(client, 'SELECT system_identifier::text FROM pg_control_system()');
 
-export function identityCheck(source: Inspected, destination: Inspected): UpgradeCheck {
-  return {
-    what: 'the system identifier',
-    async run() {
-      const [a, b] = [await readSystemId(source), await readSystemId(destination)];
-      if (a !== b) return [];
-      return obstacleOn(destination, {
-        code: 'PG_SAME_CLUSTER',
-        message: `${serverLabel(source)} and ${serverLabel(destination)} have the same system identifier (${a ?? 'none'}), so they are the same cluster or one is a physical copy of the other`,
-        remedy:
-          "Create the target cluster with the new version's initdb, and check the addresses in its cluster file.",
-      });
-    },
-  };
-}
+export const identityCheck = (source: Inspected, destination: Inspected): UpgradeCheck => ({
+  what: 'the system identifier',
+  async run() {
+    const [a, b] = [await readSystemId(source), await readSystemId(destination)];
+    if (a !== b) return [];
+    return obstacleOn(destination, {
+      code: 'PG_SAME_CLUSTER',
+      message: `${serverLabel(source)} and ${serverLabel(destination)} have the same system identifier (${a ?? 'none'}), so they are the same cluster or one is a physical copy of the other`,
+      remedy:
+        "Create the target cluster with the new version's initdb, and check the addresses in its cluster file.",
+    });
+  },
+});
 
 /** Checks `synchronous_standby_names`, which treats the upgrade's subscriptions like any other standby. */
 export function synchronousChecks(server: Inspected): UpgradeCheck[] {
@@ -361,11 +356,8 @@ async function checkWildcard(server: Inspected): Promise<Obstacle[]> {
 
 /** Verifies in advance that the cutover will be able to make reverse replication synchronous. */
 async function checkReverseStandby(server: Inspected): Promise<Obstacle[]> {
-  const [names = '', self] = await currentSettings(
-    server.client,
-    'synchronous_standby_names',
-    'cluster_name',
-  );
+  const { client } = server;
+  const [names = '', self] = await currentSettings(client, 'synchronous_standby_names', 'cluster_name');
   const rule = withReverseStandby(names, self);
   if (rule.kind === 'rule') return [];
   return obstacleOn(server, {

@@ -269,16 +269,13 @@ async function observeStream(
     receiver instanceof RollgateError
       ? known(false)
       : await observe(receiver, (client) => hasFailedOver(client, receiver.node, name));
-  const commitWait = await observe(
-    sender,
-    async (client) => (await scalar<number>(client, longestWait)) ?? 0,
-  );
+  const commitWait = await observe(sender, (client) => scalar<number | null>(client, longestWait));
   const isMuted = valueOf(await observe(sender, (client) => isMutedWhileOpen(client, direction))) === true;
   const error = isMuted
     ? mutedWhileOpenMessage(pair[senderOf(direction)].name, direction)
     : await currentError(name, { sender, receiver, slot, subscription }, ctx);
   return {
-    ...(commitWait.kind === 'known' && { commitWaitMs: commitWait.value }),
+    ...(commitWait.kind === 'known' && { commitWaitMs: commitWait.value ?? 0 }),
     flowing: isMuted ? known(false) : flowing(slot, subscription),
     lag:
       failedOver.kind === 'unknown'

@@ -49,14 +49,11 @@ export async function readSubscription(
   const counters = Object.entries(stats ?? {}).filter(
     (entry): entry is [string, number] => typeof entry[1] === 'number' && entry[1] > 0,
   );
+  const conflicts = counters.filter(([key]) => key.startsWith('confl_'));
   return {
     ...rest,
     errors: hasStats ? (counters.find(([key]) => key === 'apply_error_count')?.[1] ?? 0) : undefined,
-    conflicts: Object.fromEntries(
-      counters.flatMap(([key, value]) =>
-        key.startsWith('confl_') ? [[key.slice('confl_'.length), value]] : [],
-      ),
-    ),
+    conflicts: Object.fromEntries(conflicts.map(([key, count]) => [key.slice('confl_'.length), count])),
   };
 }
 

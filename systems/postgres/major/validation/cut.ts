@@ -209,11 +209,9 @@ async function withCutLock<T>(
 ): Promise<T> {
   const { client, end } = await openLockSession(server, timeoutMs + cleanupMs);
   try {
+    const query = 'SELECT pg_try_advisory_lock($1, hashtext($2))';
     const lock = async (): Promise<boolean> =>
-      (await scalar<boolean>(client, 'SELECT pg_try_advisory_lock($1, hashtext($2))', [
-        cutLock,
-        `attempt/${name}`,
-      ])) === true;
+      (await scalar<boolean>(client, query, [cutLock, `attempt/${name}`])) === true;
     if (await waitUntil(lock, { timeoutMs, pollMs: 20 }, ctx)) return await body();
     throw new RollgateError(
       'CUT_REFUSED',

@@ -298,11 +298,8 @@ async function snapshotAtMarker(
     if (attempts++ > 0) await clearStatsSnapshot(gate.client);
     return isWaiting(gate, marker);
   };
-  const options = {
-    timeoutMs: deadline - performance.now(),
-    pollMs: 2,
-    details: () => ({ waitsFor: 'marker' }),
-  };
+  const details = (): unknown => ({ waitsFor: 'marker' });
+  const options = { timeoutMs: deadline - performance.now(), pollMs: 2, details };
   if (!(await waitUntil(hasArrived, options, ctx))) return undefined;
   const exported = await exportSnapshot(reader);
   const unlock = 'SELECT pg_advisory_unlock($1, hashtext($2))';
