@@ -80,6 +80,7 @@ async function runStage(
 ): Promise<void> {
   const { procedure, run: execute, undo } = stageOf(state);
   const run = createRun(state, procedure, nextInput);
+  // A stage that is already rolling back, as after continue-as-new, resumes in its ordinary loop.
   const needsUndo = state.pipeline?.direction === 'back' && state.direction === 'forward';
   await (needsUndo && undo ? undo : execute)(run);
 }

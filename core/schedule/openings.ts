@@ -37,6 +37,7 @@ export function opennessAt(calendars: readonly Calendar[], now: number): Opennes
   const windows = calendars.flatMap((c) => (c.windows ? [c.windows] : []));
   const frozenAt = (time: number) => freezes.find((f) => f.from <= time && time < f.to);
   let next: Opening | undefined;
+  // Advance past every freeze and closed window. The first time that none of them postpones is open.
   for (let time = now; !next && time < now + horizonMs;) {
     const open = windows.map((list) => nextWindow(list, time));
     const earliest = Math.max(time, frozenAt(time)?.to ?? time, ...open.map((o) => o.from));
@@ -106,6 +107,7 @@ const weekdays = ['thu', 'fri', 'sat', 'sun', 'mon', 'tue', 'wed'] as const;
 /** Returns the occurrence of a window on a local date (in days since the epoch), if there is one. */
 function spanOn({ days, from, to, timezone, reserve = 0 }: WindowSpec, day: number): Span | undefined {
   if (days?.some((name) => name === weekdays[day % 7]) === false) return undefined;
+  // A window such as 22:00 to 02:00 closes on the following day.
   const closes = toTimestamp(to < from ? day + 1 : day, to, timezone);
   return { from: toTimestamp(day, from, timezone), to: closes - reserve, closes };
 }

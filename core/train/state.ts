@@ -302,33 +302,37 @@ export interface RunMark {
  * An idempotent operation that the workflow executes for a decision. `hold` pauses a run, and `release`
  * resumes it. A train never rolls back, aborts or terminates a run.
  */
-export type TrainAction = { readonly title: string } & (
+export type TrainAction =
+  | ClusterAction
   | {
-      readonly kind: 'plan';
-      readonly cluster: string;
-      readonly attempt: number;
-      readonly of: string;
-      readonly at: string;
-    }
+      readonly kind: 'notify';
+      readonly title: string;
+      readonly message: TrainMessage;
+      readonly to: NotifyTarget;
+    };
+
+/**
+ * An action on one cluster. `of` is a digest of the plan's inputs, `calendars` is a digest of the train's and
+ * the cluster's calendars, and `own` is the cluster's calendar.
+ */
+export type ClusterAction = { readonly title: string; readonly cluster: string } & (
+  | { readonly kind: 'plan'; readonly attempt: number; readonly of: string; readonly at: string }
   | {
       readonly kind: 'start';
-      readonly cluster: string;
       readonly attempt: number;
       /** The latest time at which the run may start, in case the activity is delayed in its task queue. */
       readonly notAfter: string;
       readonly calendars: string;
       readonly isApproved: boolean;
     }
-  | { readonly kind: 'hold'; readonly cluster: string; readonly runId: string; readonly reason: string }
-  | { readonly kind: 'release'; readonly cluster: string; readonly runId: string }
+  | { readonly kind: 'hold'; readonly runId: string; readonly reason: string }
+  | { readonly kind: 'release'; readonly runId: string }
   | {
       readonly kind: 'reschedule';
-      readonly cluster: string;
       readonly runId: string;
       readonly calendars: string;
       readonly own: Calendar;
     }
-  | { readonly kind: 'notify'; readonly message: TrainMessage; readonly to: NotifyTarget }
 );
 
 /** The result of looking up a cluster's run in Temporal. */
@@ -413,6 +417,7 @@ export const newTrain = ({ spec, fleet, packs }: TrainDocuments, id: string, at:
   wanted: { revision: 0, endedHalt: 0, skipped: {}, retried: {}, approved: {} },
   progress: {
     status: 'running',
+    // This differs from `wanted.revision`, because no decision has been made yet.
     revision: -1,
     clusters: {},
     waves: {},

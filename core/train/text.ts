@@ -35,5 +35,6 @@ export function clipText(text: string, maxBytes = 240): string {
 /** Returns the UTF-8 size of a code point in a JSON string, including any escape character. */
 function encodedSize(char: string): number {
   if (char < '\x80') return char === '"' || char === '\\' ? 2 : 1;
+  // One UTF-16 unit takes at most 3 bytes, and a surrogate pair takes 4.
   return char < '\u0800' ? 2 : 2 + char.length;
 }

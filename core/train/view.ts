@@ -179,12 +179,13 @@ export function eventsOf({ progress, requests }: Train): TrainEvent[] {
 
 export function headline({ spec, progress, wanted }: Train): string {
   const { status, wave, endedAt } = progress;
-  if (endedAt !== undefined)
-    return status === 'incomplete'
-      ? 'Finished with skipped clusters'
-      : status === 'aborted'
-        ? `Aborted${wanted.aborted ? ` by ${wanted.aborted.by}${wanted.aborted.reason === '' ? '' : `: ${wanted.aborted.reason}`}` : ''}`
-        : 'Completed';
+  if (endedAt !== undefined) {
+    if (status === 'incomplete') return 'Finished with skipped clusters';
+    if (status !== 'aborted') return 'Completed';
+    if (!wanted.aborted) return 'Aborted';
+    const { by, reason } = wanted.aborted;
+    return `Aborted by ${by}${reason === '' ? '' : `: ${reason}`}`;
+  }
   if (wanted.aborted) return `Abort requested by ${wanted.aborted.by}, waiting for runs in progress`;
   const number = spec.waves.findIndex((w) => w.name === wave) + 1;
   const waveText = number === 0 ? '' : ` in wave ${number} of ${spec.waves.length} (${wave ?? ''})`;

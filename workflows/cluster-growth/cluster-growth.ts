@@ -78,6 +78,7 @@ async function planRun(run: GrowthRun, expectedHash: string | undefined): Promis
     return result;
   };
   let result = await makePlan();
+  // `cutOff` lists the groups that a terminated run left in the middle of a change.
   if (result.cutOff) {
     await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
@@ -141,16 +142,11 @@ function stepForward(run: GrowthRun, view: ClusterView): Promise<StepResult> | u
     const primaryStays = run.state.plan?.growth?.primaryStays === true && patched('growth-keeps-the-primary');
     return (primaryStays ? testReplicaRestarts : testRestarts)(run, view);
   }
-  return attemptInWindow(
-    run,
-    `${joinMethod(run, node)}/${node}`,
-    `Join ${node} to the cluster`,
-    node,
-    async () => {
-      await joinNode(run, node);
-      open.shift();
-    },
-  );
+  const id = `${joinMethod(run, node)}/${node}`;
+  return attemptInWindow(run, id, `Join ${node} to the cluster`, node, async () => {
+    await joinNode(run, node);
+    open.shift();
+  });
 }
 
 function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | undefined {

@@ -120,6 +120,7 @@ async function initializeData(run: GrowthRun, node: NodeId, version: string): Pr
         ...limit,
         node,
       });
+      // If the drain affected no client (`unnoticed`), the window's deadline applies to this activity too.
       const summary = `Ensure that ${node} is stopped and has an empty data directory`;
       recordPreservedData(
         run,

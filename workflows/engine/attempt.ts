@@ -58,6 +58,8 @@ export async function attempt(
     if (id === 'prepare' && planned?.approval === true) await awaitApproval(run, id, planned.title);
     if (isStep && state.direction === 'back') await tryReactivate(run);
     const value = await body();
+    // `proceeding` is an operator's override of the maintenance window. It lasts for one step, but survives
+    // if that step is only selected again.
     if (isProceeding(state, id)) state.proceeding = undefined;
     progress.endedAt = now();
     progress.result = 'done';
@@ -209,11 +211,7 @@ export async function awaitStepApproval(run: Run, id: string, title: string): Pr
  * wait can take a day and the loop must observe the cluster again.
  */
 export async function attemptApproved(
-  run: Run,
-  id: string,
-  title: string,
-  node: NodeId | undefined,
-  body: () => Promise<void>,
+  ...[run, id, title, node, body]: [...StepArgs, body: () => Promise<void>]
 ): Promise<StepResult> {
   if (!needsApproval(run, id)) return attempt(run, id, title, node, body);
   const result = await attempt(run, id, title, node, () => awaitApproval(run, id, title));

@@ -68,6 +68,7 @@ export function installControls(run: Run): void {
       },
       {
         validator: (payload?: ControlInput) => {
+          // Let an ambiguous request through, so that the handler can record its rejection.
           if (whyControlAmbiguous(action, payload) !== undefined) return;
           const input = withStepId(normalizeInput(action, payload), 'update');
           const rejection = whyRejected(run, action, input, 'update');
@@ -214,6 +215,7 @@ function whyCannotProceed(state: RunState, { step, reason }: ControlInput): stri
 
 /** A repeated request for a node that is already rejoining is accepted. */
 function whyCannotRejoin(state: RunState, { node }: ControlInput): string | undefined {
+  // `withCaller` is set while a node is under external maintenance.
   const waitingNode = state.nodes.find((n) => n.withCaller !== undefined)?.id;
   if (waitingNode === undefined || (drainedNode(state) === undefined && !isRejoining(state))) {
     return `no node is waiting to rejoin (current phase: ${phaseOf(state)})`;
@@ -257,13 +259,8 @@ function acceptRequest(run: Run, action: ControlAction, input: ControlInput): Co
       ? undefined
       : `lifts the pause requested by ${lifted.map(describePause).join(' and ')}`;
   const effect = apply(run, action, input);
-  recordRequest(
-    run,
-    action,
-    { ...input, step: input.step ?? awaitedApproval(state)?.step ?? state.step },
-    true,
-    note,
-  );
+  const step = input.step ?? awaitedApproval(state)?.step ?? state.step;
+  recordRequest(run, action, { ...input, step }, true, note);
   return { accepted: true, effect: note === undefined ? effect : `${effect} and ${note}` };
 }
 

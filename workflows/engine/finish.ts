@@ -43,15 +43,13 @@ export async function verifyFinalState(
 ): Promise<void> {
   const nodes = run.state.nodes.filter((n) => members.includes(n.id));
   const groups = [...new Set(nodes.map((n) => n.group))];
-  const gates = endGates(
-    groups.map((group) => ({
-      group,
-      versions: Object.fromEntries(
-        nodes.filter((n) => n.group === group).map((n) => [n.id, targets[n.id] ?? n.from]),
-      ),
-    })),
-    level,
-  );
+  const expected = groups.map((group) => {
+    const versions = nodes
+      .filter((n) => n.group === group)
+      .map((n) => [n.id, targets[n.id] ?? n.from] as const);
+    return { group, versions: Object.fromEntries(versions) };
+  });
+  const gates = endGates(expected, level);
   await passGates(run, { what: 'the cluster passes its final health checks', gates });
   await compareAtEnd(run);
   if (hasConsumersToVerify(run)) await verifyConsumers(run);
@@ -83,6 +81,7 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
     let outcome = ending;
     run.ending = ending;
     await restoreNodes(run);
+    // `borrowed` lists the temporary changes that are still in effect.
     if (state.borrowed.some((b) => b.kind === 'probe')) {
       try {
         const place = state.probePlace;
@@ -131,6 +130,7 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
     await tryFinalWrite(run);
     await compensate(run);
     if (mayHaveAbandonedConsumers(run)) await reportAbandonedConsumers(run);
+    // The database reports `stall`. The probe or the final write detects `probeStall`.
     const stall = state.stall ?? state.probeStall;
     if (stall && outcome === 'completed') {
       outcome = 'failed';

@@ -52,10 +52,7 @@ async function runIterations<R extends Run>(
  */
 export function targetNodes(run: Run, nodes: readonly NodeId[] | undefined): void {
   const { cluster } = run.state.spec;
-  run.target = {
-    ...run.target,
-    cluster: nodes === undefined ? cluster : withOnly(cluster, nodes),
-  };
+  run.target = { ...run.target, cluster: nodes ? withOnly(cluster, nodes) : cluster };
 }
 
 /** How long unresponsive members are polled before the step fails. */

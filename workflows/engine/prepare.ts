@@ -79,6 +79,7 @@ export async function ensurePlan(run: Run, plan: () => Promise<void>): Promise<E
   addEvent(run, 'step', 'Running preflight checks and creating the plan');
   const result = await attempt(run, 'plan', 'Plan', undefined, plan);
   if (result !== 'done') return result === 'abort' ? 'aborted' : 'failed';
+  // Read the plan through a function, because TypeScript has narrowed `state.plan` to `undefined`.
   const kind = planKind(state);
   if (kind === 'possible') return undefined;
   return kind === 'done' ? 'completed' : 'failed';
@@ -109,13 +110,10 @@ export function acceptPlan(run: Run, plan: Plan, expectedHash: string | undefine
     at: now(),
   };
   if (changed) {
-    const { code, message, remedy, at } = planChanged(plan.hash, expectedHash, command);
-    setFailure(
-      state,
-      plan.kind === 'refused'
-        ? { code, message: `${message}; ${refused.message}`, remedy: `${refused.remedy} ${remedy}`, at }
-        : { code, message, remedy, at },
-    );
+    const failure = planChanged(plan.hash, expectedHash, command);
+    const message = `${failure.message}; ${refused.message}`;
+    const remedy = `${refused.remedy} ${failure.remedy}`;
+    setFailure(state, plan.kind === 'refused' ? { ...failure, message, remedy } : failure);
   } else if (plan.kind === 'refused') setFailure(state, refused);
   addEvent(run, 'step', `Plan ${plan.hash} ${planVerdicts[state.plan.kind]}`);
 }

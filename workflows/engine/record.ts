@@ -37,6 +37,7 @@ export function recordEvent(run: Run, event: Omit<TimelineEvent, 'at' | 'step'>,
   const at = isPast ? new Date(happenedAt).toISOString() : now();
   const index = isPast ? timeline.findLastIndex((earlier) => earlier.at <= at) + 1 : timeline.length;
   timeline.splice(index, 0, { at, step, ...event });
+  // Drop an event from the middle, which preserves the start and the end of the run.
   if (timeline.length > maxTimeline) timeline.splice(maxTimeline / 2, 1);
   publish(run.state);
 }

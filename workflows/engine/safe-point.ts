@@ -133,6 +133,7 @@ const verdictOf = (run: Run): Run['verdict'] => run.verdict;
 
 /** Blocks the run after a failed step, and returns the operator's decision. */
 export async function awaitUnblock(run: Run, failure: RunFailure): Promise<Unblock> {
+  // A rollback or abort that arrived during the failed step already counts as the decision.
   run.unblock = run.interrupt;
   changeStatus(run.state, { ...runningStatus(run.state), kind: 'blocked', failure });
   await condition(() => run.unblock !== undefined);

@@ -55,16 +55,14 @@ export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
  */
 export async function awaitWindowInStep(run: Run): Promise<void> {
   if (run.deferrable === undefined) return;
-  for (
-    let schedule = await checkSchedule(run);
-    schedule.kind === 'closed';
-    schedule = await checkSchedule(run)
-  ) {
+  let schedule = await checkSchedule(run);
+  while (schedule.kind === 'closed') {
     await waitUntilOpen(run, schedule, false);
     while (mustPause(run)) {
       await waitWhilePaused(run, runningStatus(run.state).work);
       checkInterrupt(run);
     }
+    schedule = await checkSchedule(run);
   }
   await reactivate(run);
 }
@@ -81,6 +79,7 @@ export async function startChange<T>(
   node: NodeId | undefined,
   change: (limit: NotAfter) => Promise<T>,
 ): Promise<T> {
+  // `deferrable` is unset if the step has already affected clients or is exempt from the schedule.
   if (run.deferrable === undefined) return change({});
   const { state } = run;
   const schedule = await checkSchedule(run);
@@ -121,16 +120,9 @@ async function checkSchedule(run: Run): Promise<CalendarStatus> {
     const override = state.calendars;
     const calendars = calendarsOf(state);
     if (calendars.length === 0 || isProceeding(state, state.step)) return { kind: 'open' };
-    const schedule = await interruptible(run, () =>
-      watch(
-        'lookAtCalendars',
-        `Check whether the schedule allows ${stepName(state.step ?? 'the step')} to start`,
-        {
-          runId: state.run.id,
-          calendars,
-        },
-      ),
-    );
+    const summary = `Check whether the schedule allows ${stepName(state.step ?? 'the step')} to start`;
+    const input = { runId: state.run.id, calendars };
+    const schedule = await interruptible(run, () => watch('lookAtCalendars', summary, input));
     checkInterrupt(run);
     if (state.calendars === override) return schedule;
   }
@@ -149,16 +141,14 @@ async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promis
     run.interrupt !== undefined || state.proceeding !== undefined || mustPause(run);
   let lastText: string | undefined;
   try {
-    for (
-      let schedule: CalendarStatus = first;
-      schedule.kind === 'closed';
-      schedule = await checkSchedule(run)
-    ) {
+    let schedule: CalendarStatus = first;
+    while (schedule.kind === 'closed') {
       const override = state.calendars;
       const wait = ensureWaitRecord(state, schedule);
       const window = describeWait({ ...wait, from: waitingSince(state, wait) }, title, schedule);
       const opensAt = schedule.opens?.at ?? Infinity;
       if (isAtStart(run) || opensAt - Date.now() > longWaitMs) await suspend(run);
+      // `restingSince` and `rested` record that the run was suspended, with its write probe stopped.
       if (state.restingSince !== undefined) wait.rested = true;
       if (window.text !== lastText) addEvent(run, 'step', window.text);
       lastText = window.text;
@@ -171,6 +161,7 @@ async function waitUntilOpen(run: Run, first: Closed, mayLeave: boolean): Promis
       if (isOver()) break;
       // Leave the wait record open, so that the next workflow execution continues it.
       if (mayLeave && workflowInfo().continueAsNewSuggested) return;
+      schedule = await checkSchedule(run);
     }
     endWait(state);
     checkInterrupt(run);

@@ -65,6 +65,7 @@ export async function unblockWrites(run: Run): Promise<void> {
   const { relief } = run.state.stall ?? {};
   if (!relief) return;
   try {
+    // `borrow` lists the overrides, and `price` describes their consequence.
     await overrideSettings(run, relief.borrow, true);
     addEvent(run, 'step', `Unblocked writes: ${relief.price}`);
   } catch (error) {

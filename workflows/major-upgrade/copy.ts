@@ -152,6 +152,7 @@ export function restartCopyOrThrow(run: MigrationRun, error: unknown): never {
   if (code !== 'MIGRATION_RESTART') throw error;
   enterPhase(run, 'exporting');
   const restartCount = migrationParts(run).state.phases.filter((p) => p.phase === 'exporting').length - 1;
+  // The count is never reset, so the modulo gives each operator retry a new series of restarts.
   if (restartCount % maxRestarts === 0) throw error;
   throw new StepObsolete(`restarting the initial copy: ${message}`);
 }

@@ -28,10 +28,8 @@ export async function requireBothClusters(run: MigrationRun): Promise<void> {
   const discard = course.kind === 'back' && course.discard;
   state.course = { kind: 'back', discard, silent: unreachable };
   if (unreachable === undefined) return;
-  const [missing, other] = [
-    pair[unreachable].name,
-    pair[unreachable === 'source' ? 'destination' : 'source'].name,
-  ];
+  const missing = pair[unreachable].name;
+  const other = pair[unreachable === 'source' ? 'destination' : 'source'].name;
   const { reason } = clusters[unreachable].kind === 'unknown' ? clusters[unreachable] : { reason: '' };
   failStep(
     'SYSTEM_UNREACHABLE',

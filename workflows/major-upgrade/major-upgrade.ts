@@ -96,28 +96,14 @@ function iterate(run: MigrationRun): Promise<StepResult | 'complete'> {
       return step(run, 'validate/export', 'Validate the copy against the snapshot', compareExport);
     case 'dual-writing':
       return step(run, 'dual-write', 'Start forward replication', replicateChanges);
-    case 'cut-back':
-      return step(
-        run,
-        nth('validate/cut-back', lastCutover(run)),
-        'Validate both clusters after the rollback',
-        async () => {
-          await validateRollback(run);
-          if (state.course.kind === 'back' && state.course.discard) {
-            run.procedure.rollBack(run, 'failure');
-            return;
-          }
-          state.course = { kind: 'forward' };
-          enterPhase(run, 'validating-cutover');
-        },
-      );
-    case 'validating-cutover':
-      return step(
-        run,
-        nth('validate/cutover', nextCutover(run)),
-        'Validate both clusters before cutover',
-        validate,
-      );
+    case 'cut-back': {
+      const id = nth('validate/cut-back', lastCutover(run));
+      return step(run, id, 'Validate both clusters after the rollback', concludeRollback);
+    }
+    case 'validating-cutover': {
+      const id = nth('validate/cutover', nextCutover(run));
+      return step(run, id, 'Validate both clusters before cutover', validate);
+    }
     case 'awaiting-approval':
     case 'cutting-over':
       return attempt(run, nth('cutover', nextCutover(run)), cutoverTitle, undefined, () => cutOver(run));
@@ -185,6 +171,18 @@ async function validate(run: MigrationRun): Promise<void> {
   enterPhase(run, 'awaiting-approval');
 }
 
+/** Validates a rolled-back cutover, then either discards the upgrade or prepares for another cutover. */
+async function concludeRollback(run: MigrationRun): Promise<void> {
+  const { state } = migrationParts(run);
+  await validateRollback(run);
+  if (state.course.kind === 'back' && state.course.discard) {
+    run.procedure.rollBack(run, 'failure');
+    return;
+  }
+  state.course = { kind: 'forward' };
+  enterPhase(run, 'validating-cutover');
+}
+
 const cutoverTitle = 'Cut over to the target';
 
 async function cutOver(run: MigrationRun): Promise<void> {
@@ -201,6 +199,7 @@ async function cutOver(run: MigrationRun): Promise<void> {
     // After a failback, the next cutover always needs an approval.
     if (count > 1) await awaitApproval(run, nth('cutover', count), 'Cut over to the target again');
   });
+  // If a failed attempt left the source fenced, clients are waiting, so skip the windows and these checks.
   if (!isSenderFenced(run, 'forward')) {
     await awaitWindow(run);
     await whileFenced(() => awaitCutoverWindow(run));
@@ -245,6 +244,7 @@ async function stepBack(run: MigrationRun): Promise<StepResult | 'complete'> {
   const { state } = migrationParts(run);
   if (state.phase === 'discarded') return 'complete';
   const { course } = state;
+  // `alone` means that an operator has declared one of the clusters lost.
   if (course.kind === 'alone') {
     return attempt(run, 'alone', 'Continue without the lost cluster', undefined, () =>
       continueOnSurvivor(run, course),
@@ -265,29 +265,19 @@ async function stepBack(run: MigrationRun): Promise<StepResult | 'complete'> {
     });
   }
   if (isSenderFenced(run, 'forward')) {
-    return attempt(
-      run,
-      'cutover/settle',
-      'Determine which cluster is accepting writes',
-      undefined,
-      async () => {
-        if ((await resolveCutover(run)) === 'done') enterPhase(run, 'observing');
-      },
-    );
+    const title = 'Determine which cluster is accepting writes';
+    return attempt(run, 'cutover/settle', title, undefined, async () => {
+      if ((await resolveCutover(run)) === 'done') enterPhase(run, 'observing');
+    });
   }
   if (isInLedger(run, streamId('back'))) {
-    return attempt(
-      run,
-      nth('cut-back/end', lastCutover(run)),
-      'Stop reverse replication',
-      undefined,
-      async () => {
-        await endStream(run, 'back');
-        // The forward loop validates the source in phase `cut-back`. Only then can the upgrade be discarded.
-        run.state.direction = 'forward';
-        setFailure(run.state, undefined);
-      },
-    );
+    const id = nth('cut-back/end', lastCutover(run));
+    return attempt(run, id, 'Stop reverse replication', undefined, async () => {
+      await endStream(run, 'back');
+      // The forward loop validates the source in phase `cut-back`. Only then can the upgrade be discarded.
+      run.state.direction = 'forward';
+      setFailure(run.state, undefined);
+    });
   }
   return attempt(run, discardStep, 'Discard the major upgrade', undefined, async () => {
     await discard(run);

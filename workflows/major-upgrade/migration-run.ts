@@ -181,6 +181,7 @@ export async function processConcurrently<T>(
   };
   const results = await Promise.allSettled(
     lists.flatMap((list) => {
+      // The lanes of a list share one iterator, so each item is processed once.
       const items = list[Symbol.iterator]();
       return Array.from({ length: Math.min(concurrency, list.length) }, () => lane(items));
     }),

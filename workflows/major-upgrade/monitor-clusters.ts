@@ -80,6 +80,7 @@ async function watchCommits(run: MigrationRun): Promise<void> {
   try {
     while (waitsForSource(run)) {
       try {
+        // After a stall was detected, a retry repeats only the change to asynchronous replication.
         reason ??= await watch('awaitStall', `Monitor ${pair.destination.name} for blocked commits`, {
           ...target,
           direction: 'back',
@@ -115,15 +116,12 @@ const blockerPollMs = 5 * 60_000;
 function watchBlockers(run: MigrationRun): Promise<void> {
   const { target, spec } = migrationParts(run);
   return pollVerdicts(run, blockerPollMs, ['no-obstacles', 'definitions-equal'], async () => {
-    const blockers = await actReadOnly(
-      'findObstacles',
-      'Check for changes that a rollback would not replicate',
-      {
-        ...target,
-        direction: 'back',
-        migration: spec,
-      },
-    );
+    const summary = 'Check for changes that a rollback would not replicate';
+    const blockers = await actReadOnly('findObstacles', summary, {
+      ...target,
+      direction: 'back',
+      migration: spec,
+    });
     return [
       blockerVerdict(blockers),
       await actReadOnly('compareDefinitions', 'Compare the schemas and roles of both clusters', target),

@@ -64,14 +64,8 @@ export async function moveWrites(run: MigrationRun, direction: Direction): Promi
   await startReverseReplication(run, back, synchronous);
   await requireReplicas(run, direction);
   if (synchronous) {
-    const request = await act(
-      'synchronousRequest',
-      'Determine the setting for synchronous reverse replication',
-      {
-        ...target,
-        direction: back,
-      },
-    );
+    const summary = 'Determine the setting for synchronous reverse replication';
+    const request = await act('synchronousRequest', summary, { ...target, direction: back });
     await overrideSettings(run, [request]);
     delete state.asynchronousSince;
   }
@@ -166,6 +160,8 @@ async function fenceAndEnable(
   record.result = 'done';
   state.fence = undefined;
   run.state.leftUndone = run.state.leftUndone.filter((l) => l.what !== fenceId(direction));
+  // `authority` is the cluster that accepts writes. The cut is a pair of snapshots taken at the fence, which
+  // a later step compares.
   state.authority = receiverOf(direction);
   state.fenceCut = fence.cut;
   const { name } = fence.cut;

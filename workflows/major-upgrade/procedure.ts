@@ -146,6 +146,8 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
         );
         return;
       }
+      // `silent` names the unreachable cluster. Skipping declares it lost, and the run continues on the
+      // other.
       if (course.kind !== 'back' || course.silent === undefined) return;
       state.course = { kind: 'alone', lost: course.silent, discard: course.discard };
     },

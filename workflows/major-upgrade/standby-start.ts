@@ -35,6 +35,8 @@ export function nextStandbyStep(run: MigrationRun): Step | undefined {
   if (state.phase === 'bootstrapping')
     return ['bootstrap', 'Upgrade a clone to become the target primary', upgrade];
   if (state.phase !== 'dual-writing') return undefined;
+  // `reached` is the last milestone. `following` means physical replication, and `flowing` logical
+  // replication.
   switch (standbyOf(run).reached) {
     case 'following':
     case 'upgraded':

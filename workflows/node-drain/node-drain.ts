@@ -49,6 +49,7 @@ async function planRun(run: DrainRun, expectedHash: string | undefined): Promise
   const makePlan = (): Promise<Plan> =>
     actToPlan('makeDrainPlan', `Plan draining ${drain.node} in ${cluster.name}`, { ...run.target, drain });
   let result = await makePlan();
+  // `cutOff` lists the groups that a terminated run left in the middle of a change.
   if (result.cutOff) {
     await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
@@ -68,6 +69,7 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
   if (state.direction === 'back') return 'complete';
   if (needsPrepare(run)) return attemptPrepare(run);
   const step = sameVersionStep(run, node);
+  // `withCaller` is set once the node has been handed over for maintenance.
   if (progress.withCaller !== undefined) {
     const result = await attempt(run, `rejoin/${node}`, `Return ${node} to service`, node, () =>
       rejoinAfterMaintenance(run, step),

@@ -143,10 +143,8 @@ export async function removeMember(run: Run, node: NodeId, membership: MembersVi
       pollMs: poll,
     }),
   );
-  targetNodes(
-    run,
-    members.filter((id) => id !== node),
-  );
+  const remaining = members.filter((id) => id !== node);
+  targetNodes(run, remaining);
   // If a rollback removed a learner, its undo action is no longer needed.
   forgetChange(run, learnerId(node));
   // A removed member is not put back into client routing.

@@ -28,6 +28,7 @@ import { confirmSwitchover, reconcilePrimary } from './switchover.js';
 export async function reconcileGroups(run: Run, leave = nodesOutOfService(run.state)): Promise<void> {
   const { nodes, plan } = run.state;
   for (const group of new Set(nodes.map((n) => n.group))) {
+    // `means` holds the system's capabilities. With `attaches`, replicas must be pointed at their primary.
     if (reconcilesPrimary(plan?.means))
       await shielded(run, () => reconcilePrimary(run, group, undefined, leave));
     else if (plan?.means?.attaches === true) await attachGroup(run, group);
@@ -87,7 +88,6 @@ export async function recoverTerminatedRun(run: Run, plan: Plan, groups: readonl
     const replicas = nodes.filter((n) => n.group === group && n.id !== primary).map((n) => n.id);
     await passGates(run, {
       what: `group ${group} recovers from the terminated run`,
-      timeoutMs: run.settings.timeouts.gate,
       gates: recoveredGates({ group, primary, replicas }, run.settings),
     });
   }

@@ -7,7 +7,14 @@ import type { NotAfter, ReconcileResult, ReconcileInput } from '../../core/run/a
 import type { SwitchoverRecord, UpgradeRunState } from '../../core/run/state.js';
 import { currentFailure } from '../../core/run/status.js';
 import type { Move } from '../../core/switchover/next-step.js';
-import { type ClusterView, findNode, type GroupId, type NodeId, valueOf } from '../../core/view.js';
+import {
+  type ClusterView,
+  findNode,
+  type GroupId,
+  type NodeId,
+  type NodeView,
+  valueOf,
+} from '../../core/view.js';
 import { act, actPersistently, actUrgently } from '../engine/activities.js';
 import { Deferred, failStep, Interrupted, now, StepObsolete } from '../engine/failure.js';
 import { passGates, requirePass } from '../engine/gates.js';
@@ -38,15 +45,10 @@ export async function switchOver(
   view: ClusterView,
   gates: readonly Gate[],
 ): Promise<void> {
-  const { state, settings } = run;
+  const { state } = run;
   const { group: id, from, candidates } = step;
-  const latest =
-    (await passGates(run, {
-      what: `the cluster is ready for a switchover from ${from}`,
-      timeoutMs: settings.timeouts.gate,
-      node: from,
-      gates,
-    })) ?? view;
+  const what = `the cluster is ready for a switchover from ${from}`;
+  const latest = (await passGates(run, { what, node: from, gates })) ?? view;
   const group = latest.groups.find((g) => g.id === id);
   if (group && group.primaries[0] !== from) {
     throw new StepObsolete(
@@ -70,6 +72,7 @@ export async function switchOver(
   };
   state.switchovers.push(record);
   addEvent(run, 'switchover', `Preparing the switchover from ${from} to ${candidates.join(' or ')}`);
+  // This result is recorded if the step throws. `restored` means that `from` is still the primary.
   let result: SwitchoverRecord['result'] = 'restored';
   try {
     await prepareSwitchover(run, step, latest);
@@ -86,11 +89,7 @@ export async function switchOver(
           const { code, message, remedy } = outcome.refused;
           failStep(code, message, remedy, from);
         }
-        await verify(
-          run,
-          record,
-          group.nodes.map((n) => n.id),
-        );
+        await verify(run, record, group.nodes);
       }),
     );
   } catch (error) {
@@ -134,6 +133,7 @@ async function prepareSwitchover(
   view: ClusterView,
 ): Promise<void> {
   const { settings, target } = run;
+  // `window` is a period of risk while the node is down, and `borrow` lists the overrides that it requires.
   const stopCheck = findNode(view, from)?.stop;
   if (stopCheck?.verdict === 'hold' && stopCheck.window) await overrideSettings(run, stopCheck.window.borrow);
   // Without the probe the switchover would not be measured.
@@ -184,6 +184,8 @@ export async function reconcilePrimary(
   };
   for (;;) {
     const scheduledAt = now();
+    // `reported` is the last reason that the group had no primary. Once it is set, any rollback or abort
+    // request cancels the call. Before that, a request cancels it only while writes are stalled.
     const isBlocked = request.reported !== undefined;
     const result = await (isBlocked ? unlessInterrupted : unlessStalled)(run, () =>
       scheduleReconcile(run, summary, request, limit),
@@ -198,6 +200,7 @@ export async function reconcilePrimary(
     }
     recordChanges(run, 'switchover', result.did, scheduledAt);
     if (result.primary !== undefined) recordRoles(run, group, result.primary);
+    // `waiting` is the reason that the activity could not finish.
     if (result.waiting === undefined) {
       if (isBlocked) changeStatus(state, { ...runningStatus(state), failure: previousFailure });
       if (move && !request.move) throw new Interrupted(run.interrupt ?? '');
@@ -265,7 +268,6 @@ export async function confirmSwitchover(run: Run): Promise<boolean> {
   const { group, from } = record;
   const view = await passGates(run, {
     what: `there is exactly one primary after the switchover from ${from}`,
-    timeoutMs: run.settings.timeouts.gate,
     node: from,
     gates: [{ gate: 'one-primary', group }],
   });
@@ -278,13 +280,7 @@ export async function confirmSwitchover(run: Run): Promise<boolean> {
     return true;
   }
   recordResult(record, { primary, epoch, did: [], ...(record.promotedAt !== undefined && record) });
-  await shielded(run, () =>
-    verify(
-      run,
-      record,
-      groupView.nodes.map((n) => n.id),
-    ),
-  );
+  await shielded(run, () => verify(run, record, groupView.nodes));
   return true;
 }
 
@@ -296,9 +292,9 @@ function recordRoles({ state }: Run, group: GroupId, primary: NodeId): void {
 }
 
 /** Verifies that the new primary is the only one, has a later epoch, and replicates to the other members. */
-async function verify(run: Run, record: SwitchoverRecord, members: readonly NodeId[]): Promise<void> {
+async function verify(run: Run, record: SwitchoverRecord, members: readonly NodeView[]): Promise<void> {
   const { group, to: primary = '', epochBefore: above = 0, epochAfter } = record;
-  const replicas = members.filter((n) => n !== primary);
+  const replicas = members.map((n) => n.id).filter((id) => id !== primary);
   await passGates(run, {
     what: `${primary} is the only primary and its replicas are replicating`,
     timeoutMs: run.settings.timeouts.switchover,

@@ -90,6 +90,7 @@ export async function takeOutOfService(
   if (preflight) await preflight();
   else if (!isByCaller(run)) await verifyArtifact(run, node, to);
 
+  // `window` is a period of risk while the node is down, and `borrow` lists the overrides that it requires.
   const stopCheck = findNode(latest ?? view, node)?.stop;
   if (stopCheck?.verdict === 'hold' && stopCheck.window) await overrideSettings(run, stopCheck.window.borrow);
 

@@ -73,6 +73,7 @@ export async function releaseTrain({ state: carried, ...documents }: TrainInput)
   state.underway.forEach(startAction);
   const startedAt = Date.now();
   for (let iterations = 0; !state.progress.isOver; iterations++) {
+    // The revisions differ if an operator request is waiting for a decision, which ends the batching early.
     await condition(() => isIdle() || state.progress.revision !== state.wanted.revision, batchMs);
     const { continueAsNewSuggested, historySize, historyLength } = workflowInfo();
     const isDue =

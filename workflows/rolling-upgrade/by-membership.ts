@@ -50,10 +50,10 @@ async function iterate(run: Run<UpgradeRunState>): Promise<StepResult | 'complet
     const level = targetLevel(state);
     const next = nextReplacement({ seen: membership, pairs, level, cleared: clearedGroups(state, level) });
     if (next.kind === 'stuck') failStep('STUCK', next.message, next.remedy);
-    return { next, seen: membership };
+    return { next, membership };
   });
   if (typeof decision === 'string') return decision;
-  const { next, seen: membership } = decision;
+  const { next, membership } = decision;
   if (needsPrepare(run)) return attemptPrepare(run);
   if (next.kind === 'complete')
     return (membership.view && testRestartsIfRequested(run, membership.view)) ?? verify(run, membership);
@@ -94,18 +94,13 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
         await awaitLevel(run, progressOf(run, next.node).group, targetLevel(run.state), remaining);
       });
     case 'switchover': {
-      const [first] = next.candidates;
+      const { group, from, candidates } = next;
+      const [first] = candidates;
       const version = first === undefined ? '' : versionFor(run, first);
-      return attemptInWindow(
-        run,
-        `switchover/${next.group}`,
-        `Switch over from ${next.from}`,
-        next.from,
-        async () => {
-          await routeToNewMembers(run);
-          await moveLeader(run, { candidates: next.candidates, from: next.from, version }, membership);
-        },
-      );
+      return attemptInWindow(run, `switchover/${group}`, `Switch over from ${from}`, from, async () => {
+        await routeToNewMembers(run);
+        await moveLeader(run, { candidates, from, version }, membership);
+      });
     }
     case 'switch': {
       const id = switchStepId(next.how, next.group);

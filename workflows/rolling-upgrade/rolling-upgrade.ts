@@ -82,6 +82,7 @@ async function planRun(run: UpgradeRun, expectedHash: string | undefined): Promi
   const makePlan = (): Promise<Plan> =>
     actToPlan('makePlan', `Plan the upgrade of ${cluster.name} to ${upgrade.to}`, { ...run.target, upgrade });
   let result = await makePlan();
+  // `cutOff` lists the groups that a terminated run left in the middle of a change.
   if (result.cutOff) {
     await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
@@ -164,6 +165,8 @@ async function executeStep(
   view: ClusterView,
 ): Promise<StepResult> {
   const { state } = run;
+  // `replace` upgrades a node in place, `switch` changes the feature level, and `switchover` changes the
+  // primary.
   if (next.kind === 'replace') {
     const id = `replace/${next.node}`;
     const title = state.direction === 'forward' ? `Upgrade ${next.node}` : `Roll back ${next.node}`;

@@ -133,12 +133,9 @@ async function compare(
 ): Promise<void> {
   const input = { ...storageInput(run, node), ...(when === 'at' && { at: exported }) };
   addEvent(run, 'step', `Comparing the old and new storage on ${node}`, node);
+  const summary = `Compare the old and new storage on ${node} ${when} position ${exported.text}`;
   const { position, ...comparison } = await interruptible(run, () =>
-    actLong(
-      'compareStorage',
-      `Compare the old and new storage on ${node} ${when} position ${exported.text}`,
-      input,
-    ),
+    actLong('compareStorage', summary, input),
   );
   const isExpectedPosition =
     when === 'at' ? position.offset === exported.offset : position.offset > exported.offset;
@@ -176,6 +173,7 @@ async function cutOver(run: StorageRun, node: NodeId, use: WhichStorage): Promis
       });
     });
   } catch (error) {
+    // A postponed cutover never started, so the new storage can still be removed automatically.
     if (error instanceof Deferred) run.state.compensations = compensations;
     throw error;
   }

@@ -140,6 +140,7 @@ async function observeStorage(run: StorageRun): Promise<StorageViews> {
   });
   for (const [node, observed] of Object.entries(storages)) {
     if (observed.kind === 'known') {
+      // `serves` names the storage in use, and `hasOther` means that a second copy exists.
       const { name, serves, hasOther, isOldPartial } = observed.value;
       progressOf(run, node).storage = name;
       if (serves === 'new' && hasOther) trackSecondCopy(run, node, isOldPartial ? 'half removed' : 'kept');
@@ -171,17 +172,12 @@ function executeStep(run: StorageRun, next: PendingNode, view: ClusterView): Pro
     return attemptInWindow(run, `switchover/${group}`, `Switch over from ${id}`, id, () =>
       movePrimary(run, id, view),
     );
-  return isForward
-    ? (next.cutsOver ? attemptInWindow : attemptApproved)(
-        run,
-        `change/${id}`,
-        `Change the storage on ${id}`,
-        id,
-        () => changeNode(run, next, view),
-      )
-    : attempt(run, `change/${id}`, `Switch ${id} back to the old storage`, id, () =>
-        revertNode(run, next, view),
-      );
+  const step = `change/${id}`;
+  if (!isForward)
+    return attempt(run, step, `Switch ${id} back to the old storage`, id, () => revertNode(run, next, view));
+  // A node that has already cut over does not wait for a maintenance window.
+  const attemptChange = next.cutsOver ? attemptInWindow : attemptApproved;
+  return attemptChange(run, step, `Change the storage on ${id}`, id, () => changeNode(run, next, view));
 }
 
 /** Executes the finalize step, which removes the old storage. Returns `undefined` if none remains. */

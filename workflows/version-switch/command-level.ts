@@ -33,6 +33,7 @@ export const whyLevelUnexpected = (
   { groups }: ClusterView,
   levels: readonly string[],
 ): string | undefined => {
+  // A group whose level is unknown does not count as unexpected.
   const group = groups.find((g) => !levels.includes(activeLevel(g) ?? levels[0] ?? ''));
   return group && `group ${group.id} is at feature level ${activeLevel(group) ?? ''}`;
 };
@@ -52,22 +53,14 @@ export async function switchByCommand(
   const { plan, spec } = state;
   const forward = state.direction === 'forward';
   const burnInMs = forward ? spec.versionSwitch.burnIn : 0;
+  const change = { from: forward ? from : undefined, to, burnIn: burnInMs, means: plan?.means };
   const steps = view.groups
     .filter((g) => activeLevel(g) !== to)
     .map(({ id: group, nodes }) => ({
       record: ensureRecord(state, { group, from, to }),
-      gates: commandGates(
-        {
-          group,
-          from: forward ? from : undefined,
-          to,
-          members: nodes.map((n) => n.id),
-          burnIn: burnInMs,
-          means: plan?.means,
-        },
-        settings,
-      ),
+      gates: commandGates({ ...change, group, members: nodes.map((n) => n.id) }, settings),
     }));
+  // The gates (health conditions) cover the preconditions, the burn-in period and the result, respectively.
   const allGates = (phase: 'predicates' | 'burning' | 'reached'): Gate[] =>
     steps.flatMap((step): Gate[] => step.gates[phase]);
   for (const { record, gates } of steps) {

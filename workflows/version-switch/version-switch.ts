@@ -58,14 +58,8 @@ async function undoSwitch(run: SwitchRun): Promise<void> {
 
 async function planRun(run: SwitchRun, expectedHash: string | undefined): Promise<void> {
   const { cluster, versionSwitch: spec } = run.state.spec;
-  const result = await actToPlan(
-    'makeSwitchPlan',
-    `Plan the switch of ${cluster.name} to feature level ${spec.to}`,
-    {
-      ...run.target,
-      versionSwitch: spec,
-    },
-  );
+  const summary = `Plan the switch of ${cluster.name} to feature level ${spec.to}`;
+  const result = await actToPlan('makeSwitchPlan', summary, { ...run.target, versionSwitch: spec });
   run.state.nodes = result.nodes.map(({ role, level, ...node }) => ({
     ...node,
     level,

@@ -37,6 +37,7 @@ export function forecast(
   let time = now;
   for (const wave of train.spec.waves) {
     const members = train.fleet.clusters.filter((c) => c.wave === wave.name);
+    // A lane is one of the wave's concurrent slots. `freeAt` holds the same times per anti-affinity label.
     const laneFreeAt = Array.from({ length: wave.atOnce }, () => time);
     const freeAt = new Map<string, number>();
     // Like the real train, the simulation always picks the cluster that can start first.
@@ -56,6 +57,7 @@ export function forecast(
         const ready = keys.reduce((latest, key) => Math.max(latest, freeAt.get(key) ?? 0), open);
         const from = ready < next.from ? findSlot(cluster, ready, ms).from : Infinity;
         if (from < next.from) next = { index, from };
+        // Stop searching, because no cluster can start before the lane is free.
         return from === free;
       });
       for (const { cluster, ms, keys } of waiting.splice(next.index, 1)) {

@@ -42,6 +42,7 @@ export function haltIfNeeded(draft: IndexedDraft, metrics: Readonly<Record<strin
   if (causes.length === 0) return;
   const activeHalt = isHalted(train) ? progress.halt : undefined;
   const number = (progress.halt?.number ?? 0) + 1;
+  // Lost writes come first, so that truncating the list does not hide them.
   const all = [...lost, ...(activeHalt?.causes ?? []), ...causes.slice(lost.length)];
   progress.halt = {
     number,
@@ -78,6 +79,7 @@ function collectClusterCauses(draft: IndexedDraft): { lost: string[]; others: st
     const { lost: writes = 0, gapMs = 0 } = progress;
     if (writes > 0 && markHandled(name, 'lost')) {
       lost.push(`cluster ${name} lost ${counted(writes, 'acknowledged write')}`);
+      // A lost write also fails the run, which must not count as a second cause.
       markHandled(name, 'failed');
     }
     if (gapMs > writeGap && markHandled(name, 'gap'))
@@ -152,6 +154,7 @@ export function syncRuns(draft: IndexedDraft): void {
   const { train, progress } = draft;
   const { paused } = train.wanted;
   const halted = isHalted({ ...train, progress }) ? progress.halt : undefined;
+  // A lost write pauses runs even with `onHalt: finish`. A paused run stores `key` in `heldFor`.
   const stop =
     halted && (halted.hasLost || train.spec.onHalt === 'pause')
       ? { key: `halt ${halted.number}`, reason: `the train is halted: ${halted.causes[0] ?? ''}` }

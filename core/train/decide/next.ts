@@ -53,6 +53,8 @@ const finalDeliveryMs = 900_000;
  * left it paused.
  */
 const stuckAfterMs = 86_400_000;
+const stuckReason =
+  'a run that this train did not start has been in progress for at least a day and may be stuck';
 /**
  * The minimum interval between notifications about individual clusters, and the delay before a standstill is
  * reported.
@@ -116,12 +118,8 @@ function advanceTrain(draft: IndexedDraft, { runs, metrics }: TrainObservation):
     .filter((p) => isInProgress(p.status));
   const isWorking = inProgress.some((p) => p.waits === undefined) || draft.occupied.size > 0;
   if (isComplete) {
-    finishTrain(
-      draft,
-      train.fleet.clusters.some((c) => currentStatus(draft, c.name) === 'skipped')
-        ? 'incomplete'
-        : 'completed',
-    );
+    const hasSkipped = train.fleet.clusters.some((c) => currentStatus(draft, c.name) === 'skipped');
+    finishTrain(draft, hasSkipped ? 'incomplete' : 'completed');
     return;
   }
   // An aborted train still waits for runs that will continue automatically in their maintenance window.
@@ -223,18 +221,13 @@ function reportStuckClusters(draft: IndexedDraft, halted: boolean): void {
   const { progress, now, at } = draft;
   const stuck = draft.notable.flatMap(({ name }) => {
     const cluster = progressOf(draft, name);
+    // `heldFor` is set if the train paused the run, in which case the train also resumes it.
     const needsOperator =
       cluster.waits?.phase === 'waiting-for-approval' ||
       (cluster.waits?.phase === 'paused' && cluster.heldFor === undefined);
     if (currentStatus(draft, name) === 'skipped') return [];
     if (now - Date.parse(cluster.busySince ?? '') >= stuckAfterMs)
-      return [
-        {
-          name,
-          ...cluster,
-          why: 'a run that this train did not start has been in progress for at least a day and may be stuck',
-        },
-      ];
+      return [{ name, ...cluster, why: stuckReason }];
     return needsOperator || isFailedOrBlocked(cluster) ? [{ name, ...cluster }] : [];
   });
   const [first] = stuck;
@@ -243,6 +236,8 @@ function reportStuckClusters(draft: IndexedDraft, halted: boolean): void {
   const help = recoveryCommands(draft);
   const commands = help.length > 0 ? help : [`rollgate status ${first.name}`];
   if (!halted) progress.waits.push({ kind: 'person', text, commands });
+  // `told` marks a cluster as reported, and `toldAt` is the time of the last notification. A missing time
+  // parses as NaN, which makes its comparison false.
   const unreported = stuck.filter((c) => c.known?.includes('told') !== true);
   const [example] = unreported;
   if (!example || halted || now - Date.parse(progress.toldAt ?? '') < notifyIntervalMs) return;

@@ -1,10 +1,10 @@
 import { duration } from '../../format.js';
 import type {
   ActionOutcome,
-  RunObservation,
   ApprovalTerms,
+  ClusterAction,
+  RunObservation,
   Train,
-  TrainAction,
   TrainCluster,
 } from '../state.js';
 import { isInProgress, getOwn, storedProgress } from '../state.js';
@@ -79,14 +79,11 @@ export function updateProgress(
     if ((status === 'failed' || status === 'refused') && getOwn(wanted.retried, cluster) === attempt)
       draft.progress.clusters[cluster] = { status: 'pending', attempt: attempt + 1 };
   }
+  // Until `isSurveyed` is set, every pending cluster is checked for runs left by a previous train.
   if (Object.values(runs).every((run) => run.kind !== 'unknown')) draft.progress.isSurveyed = true;
 }
 
-function applyOutcome(
-  draft: Draft,
-  action: Exclude<TrainAction, { kind: 'notify' }>,
-  outcome: ActionOutcome,
-): void {
+function applyOutcome(draft: Draft, action: ClusterAction, outcome: ActionOutcome): void {
   const { cluster } = action;
   if (action.kind === 'plan') {
     applyPlan(draft, action, outcome);
@@ -130,7 +127,7 @@ function applyOutcome(
 
 function applyPlan(
   draft: Draft,
-  { cluster, of: digest, at }: Extract<TrainAction, { kind: 'plan' }>,
+  { cluster, of: digest, at }: Extract<ClusterAction, { kind: 'plan' }>,
   outcome: ActionOutcome,
 ): void {
   const { status, terms } = progressOf(draft, cluster);
@@ -144,6 +141,7 @@ function applyPlan(
   else if (outcome.plan === 'refused') markRefused(draft, cluster, outcome.why);
   else if (outcome.plan === 'done') updateCluster(draft, cluster, { status: 'already', terms: undefined });
   else {
+    // `terms` is the plan summary that an operator approves. `from` lists the versions to replace.
     const { from, risks } = outcome;
     const hash = draft.digest(JSON.stringify([cluster, digest, from, risks])).slice(0, 10);
     updateCluster(draft, cluster, {
@@ -162,13 +160,8 @@ function discardStalePlans(draft: Draft, { name: cluster, wave }: TrainCluster):
   logEvent(draft, `The plan for ${cluster} changed after it was approved, so a new approval is required`);
   for (const { name } of draft.train.fleet.clusters.filter((c) => c.wave === wave)) {
     const { status, terms } = progressOf(draft, name);
-    if (
-      status === 'pending' &&
-      terms &&
-      !isFresh(draft, terms) &&
-      terms.hash === getOwn(draft.train.wanted.approved, name) &&
-      name !== cluster
-    )
+    const isApproved = terms !== undefined && terms.hash === getOwn(draft.train.wanted.approved, name);
+    if (name !== cluster && status === 'pending' && isApproved && !isFresh(draft, terms))
       updateCluster(draft, name, { terms: undefined });
   }
 }
@@ -237,6 +230,8 @@ function applyRun(draft: Draft, cluster: string, run: RunObservation, observedAt
       updateCluster(draft, cluster, { terms: undefined });
     requeue(draft, cluster, run.kind === 'busy');
   } else if (observedAt > Date.parse(previous.startedAt ?? '') + startWithinMs + skewMs) {
+    // The start was never confirmed. Its request expired before this observation, so it can no longer create
+    // a run and is safe to repeat.
     const misses = (previous.misses ?? 0) + 1;
     if (misses >= maxFailedStarts) {
       markRefused(draft, cluster, `could not start the run: ${previous.why ?? ''}`);
@@ -259,13 +254,9 @@ function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation,
   const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = run;
   const { attempt, known } = progressOf(draft, cluster);
   const succeeded = outcome === 'completed' && (lost ?? 0) === 0;
-  const status = succeeded
-    ? plan === 'done'
-      ? 'already'
-      : 'done'
-    : plan === 'refused'
-      ? 'refused'
-      : 'failed';
+  const successStatus = plan === 'done' ? 'already' : 'done';
+  const failureStatus = plan === 'refused' ? 'refused' : 'failed';
+  const status = succeeded ? successStatus : failureStatus;
   const tookMs = Date.parse(run.endedAt) - Date.parse(startedAt);
   const reason =
     status === 'refused'

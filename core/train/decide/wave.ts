@@ -38,6 +38,7 @@ export function advanceWave(
   pending: readonly TrainCluster[],
   mayStart: boolean,
 ): void {
+  // A pending cluster is in `notable` only if an unrelated run is in progress on it.
   const busy = draft.notable
     .filter((c) => c.wave === wave.name && currentStatus(draft, c.name) === 'pending')
     .map((c) => c.name);
@@ -84,6 +85,7 @@ function collectApproved(
   const inputDigest = planInputDigester(draft);
   for (const cluster of pending) {
     const { terms, busySince } = progressOf(draft, cluster.name);
+    // `of` is the digest of the documents from which the plan was made.
     if (terms?.of !== inputDigest(cluster)) {
       if (busySince === undefined) unplanned.push(cluster);
     } else if (getOwn(train.wanted.approved, cluster.name) === terms.hash) {
@@ -145,10 +147,8 @@ function startEligible(
   const findSlot = createSlotFinder(train);
   const durationMs = medianRunMs(progress.took) ?? 0;
   const slots = new Map<number | undefined, StartSlot>();
-  const [closed, conflicting] = [
-    [] as { name: string; slot: StartSlot }[],
-    [] as { name: string; shared: string }[],
-  ];
+  const closed: { name: string; slot: StartSlot }[] = [];
+  const conflicting: { name: string; shared: string }[] = [];
   for (const cluster of allowed) {
     if (capacity <= 0) return;
     const slot = slots.get(cluster.calendar) ?? findSlot(cluster, now, durationMs);
@@ -175,6 +175,8 @@ function requestStart(draft: Draft, wave: WaveSpec, member: TrainCluster, { to }
   const { progress, now, at } = draft;
   const { name: cluster } = member;
   const { attempt = 1, terms } = progressOf(draft, cluster);
+  // The cluster may have changed since the approval. If the new plan has the same hash, the approval still
+  // applies.
   if (wave.approval && !(terms && isFresh(draft, terms))) {
     requestPlan(draft, member);
     return;
