@@ -13,8 +13,8 @@ import {
 } from '../gates/step-gates.js';
 import {
   replacementOrder,
-  switchBefore,
-  switchByLast,
+  initialLevelChange,
+  levelRiseByLastNode,
   switchStepId,
 } from '../kinds/rolling-upgrade/next-step.js';
 import { counted, duration } from '../format.js';
@@ -148,9 +148,9 @@ const targetsOf = ({ change }: PlanInput, group: GroupView): Record<NodeId, stri
 function groupSteps(input: PlanInput, group: GroupView): Draft[] {
   const order = replacementOrder(group, targetsOf(input, group));
   const level = series(input.change.to, input.rules);
-  const initialChange = input.rules.levels && switchBefore(group, level);
+  const initialChange = input.rules.levels && initialLevelChange(group, level);
   return [
-    ...(initialChange && order.length > 0 ? [switchFirst(input, group, initialChange.how)] : []),
+    ...(initialChange && order.length > 0 ? [draftInitialLevelChange(input, group, initialChange.how)] : []),
     ...order.flatMap((id, i) => {
       const isLast = i === order.length - 1;
       const levelRises = isLast && raisesLevel(input, group, id);
@@ -158,7 +158,7 @@ function groupSteps(input: PlanInput, group: GroupView): Draft[] {
       const finalLevel = isLast && (levelRises || initialChange !== undefined) ? level : undefined;
       return [
         ...(group.primaries.includes(id) ? [draftSwitchover(input, group, id)] : []),
-        ...(levelRises ? [switchByLastNode(input, group, id)] : []),
+        ...(levelRises ? [draftLevelRise(input, group, id)] : []),
         upgradeStep(input, group, id, finalLevel),
       ];
     }),
@@ -169,7 +169,7 @@ function groupSteps(input: PlanInput, group: GroupView): Draft[] {
 const raisesLevel = ({ change, rules }: PlanInput, group: GroupView, lastNode: NodeId): boolean =>
   rules.levels !== undefined &&
   // Only this node is given a target, so the others count as upgraded, as they will be by then.
-  switchByLast(group, lastNode, { [lastNode]: change.to }, series(change.to, rules)) !== undefined;
+  levelRiseByLastNode(group, lastNode, { [lastNode]: change.to }, series(change.to, rules)) !== undefined;
 
 /**
  * Returns the feature levels of the oldest running version and of the target, or `undefined` if no level
@@ -194,7 +194,7 @@ export function plannedLevels({ change, rules, view }: PlanInput): Plan['levels'
  * Returns the checks and approval that precede the last node, whose upgrade raises the feature level
  * automatically.
  */
-export function switchByLastNode(input: PlanInput, group: GroupView, lastNode: NodeId): Draft {
+export function draftLevelRise(input: PlanInput, group: GroupView, lastNode: NodeId): Draft {
   const { change, rules, capabilities } = input;
   const from = activeLevel(group) ?? unknownLabel;
   const to = series(change.to, rules);
@@ -218,7 +218,7 @@ export function switchByLastNode(input: PlanInput, group: GroupView, lastNode: N
 }
 
 /** Returns the step that lowers the feature level or cancels a downgrade before any node changes. */
-export function switchFirst(input: PlanInput, group: GroupView, how: SwitchKind): Draft {
+export function draftInitialLevelChange(input: PlanInput, group: GroupView, how: SwitchKind): Draft {
   const { change, rules, capabilities } = input;
   // Derive the level to lower from the versions, because the reported level may not have risen yet.
   const from = (how === 'lower' ? plannedLevels(input)?.from : activeLevel(group)) ?? unknownLabel;

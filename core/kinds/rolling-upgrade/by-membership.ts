@@ -21,8 +21,8 @@ import {
   draftFinish,
   plannedLevels,
   draftPrepare,
-  switchByLastNode,
-  switchFirst,
+  draftLevelRise,
+  draftInitialLevelChange,
 } from '../../plan/steps.js';
 import { supportedLevels } from '../../plan/supported-levels.js';
 import { decidePlan } from '../../plan/verdict.js';
@@ -32,7 +32,7 @@ import { membersOf } from '../../run/members.js';
 import type { ClusterSpec, RollingUpgradeSpec } from '../../spec.js';
 import { findNode, type GroupId, type GroupView, type NodeId, nodesOf, valueOf } from '../../view.js';
 import { type Pair, type PairState, pairStates } from './next-replacement.js';
-import { switchBefore } from './next-step.js';
+import { initialLevelChange } from './next-step.js';
 import type { UpgradePlanInput } from './plan.js';
 
 /** The placeholder for the version and role of a node that has not joined yet. */
@@ -116,13 +116,13 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
   const { change, rules } = input;
   const level = series(change.to, rules);
   const active = activeLevel(group);
-  const initialChange = rules.levels && switchBefore(group, level);
+  const initialChange = rules.levels && initialLevelChange(group, level);
   const raised = rules.levels !== undefined && compareVersions(level, active ?? level) > 0;
   const changesLevel = raised || initialChange !== undefined;
   const newMembers = pending.map((s) => s.fresh);
   const drafts: Draft[] = [
     draftPrepare(input),
-    ...(initialChange ? [switchFirst(input, group, initialChange.how)] : []),
+    ...(initialChange ? [draftInitialLevelChange(input, group, initialChange.how)] : []),
     ...pending.flatMap(({ old, fresh, joined, left }, i) => [
       ...(joined ? [] : [add(input, fresh)]),
       ...(group.primaries.includes(old) ? [transferStep(input, group, old, newMembers)] : []),
@@ -141,7 +141,7 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
  * reversible only if members on the older version can join during a downgrade.
  */
 function levelRiseStep(input: Input, group: GroupView, old: NodeId): Draft {
-  const draft = switchByLastNode(input, group, old);
+  const draft = draftLevelRise(input, group, old);
   if (input.rules.levels?.joinsWhileDowngrading === true) return draft;
   return {
     ...draft,

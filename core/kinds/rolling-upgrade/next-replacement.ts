@@ -3,7 +3,7 @@ import { compareVersions } from '../../plan/version-path.js';
 import type { MembersView } from '../../run/activities.js';
 import { membersOf, unreadableMemberList, votersOf } from '../../run/members.js';
 import { type GroupId, type GroupView, type NodeId, valueOf } from '../../view.js';
-import { type NextStep, switchBefore } from './next-step.js';
+import { type NextStep, initialLevelChange } from './next-step.js';
 
 export type NextReplacement =
   | { readonly kind: 'add'; readonly node: NodeId }
@@ -27,7 +27,7 @@ export function nextReplacement(input: {
   const group = observed.view?.groups[0];
   const members = observed.members && valueOf(observed.members);
   if (!members || group?.primaries.length !== 1) return { kind: 'stuck', ...unreadableMemberList(observed) };
-  const levelChange = level === undefined ? undefined : switchBefore(group, level);
+  const levelChange = level === undefined ? undefined : initialLevelChange(group, level);
   if (levelChange?.how === 'lower') {
     return {
       kind: 'stuck',

@@ -72,7 +72,7 @@ export function nextStep(input: {
     const primary =
       active.withCaller === undefined && view.groups.some((g) => g.primaries.includes(active.id));
     const group = view.groups.find((g) => g.id === active.group);
-    const change = group && input.level !== undefined ? switchBefore(group, input.level) : undefined;
+    const change = group && input.level !== undefined ? initialLevelChange(group, input.level) : undefined;
     // The last node may have raised the feature level. Lower it before starting a binary that does not
     // support it.
     if (change?.how === 'lower') return change;
@@ -80,11 +80,11 @@ export function nextStep(input: {
     if (!primary) return { kind: 'replace', node: active.id, group: active.group, to: target, resume: true };
   }
   for (const group of view.groups) {
-    const change = input.level === undefined ? undefined : switchBefore(group, input.level);
+    const change = input.level === undefined ? undefined : initialLevelChange(group, input.level);
     if (change) return change;
     const step = nextInGroup(group, input);
     if (step?.kind === 'replace' && input.level !== undefined && !input.cleared?.includes(group.id)) {
-      const raise = switchByLast(group, step.node, targets, input.level);
+      const raise = levelRiseByLastNode(group, step.node, targets, input.level);
       if (raise) return raise;
     }
     if (step) return step;
@@ -97,7 +97,7 @@ export function nextStep(input: {
  * canceling a downgrade. If every node supports a higher level, the level can rise at any moment, so it must
  * be lowered even if it is currently unknown or still low. That step waits for the rise first.
  */
-export function switchBefore(group: GroupView, level: string): Switch | undefined {
+export function initialLevelChange(group: GroupView, level: string): Switch | undefined {
   if (!group.featureLevel) return undefined;
   const active = valueOf(group.featureLevel.active);
   const downgrade = valueOf(group.featureLevel.downgrade);
@@ -132,7 +132,7 @@ export const switchStepId = (how: SwitchKind, group: GroupId): string =>
  * Returns a `switch` step if this node is the last to be upgraded and therefore raises the feature level. The
  * group's reported level is ignored, so that a missing value cannot bypass the approval.
  */
-export function switchByLast(
+export function levelRiseByLastNode(
   group: GroupView,
   node: NodeId,
   targets: Readonly<Record<NodeId, string>>,

@@ -15,12 +15,12 @@ import { killBaseBackups, inspectDiskLayout, moveDirectoriesAside } from '../gro
 import { standbyRequiredError, hostContextFor, requireOtherPrimary } from '../growth/growth.js';
 import { causedByJoiners, failedInspection } from '../growth/inspect.js';
 import type { GrowthDependencies } from '../growth/joiner.js';
-import { ifUnreachable } from '../server/unreachable.js';
 import { ensureSlot, slotOf } from '../upgrade/switchover-slots.js';
 import type { PatroniClient } from './client.js';
 import { joinerObstacles } from './joiner.js';
 import { triggerHaLoop, patchConfig, readDynamicConfig } from './dynamic-config.js';
 import { ClusterStatus, isSyncStandby, hasTag, isStrict, isSynchronous, NodeStatus } from './status.js';
+import { ifReachable } from '../server/primary.js';
 
 type Dependencies = GrowthDependencies & { readonly client: PatroniClient };
 
@@ -149,7 +149,7 @@ async function awaitLeaderAction(
 
 /** Returns a member's state, or `undefined` if its Patroni is unreachable. */
 const readState = (client: PatroniClient, cluster: ClusterSpec, node: string): Promise<string | undefined> =>
-  client.get(cluster, node, '/patroni', NodeStatus).then((status) => status.state, ifUnreachable(undefined));
+  ifReachable(client.get(cluster, node, '/patroni', NodeStatus).then((status) => status.state));
 
 /**
  * Waits for Patroni to create the replica, and returns whether its server started. Patroni retries a failed

@@ -23,7 +23,7 @@ export interface PatroniSwitchoverDeps extends Dependencies {
 }
 
 /** Queries Patroni for whether the cluster is in maintenance mode. */
-export const isPaused = async (deps: Dependencies, cluster: ClusterSpec): Promise<boolean> =>
+export const isInMaintenance = async (deps: Dependencies, cluster: ClusterSpec): Promise<boolean> =>
   (await deps.maintenance.look(cluster)).pause === true;
 
 /**
@@ -36,7 +36,8 @@ export const requireMaintenance = async (
   fenced: NodeId,
   ctx: EffectContext,
 ): Promise<void> => {
-  if ((await deps.maintenance.ensureArmed(cluster, fenced, ctx)) && (await isPaused(deps, cluster))) return;
+  if ((await deps.maintenance.ensureArmed(cluster, fenced, ctx)) && (await isInMaintenance(deps, cluster)))
+    return;
   throw maintenanceEnded(cluster);
 };
 

@@ -19,7 +19,7 @@ import { logFailure } from './log-failure.js';
 import { ClusterStatus, isSyncStandby, isLeader, isSynchronous, DynamicConfig } from './status.js';
 import {
   endMaintenance,
-  isPaused,
+  isInMaintenance,
   type PatroniSwitchoverDeps,
   requireMaintenance,
 } from './switchover-context.js';
@@ -68,7 +68,7 @@ export const resume =
 export const restrain =
   (deps: PatroniSwitchoverDeps): FencedSwitchover['restrain'] =>
   async (cluster, node, limits, ctx) => {
-    if (await isPaused(deps, cluster)) {
+    if (await isInMaintenance(deps, cluster)) {
       await requireMaintenance(deps, cluster, node, ctx);
       return deps.postgres.restrain(cluster, node, limits, ctx);
     }

@@ -24,7 +24,7 @@ import { isSyncStandby, hasTag, isLeader } from './status.js';
 import { findStopCallback, runStopCallback } from './stop-callback.js';
 import {
   endMaintenance,
-  isPaused,
+  isInMaintenance,
   type PatroniSwitchoverDeps,
   requireMaintenance,
 } from './switchover-context.js';
@@ -153,7 +153,7 @@ const makeReady =
     for (const { id } of cluster.nodes)
       void respondsAs(deps, cluster, id, 'replica').catch(logFailure(ctx, `open a session on ${id}`));
     // Maintenance mode may have expired during the canary write, or an operator may have ended it.
-    if (!(await isPaused(deps, cluster))) await maintenance.begin(cluster, ctx);
+    if (!(await isInMaintenance(deps, cluster))) await maintenance.begin(cluster, ctx);
     // The primary may have restarted since the canary write. Until the candidate streams again, another
     // replica may be ahead.
     await awaitStream(deps, cluster, candidate, primary, { timeoutMs: reconnectMs, pollMs: 20 }, ctx).catch(

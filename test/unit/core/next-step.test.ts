@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import {
   nextStep,
   type NextStep,
-  switchBefore,
-  switchByLast,
+  initialLevelChange,
+  levelRiseByLastNode,
 } from '../../../core/kinds/rolling-upgrade/next-step.js';
 import type { NodeProgress } from '../../../core/run/state.js';
 import { type ClusterView, type GroupView, known } from '../../../core/view.js';
@@ -136,8 +136,8 @@ describe('R-SWITCH-4: a switch step precedes the last node if that node raises t
     });
     const [group] = view.groups;
     if (!group) throw new Error('no group');
-    expect(switchByLast(group, 'pg-1', all(high), '3.6')).toBeUndefined();
-    expect(switchByLast(group, 'pg-3', all(high), '3.6')).toBeUndefined();
+    expect(levelRiseByLastNode(group, 'pg-1', all(high), '3.6')).toBeUndefined();
+    expect(levelRiseByLastNode(group, 'pg-3', all(high), '3.6')).toBeUndefined();
     // Either node could be last, so the node of unknown version is upgraded before deciding again.
     expect(next(view)).toMatchObject({ kind: 'replace', node: 'pg-3' });
   });
@@ -161,14 +161,14 @@ describe('R-SWITCH-3: feature level commands before any node changes', () => {
     { active: '3.6', downgrade: '3.5', to: '3.6', how: 'cancel' },
     { active: '3.10', downgrade: undefined, to: '3.9', how: 'lower' },
   ])('active $active, downgrade $downgrade, target $to: $how', ({ active, downgrade, to, how }) => {
-    expect(switchBefore(group(active, downgrade), to)?.how).toBe(how);
+    expect(initialLevelChange(group(active, downgrade), to)?.how).toBe(how);
   });
 
   it.each([
     { why: 'the feature level', level: { active: unread, downgrade: known(undefined) } },
     { why: 'any feature level', level: undefined },
   ])('issues no command without knowing $why', ({ level }) => {
-    expect(switchBefore({ ...group('3.6'), featureLevel: level }, '3.5')).toBeUndefined();
+    expect(initialLevelChange({ ...group('3.6'), featureLevel: level }, '3.5')).toBeUndefined();
   });
 
   it.each([
@@ -178,14 +178,14 @@ describe('R-SWITCH-3: feature level commands before any node changes', () => {
   ] as const)('lowers a feature level only if it could still rise: $why', ({ versions, how }) => {
     for (const active of [known('3.5'), unread]) {
       const [seen] = leveledView({ versions, active }).groups;
-      expect(seen && switchBefore(seen, '3.5')?.how).toBe(how);
+      expect(seen && initialLevelChange(seen, '3.5')?.how).toBe(how);
     }
   });
 
   it("leaves a node of unknown version to that node's gate", () => {
     const view = leveledView({ versions: [high, high, high], changes: { 'pg-2': { version: unread } } });
     const [seen] = view.groups;
-    expect(seen && switchBefore(seen, '3.5')).toBeUndefined();
+    expect(seen && initialLevelChange(seen, '3.5')).toBeUndefined();
   });
 
   it('enables a downgrade before the first node', () => {
