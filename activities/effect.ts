@@ -171,9 +171,9 @@ export const sleep = (ms: number, signal: AbortSignal): Promise<void> =>
   delay(ms, signal).catch((error: unknown) => rethrowAsCanceled(error, signal));
 
 /** Like {@link poll}, but throws `CancelledFailure`, and replaces the heartbeat details only if `details` is set. */
-export const pollInActivity: typeof poll = (observe, isDone, options, ctx = {}) =>
-  poll(observe, isDone, options, options.details ? ctx : { signal: ctx.signal }).catch((error: unknown) =>
-    rethrowAsCanceled(error, ctx.signal),
+export const pollInActivity: typeof poll = (observe, isDone, options, ctx) =>
+  poll(observe, isDone, options, options.details ? ctx : { signal: ctx?.signal }).catch((error: unknown) =>
+    rethrowAsCanceled(error, ctx?.signal),
   );
 
 /** The services that activities use. The worker supplies them, and unit tests replace them with fakes. */

@@ -11,13 +11,13 @@ import {
 export * from '../core/index.js';
 export type { Host, SystemDependencies } from './host.js';
 
-/** @deprecated Capabilities */
+/** @deprecated Use `Capabilities`. */
 export type Means = Capabilities;
-/** @deprecated OfferedCapabilities */
+/** @deprecated Use `OfferedCapabilities`. */
 export type Offers = OfferedCapabilities;
-/** @deprecated NodeState */
+/** @deprecated Use `NodeState`. */
 export type Standing = NodeState;
-/** @deprecated SwitchoverStep */
+/** @deprecated Use `SwitchoverStep`. */
 export type PrimaryStep = SwitchoverStep;
 /** Selects the next safe switchover step. This is `selectStep` with the released names of its options. */
 export function nextSwitchoverStep(
@@ -36,7 +36,10 @@ export function nextSwitchoverStep(
     promotionNotRequested: input.unasked,
   });
 }
-/** @deprecated nextSwitchoverStep */
+/**
+ * @deprecated Use `selectStep`.
+ * @alias
+ */
 export const nextForPrimary = nextSwitchoverStep;
 
 export {

@@ -1,6 +1,7 @@
 import { createLogUpdate } from 'log-update';
 import { capitalized } from '../../core/format.js';
-import { isOver, RollgateError, type RunState } from '../../core/index.js';
+import type { RollgateError } from '../../core/index.js';
+import { isOver, type RunState } from '../../core/index.js';
 import { kindOf } from '../../core/kinds/registry.js';
 import { stageText, describePipelineRollback } from '../../core/pipeline/next-stage.js';
 import {

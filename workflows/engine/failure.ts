@@ -8,7 +8,7 @@ import type { NodeId } from '../../core/view.js';
 export const now = (): string => new Date().toISOString();
 
 /** A step failed. `failure` contains the error code, message and remedy for the operator. */
-export class StepFailure extends Error {
+class StepFailure extends Error {
   override readonly name = 'StepFailure';
   constructor(readonly failure: RunFailure) {
     super(failure.message);

@@ -19,7 +19,7 @@ export const customInstaller = (
   return {
     installed,
 
-    async inspect(version, _artifact) {
+    async inspect(version) {
       const result = await host.asLogin('"$@"', [...check, version], 60_000);
       const output = `${result.stdout.toString('utf8')}${result.stderr}`.trim();
       if (result.code !== 0) {
