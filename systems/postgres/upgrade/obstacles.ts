@@ -212,7 +212,8 @@ function primaryObstacles(node: string, facts: NodeFacts, reports: readonly Node
         acceptAs: 'asynchronous-replication',
       });
     }
-    if (replicationOf(facts, id)) continue;
+    // A replica that is not streaming fails the general checks, which allow an interrupted switchover to be recovered.
+    if (replicationOf(facts, id) || report.facts.receiverStatus !== 'streaming') continue;
     obstacles.push({
       code: 'PG_APPLICATION_NAME',
       node: id,

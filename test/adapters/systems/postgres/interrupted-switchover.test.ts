@@ -11,7 +11,7 @@ import {
 import { wireDependencies } from '../../../../worker/wiring.js';
 import { realCluster } from './fixture.js';
 
-it('R-SAGA-1: upgrades, growth and storage changes plan to recover a primary that a terminated run left fenced', async () => {
+it('R-SAGA-1: upgrades, growth and storage changes plan to recover a switchover that a terminated run left unfinished', async () => {
   const real = await realCluster({ checksums: false });
   onTestFinished(() => real.dispose());
   const { cluster, ctx } = real;
@@ -23,12 +23,6 @@ it('R-SAGA-1: upgrades, growth and storage changes plan to recover a primary tha
     resumeHint: '',
   } as const;
   await real.host(nodeSpec(cluster, 'pg-2')).data.writeMode(admitted, ctx);
-  await real.switchover.fence(
-    cluster,
-    'pg-1',
-    { timeoutMs: 60_000, pollMs: 20, epoch: 1, heir: 'pg-2' },
-    ctx,
-  );
 
   const activities = createActivities(wireDependencies({ artifacts: real.sample.directory, temporal: 't' }));
   const document = { name: 'again', cluster: cluster.name };
@@ -39,8 +33,16 @@ it('R-SAGA-1: upgrades, growth and storage changes plan to recover a primary tha
     growth: ClusterGrowthSpec.parse({ ...document, rebuild: ['pg-2'], restart: true }),
     storageChange: StorageChangeSpec.parse({ ...document, to: { checksums: true } }),
   };
-  for (const name of ['makePlan', 'makeGrowthPlan', 'makeStoragePlan'] as const) {
-    const plan: Plan = await new MockActivityEnvironment().run(() => activities[name](input));
-    expect.soft(plan.cutOff, `${name}: ${plan.refusals.map((r) => r.code).join()}`).toEqual(['default']);
-  }
+  const expectRecovery = async () => {
+    for (const name of ['makePlan', 'makeGrowthPlan', 'makeStoragePlan'] as const) {
+      const plan: Plan = await new MockActivityEnvironment().run(() => activities[name](input));
+      expect.soft(plan.cutOff, `${name}: ${plan.refusals.map((r) => r.code).join()}`).toEqual(['default']);
+    }
+  };
+
+  const options = { timeoutMs: 60_000, pollMs: 20, epoch: 1, heir: 'pg-2' };
+  const fence = await real.switchover.fence(cluster, 'pg-1', options, ctx);
+  await expectRecovery();
+  await real.switchover.promote(cluster, 'pg-2', fence, { ...options, begun: false }, ctx);
+  await expectRecovery();
 });
