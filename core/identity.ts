@@ -5,7 +5,7 @@ import type { NodeSpec } from './spec.js';
  * node.
  */
 export interface NodeIdentity {
-  /** The result of `NodeLifecycle.identify`. */
+  /** An identifier of the host that survives reboots, from `NodeLifecycle.identify`. */
   readonly host?: string | undefined;
   /** Omitted until the node's server has responded. */
   readonly server?: ServerIdentity | undefined;

@@ -37,10 +37,16 @@ type NodeGate = Extract<Gate, { node: string }>;
 type GroupGate = Exclude<Extract<Gate, { group: string }>, { gate: 'epoch-grew' }>;
 
 /**
- * Evaluates one gate (a health condition; see {@link Gate}) against an observation of the cluster. The
- * caller, `evaluateGates`, has already rejected stale observations.
+ * Evaluates one gate against an observation of the cluster. A gate is a health condition that a run polls
+ * before or after a step. The result is `pass`, `hold` (not met) or `unknown`, with a description of the
+ * observed state. The caller, `evaluateGates`, has already rejected stale observations.
+ *
+ * Each `why…` helper returns a failed check (an objection) or `undefined`, so a `??` chain yields the first
+ * failure. A group is a primary with its replicas, an epoch is its timeline or term, and its feature level is
+ * the version of behavior and formats that its nodes agree on, such as etcd's cluster version.
  */
 export function checkGate(gate: Gate, view: Observation, ctx: GateContext): Finding {
+  // A stream is the replication between the source and target clusters of a major upgrade.
   if (gate.gate === 'stream-caught-up')
     return checkStreamCaughtUp(gate, view.streams?.[gate.direction], view.positionUnit);
   if (gate.gate === 'replicas-caught-up') return checkReplicasCaughtUp(view, gate.maxLag);
@@ -91,6 +97,7 @@ function checkGroupGate(gate: GroupGate, group: GroupView, view: ClusterView): F
         (ids) =>
           `${namesAre(ids)} running version ${gate.version}, in sync, and at most ${gate.maxLag} ${unit} behind`,
       );
+    // The old primary was stopped (fenced) at `gate.position`. A candidate at that position has every write.
     case 'candidate-at-fence':
       return someNode(
         group,
@@ -149,6 +156,7 @@ function checkNodeGate(
       return checkVersion(node, gate.version);
     case 'caught-up':
       return checkCaughtUp(node, group, unit);
+    // The node must have been healthy and in sync for `forMs` without interruption.
     case 'soak-held':
       return checkSoakHeld(node, group, gate.forMs, ctx);
     case 'node-feature-level':

@@ -4,7 +4,8 @@ import { type Finding, notKnown, mergeObjections, pass, whyUnmet, whyUnreachable
 /*
  * Implements the gates on feature levels. A feature level is the cluster-wide version of behavior and
  * formats, such as etcd's cluster version. These gates apply only to systems that have feature levels, so a
- * missing level counts as unknown.
+ * missing level counts as unknown. A check returns `pass`, `hold` (not met) or `unknown`. `whyUnmet` fails if
+ * the observed value is unknown or its callback returns a reason, and returns `undefined` otherwise.
  */
 
 const notReported = ({ id }: { id: string }, subject: string) => unknown(`${id} does not report ${subject}`);

@@ -17,7 +17,9 @@ import {
 
 /*
  * Implements the gates (health conditions) on the primary of a replication group and on draining a node.
- * `checkGate` dispatches to these functions.
+ * `checkGate` dispatches to these functions. A gate returns `pass`, `hold` (not met) or `unknown`, and each
+ * `why…` helper returns a failed check or `undefined`. A drained node has been removed from the proxy's
+ * client routing.
  */
 
 /**
@@ -62,6 +64,10 @@ export function whyGroupUnhealthy(group: GroupView): Finding | undefined {
   return primary.verdict === 'pass' ? undefined : primary;
 }
 
+/**
+ * Verifies a promotion. `node` must be the only primary, in a later epoch than `above`, the epoch before the
+ * switchover.
+ */
 export function checkEpochGrew(group: GroupView, node: NodeId, above: number): Finding {
   if (solePrimary(group) !== node)
     return hold(`${node} should be the only primary, but ${describePrimaries(group)}`);

@@ -18,7 +18,10 @@ import type { Gate, GateName } from './gate.js';
 /** The gates of a step, keyed by phase in execution order. */
 export type StepGates = Readonly<Record<string, readonly Gate[] | SingleVerdict>>;
 
-/** The name of a check that an activity performs once, such as a canary write. Such a check is not polled. */
+/**
+ * The name of a check that an activity performs once, such as a canary write. Such a check is not polled. A
+ * canary is a test value that is written on the primary and read back on replicas.
+ */
 type SingleVerdict = GateName;
 
 /** Returns the distinct gate names of the steps, in order of first use. */
@@ -194,12 +197,18 @@ export function plannedSwitchover(
   return {
     before: switchoverGates(step, limits),
     canary: 'canary-replicated',
+    // Only if rollgate itself stops (fences) the primary is there a final position for the candidate to
+    // reach.
     ...(step.how === 'transfer' || step.how === 'handover' ? {} : { chosen: 'candidate-at-fence' }),
     ...promotedGates({ group: step.group, primary, replicas, above: 0 }),
   };
 }
 
-/** Returns the gates before the feature level changes during a rolling upgrade. See R-SWITCH 1. */
+/**
+ * Returns the gates before the feature level changes during a rolling upgrade. See R-SWITCH 1. `how` is
+ * `by-last-node` if upgrading the last node raises the level, `lower` to start a downgrade, or `cancel` to
+ * cancel one.
+ */
 export function switchGates(
   step: {
     group: GroupId;
@@ -366,6 +375,7 @@ export const storageGates = (
     // The old and new storage both receive changes for `feedFor` milliseconds, and are then compared again.
     fed: [{ gate: 'soak-held', node, forMs: limits.feedFor }],
     again: [...healthGates(group), ...leaveGates(node, limits), { gate: 'lag-zero', node }],
+    // The node must present the same identity and protocol settings to its peers as before.
     wire: 'wire-unchanged',
   }) satisfies StepGates;
 

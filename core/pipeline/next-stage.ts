@@ -9,6 +9,9 @@ import type { PipelineState } from './state.js';
 /*
  * Selects the next stage of a pipeline, and describes the pipeline's progress and rollback for status output.
  * A chapter is the stored state of one executed stage or stage rollback.
+ *
+ * A pipeline executes several runs (stages), such as upgrades, in order, and rolls them back in reverse order
+ * (`back`). Its `pointOfNoReturn` names the last completed stage that is irreversible.
  */
 
 /** The stage to run or roll back next. */
@@ -35,7 +38,10 @@ export function nextStage(state: RunState): NextStage | undefined {
   return pipeline.onFailure === 'rollback' && leftNothing(state) ? stageToUndo(state, pipeline) : undefined;
 }
 
-/** Whether the stage was rolled back, or its plan was refused before it changed anything. */
+/**
+ * Whether the stage was rolled back, or its plan was refused before it changed anything. `leftUndone` lists
+ * the undo actions that failed.
+ */
 const leftNothing = (state: RunState): boolean =>
   outcomeOf(state) === 'rolled-back' ||
   (outcomeOf(state) === 'failed' && state.plan?.kind === 'refused' && state.leftUndone.length === 0);
@@ -54,6 +60,7 @@ function stageToUndo(
     const { name, runId } = stages[before] ?? {};
     if (name === pointOfNoReturn) return undefined;
     const done = chapters.find((c) => c.run.id === runId);
+    // A completed stage whose plan was not `possible` had nothing to do.
     if (done && isUndoable(done) && done.plan?.kind === 'possible')
       return { direction: 'back', stage: before, done };
   }
@@ -93,6 +100,7 @@ export function chapterName(chapter: RunState, pipeline: PipelineState): string 
 export function describePipelineRollback(state: RunState): string | undefined {
   const { pipeline } = state;
   if (!pipeline || isOver(state) || state.status.kind === 'ended') return undefined;
+  // The kind of run returns `none` if a rollback is impossible, or `undefined` for the default text.
   const text = kindOf(state).stage?.undo?.(state);
   return text === 'none'
     ? undefined

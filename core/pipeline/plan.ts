@@ -27,6 +27,10 @@ interface Projection {
 /**
  * Plans all stages of a pipeline. Each stage is planned against the expected result of the earlier ones, so
  * that a missing artifact, invalid version path or blocker is reported before anything changes.
+ *
+ * A pipeline is a sequence of rolling upgrades, major upgrades to another cluster (`migration`), and version
+ * switches. A version switch sets the feature level, which is the cluster-wide version of behavior and
+ * formats. Each plan is `possible`, `refused`, or `done` if there is nothing to do.
  */
 export function planPipeline(stages: readonly ObservedStage[], digest: PlanFacts['digest']): PipelinePlan {
   const projections = new Map<string, Projection>();

@@ -16,13 +16,21 @@ export interface Capabilities {
    * omitted, it is compared only beforehand, and only if `backup` is `true`.
    */
   readonly compare?: boolean;
+  /**
+   * Whether the feature level (the cluster-wide version of behavior and formats) rises when the last node is
+   * upgraded or is set by a command, and whether it can be lowered again.
+   */
   readonly versionSwitch?: { readonly kind: 'by-last-node' | 'by-command'; readonly lowers: boolean };
+  /**
+   * Whether the system supports the write probe, whose test writes measure downtime and detect lost writes.
+   */
   readonly probe?: boolean;
   /**
    * The number of groups with their own probe writers. It is omitted if the probe does not distinguish
    * groups.
    */
   readonly probedGroups?: number;
+  /** Whether members can be added and removed, so that an upgrade can replace them with new nodes. */
   readonly membership?: boolean;
   /** Set if replicas must be pointed at the primary after each start and switchover. */
   readonly attaches?: true;

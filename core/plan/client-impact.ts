@@ -7,6 +7,7 @@ import type { PlanStep } from './plan.js';
  * expect.
  */
 export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): string[] {
+  // A `return` step switches back to the original primary.
   const switchovers = steps.filter(
     ({ action }) => action.kind === 'switchover' || action.kind === 'return',
   ).length;
@@ -22,12 +23,18 @@ export function clientImpactOf(input: PlanInput, steps: readonly PlanStep[]): st
   ];
 }
 
+/**
+ * `replace` upgrades a node in place, and `change` moves it to new storage. Rebuilds and removals are
+ * recognized by step ID, because they share their action kinds with steps that only add a node.
+ */
 const stopsNode = ({ id, action }: PlanStep): boolean =>
   ['replace', 'drain', 'change', 'restart'].includes(action.kind) || /^(rebuild|remove)\//.test(id);
 
 function writePause({ capabilities, change }: PlanInput, count: number): string {
   const name = capabilities.switchover === 'transfer' ? 'leadership transfer' : 'switchover';
   const during = count === 1 ? `the ${name}` : `each of the ${count} ${name}s`;
+  // With `fence`, rollgate itself stops the primary and promotes a replica, and reverts that after the
+  // timeout.
   const timeout =
     capabilities.switchover === 'fence' ? ` (timeout: ${duration(change.timeouts.switchover)})` : '';
   return `Writes pause during ${during}${timeout}.`;

@@ -1,8 +1,9 @@
 import { isNotTried, type Obstacle } from '../view.js';
 
 /**
- * Keeps one `NOT_TRIED` blocker per node, because several preflight checks may find the same node
- * unreachable.
+ * Removes duplicates from the blockers (obstacles) that prevent a run. `NOT_TRIED` means that a preflight
+ * check could not run because the node did not respond. Several checks may report that, so only the first is
+ * kept for each node. All other blockers are kept.
  */
 export const distinctObstacles = (obstacles: readonly Obstacle[]): Obstacle[] =>
   obstacles.filter(

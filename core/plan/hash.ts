@@ -5,6 +5,15 @@ import { acceptedStopRisk, type PlanInput } from './input.js';
 import type { Plan, PlanNode, PlanStep } from './plan.js';
 import { withoutInconclusive } from './refusals.js';
 
+/*
+ * Completes a plan and computes its hash, so that an operator's approval becomes invalid if the plan changes.
+ *
+ * In a spec (`change`), `windows` lists maintenance windows. In a plan, `windows` lists acknowledged risks,
+ * `refusals` the failed checks, and `means` the system's capabilities. `aside` marks a cascading (`follows`),
+ * delayed (`late`) or other special-purpose replica, and `borrow` lists the settings to override while a node
+ * is stopped.
+ */
+
 /** Keys of a spec that do not affect the plan, or whose effect is hashed with the steps and risks. */
 const unhashedKeys = ['name', 'poll', 'accept', 'approvals', 'windows', 'freezes'];
 
@@ -66,6 +75,7 @@ export function completePlan(
   summary: Pick<Plan, 'target' | 'notes' | 'routineNotes' | 'levels' | 'understands' | 'rollback'>,
   details?: object,
 ): Plan {
+  // Hide the checks that failed only as a result of missing host permissions, which are reported separately.
   const plan = { ...decided, refusals: withoutInconclusive(decided.refusals) };
   return {
     ...plan,

@@ -6,7 +6,9 @@ import type { ArtifactReport, Plan, PlanNode, VersionRules } from './plan.js';
 
 /*
  * The inputs that the planners share, and helpers that derive nodes and acknowledged risks from them. In
- * stored names, a `window` is a risk that an operator can acknowledge with `--accept`.
+ * stored names, a `window` is a risk that an operator can acknowledge with `--accept`. An obstacle is a
+ * blocker, and its `acceptAs` is its risk name. A node's `stop.verdict` is `hold` if stopping it is unsafe,
+ * and `aside` marks a special-purpose replica, such as a delayed one.
  */
 
 /** The requested change, in a form that is common to all kinds of run. */

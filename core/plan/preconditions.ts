@@ -13,7 +13,9 @@ import { unsupportedLevelRefusals } from './supported-levels.js';
 
 /**
  * Runs the plan checks of an upgrade or version switch and returns all that fail (the refusals). See R-PLAN 2
- * in test/RULES.md.
+ * in test/RULES.md. A version switch changes the feature level (the cluster-wide version of behavior and
+ * formats) and stops no node.
+ * @param changes The nodes whose version the run would change.
  */
 export function preconditionRefusals(
   input: PlanInput,
@@ -25,6 +27,8 @@ export function preconditionRefusals(
     // With `restart`, the nodes that already run the target version are stopped too.
     ...stateRefusals(input, input.change.restart === true ? planNodes(input) : changes),
     ...versionRefusals(input, changes),
+    // If the operator's own tooling installs the software, rollgate needs no installation files. It only has
+    // to be able to restart the primary in a switchover.
     ...(usesExternalUpdater(input.change) ? primarySoftwareRefusals : softwareRefusals)(input, changes),
     ...unsupportedLevelRefusals(input, changes),
     ...probeRefusals(input.change.probe.enabled, input.view.system, input.capabilities),
@@ -81,7 +85,10 @@ export function membershipRefusals({ cluster, view }: PlanInput): Refusal[] {
   ];
 }
 
-/** Rejects approvals of unknown steps. Completed steps count as known, so that the spec can be run again. */
+/**
+ * Rejects approvals of unknown steps. Completed steps count as known, so that the spec can be run again.
+ * `replace` upgrades a node, `switch` changes the feature level, and `cancel` cancels its downgrade.
+ */
 function approvalRefusals(input: PlanInput, steps: readonly PlanStep[]): Refusal[] {
   const { change, cluster, view, rules } = input;
   const known = new Set([

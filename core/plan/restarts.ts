@@ -13,6 +13,7 @@ import { withApprovals, type Draft, draftSwitchover, riskEffects } from './steps
  */
 export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: boolean): Draft[] {
   const [primary = ''] = group.primaries;
+  // With `fence`, a switchover stops the old primary and starts it again as a replica.
   const isFenced = input.capabilities.switchover === 'fence';
   const { action, gates, effects } = draftSwitchover(input, group, primary);
   const switchover: Draft = {
@@ -34,6 +35,7 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
   };
   const restarts = (ids: readonly NodeId[]): Draft[] => ids.map((id) => restartStep(input, group, id));
   const ids = group.nodes.map((n) => n.id);
+  // The second switchover also returns the role to the original primary, if that node remains.
   if (hasSwitched) return [...restarts(ids), switchover];
   const failback: Draft = {
     id: `return/${group.id}`,
@@ -52,6 +54,10 @@ export function restartSteps(input: PlanInput, group: GroupView, hasSwitched: bo
   ];
 }
 
+/**
+ * Returns the step that restarts one node, with its health conditions (`gates`) and description (`effects`).
+ * `free` means that a rollback needs only cleanup.
+ */
 export const restartStep = (input: PlanInput, group: GroupView, node: NodeId): Draft => ({
   id: `restart/${node}`,
   title: `Restart ${node}`,

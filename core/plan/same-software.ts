@@ -8,8 +8,9 @@ import { membershipRefusals } from './preconditions.js';
 import { probeRefusals, unknownStepRefusals } from './refusals.js';
 
 /*
- * Planning helpers for cluster growth and storage changes, which change no version and finish by restarting
- * nodes.
+ * Planning helpers for cluster growth (adding or rebuilding nodes) and storage changes (moving a node's
+ * data). These runs change no version, but reuse the checks of an upgrade. They finish by restarting nodes to
+ * verify that each starts from disk. Restarting the primary takes a switchover and a switch back.
  */
 
 /** Returns the primary's version, or an empty string if it is unknown. */
@@ -29,17 +30,23 @@ export function sameVersionInput(
   blockers: readonly Obstacle[],
   applies: (obstacle: Obstacle) => boolean,
 ): PlanInput {
+  // `rehearsed` holds the blockers from the switchover preflight checks.
   const { view, capabilities, rehearsed = [] } = facts;
   return {
     ...facts,
     view: { ...view, obstacles: [...[...view.obstacles, ...rehearsed].filter(applies), ...blockers] },
+    // `switch` configures a change of the cluster-wide feature level, which these runs never make.
     change: { ...settings, to: versionOfPrimary(view), switch: { approval: false, burnIn: 0 } },
     // No data is overwritten, so no backup is needed. Data is copied, so it is also compared at the end.
     capabilities: { ...capabilities, backup: false, compare: comparesCopies(capabilities) },
   };
 }
 
-/** Returns the failed checks for the final restarts, the write probe and the approvals. */
+/**
+ * Returns the failed checks for the final restarts, the write probe and the approvals. The probe sends test
+ * writes throughout the run.
+ * @param movesPrimary Whether the run includes a switchover.
+ */
 export function verificationRefusals(
   input: PlanInput,
   nodes: readonly PlanNode[],
@@ -78,7 +85,8 @@ export function verificationRefusals(
 
 /**
  * Warns about clients that connect directly to the primary. The write probe fails over automatically, so it
- * does not measure their downtime.
+ * does not measure their downtime. No warning is needed with a proxy, or with a leadership `transfer` as in
+ * etcd.
  */
 export const clientNotes = ({ cluster, view, capabilities }: PlanInput): string[] =>
   routersOf(cluster).length > 0 || capabilities.switchover === 'transfer'

@@ -42,10 +42,6 @@ import { compareVersions, mayBeLaterSeries, series } from './version-path.js';
  */
 
 /** Returns the expected steps of a rolling upgrade, in order. */
-/**
- * Returns the step that drains a node, upgrades it in place and returns it to service. If `finalLevel` is
- * set, the whole group must reach that feature level afterward.
- */
 export function upgradeSteps(input: PlanInput): PlanStep[] {
   return withApprovals(input, [
     draftPrepare(input),
@@ -264,6 +260,10 @@ const switchGateNames = (
     ),
   );
 
+/**
+ * Returns the step that drains a node, upgrades it in place and returns it to service. If `finalLevel` is
+ * set, the whole group must reach that feature level afterward.
+ */
 function upgradeStep(input: PlanInput, group: GroupView, node: NodeId, finalLevel?: string): Draft {
   const { change, capabilities } = input;
   const isExternal = usesExternalUpdater(change);

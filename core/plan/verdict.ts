@@ -2,7 +2,11 @@ import type { GroupId, Obstacle } from '../view.js';
 import type { PlanInput } from './input.js';
 import type { Plan, Refusal } from './plan.js';
 
-/** The results of a planner, before it is known whether the run can start. */
+/**
+ * The results of a planner, before it is known whether the run can start. `refusals` lists the failed checks,
+ * `windows` the acknowledged risks, and `cutOff` the replication groups that an interrupted run left stopped.
+ * A new run recovers those groups and then plans again.
+ */
 interface Findings extends Pick<Plan, 'nodes' | 'steps' | 'refusals' | 'windows' | 'cutOff'> {
   /** Whether the cluster is already in the requested state. */
   readonly isDone?: boolean;
@@ -46,6 +50,7 @@ export function interruptedGroups(
   deferred: readonly Obstacle[] = [],
 ): readonly GroupId[] | undefined {
   const wasInterrupted = cutOff !== undefined && cutOff.length > 0 && refusals.length > 0;
+  // Failed checks are matched by code, so a code is deferred only if no other blocker has it too.
   const otherCodes = view.obstacles.filter((o) => !deferred.includes(o)).map((o) => o.code);
   const deferredCodes = deferred.map((o) => o.code).filter((code) => !otherCodes.includes(code));
   const expectedCodes = [...stoppedNodeCodes, ...deferredCodes];

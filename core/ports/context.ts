@@ -24,7 +24,10 @@ export interface EffectContext {
    * made.
    */
   readonly token?: number;
-  /** The identities that the run has pinned. Absent while planning, and in runs that 0.1.0 has prepared. */
+  /**
+   * The host and server identifiers that the run recorded for each node, so that a floating address cannot
+   * redirect a change to another node. Absent while planning, and in runs that 0.1.0 has prepared.
+   */
   readonly identities?: Identities | undefined;
   /** Writes an error that does not fail the activity to the worker log. */
   warn?(message: string): void;

@@ -4,7 +4,10 @@ import type { EffectContext } from './context.js';
 
 /* The interface through which a system adds nodes to a running cluster and rebuilds replicas. */
 
-/** The settings of a ClusterGrowth document that the system applies. */
+/**
+ * The settings of a ClusterGrowth document that the system applies. `synchronous` enables synchronous
+ * replication, and `maxRate` limits the copy in bytes per second.
+ */
 export type GrowthOptions = Pick<ClusterGrowthSpec, 'synchronous' | 'maxRate'>;
 
 /**
@@ -42,6 +45,7 @@ export interface GrowthPreflight {
   readonly before: Readonly<Record<string, string>>;
 }
 
+/** The one node that is being added or rebuilt, with the settings and original state that apply to it. */
 export interface Joining extends GrowthOptions, Pick<GrowthPreflight, 'before'> {
   readonly node: NodeId;
 }

@@ -41,6 +41,9 @@ export interface StreamView {
  *
  * Every method checks the current state first and can be repeated after a crash. All objects that the methods
  * create are listed in `MigrationView.residue`. See R-MIG in test/RULES.md.
+ *
+ * `pair` holds both clusters, and a `Side` names one of them. The direction `forward` is from the source to
+ * the target. `back` is the reverse replication after the cutover, or a rollback.
  */
 export interface MigrationFacet {
   /**
@@ -214,6 +217,7 @@ export interface MigrationFacet {
    * @throws `FENCE_BYPASSED` if the source has accepted writes since the fence, or `FENCE_UNVERIFIED` if that
    * cannot be determined, unless `options.compared` states that both clusters were just found equal. Nothing
    * is removed in either case.
+   * @param options.without Set if an operator has declared the source lost.
    */
   accept(
     pair: Pair,

@@ -21,12 +21,16 @@ import type {
 
 /**
  * Accesses the runs of a train in Temporal. They are not child workflows, because they must outlive the
- * train.
+ * train. `mark` is the Temporal memo by which the train recognizes its own runs.
  */
 export interface TrainRuns {
   /** Returns the state of a cluster's run. Throws if Temporal cannot be queried. */
   look(query: RunQuery, mark: RunMark): Promise<RunObservation>;
-  /** Starts a run and returns its ID, or `undefined` if the cluster already has an active run. */
+  /**
+   * Starts a run and returns its ID, or `undefined` if the cluster already has an active run.
+   * @param notAfter The deadline of the request in Unix milliseconds, which prevents a late start by a
+   * suspended worker.
+   */
   start(input: RunInput, mark: RunMark, notAfter: number): Promise<string | undefined>;
   /**
    * Sends a control request to exactly this run, never to a later one. A finished or finishing run is
@@ -58,6 +62,7 @@ export interface TrainPorts {
 export interface TrainActivities {
   /**
    * Polls the runs until there is a new decision, or returns `undefined` after a day without one. Read-only.
+   * A decision lists the train's next actions, such as starting a run or sending a notification.
    */
   watchTrain(input: {
     readonly runId: string;

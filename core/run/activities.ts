@@ -53,12 +53,18 @@ import type { MigrationFacet } from '../ports/migration.js';
  * The signatures of the Temporal activities, which `workflows/` calls and `activities/` implements. Activity
  * names and the properties of their arguments and results are stored in workflow histories, so they cannot be
  * renamed.
+ *
+ * A gate is a health condition that a step waits for. A soak gate requires a node to stay healthy for a
+ * period. The probe is a process that sends test writes throughout a run, and `place` is where it runs. An
+ * artifact is the installation files of a version. A cluster formation converts a standalone node (the seed)
+ * to a cluster. A major upgrade ("migration") moves a database between a `pair` of clusters (sides).
  */
 
 /** The arguments that all activities on one cluster share. */
 export interface Target {
   readonly cluster: ClusterSpec;
   readonly runId: string;
+  /** The recorded host and server identifiers, which detect an address that now reaches another node. */
   readonly identities?: Identities | undefined;
 }
 
@@ -211,6 +217,7 @@ export interface ReadingActivities extends NodeReadingActivities {
       timeoutMs: number;
       pollMs: number;
       maxAgeMs: number;
+      /** The verdicts that the workflow already has. */
       reported: readonly GateVerdict[];
       /** The soak state that the previous call returned. */
       held?: Soak;
@@ -244,11 +251,14 @@ export interface ReadingActivities extends NodeReadingActivities {
   watchPrimaries(input: Target & { known?: string; pollMs: number }): Promise<string>;
   /** Returns `identities`, extended with the nodes whose identity has not been recorded yet. */
   identifyNodes(input: Target & { accessibleOnly: boolean }): Promise<Identities>;
-  /** See `ConsumersFacet.findStalled`. It may complete and archive WAL segments, and changes no data. */
+  /**
+   * Returns the consumers, such as WAL archivers and subscribers, that make no progress on the current
+   * primary. It may complete and archive WAL segments, and changes no data.
+   */
   findStalledConsumers(
     input: Target & { consumers: readonly Consumer[]; accept: readonly string[]; timeoutMs: number },
   ): Promise<readonly string[]>;
-  /** See `ConsumersFacet.findAbandoned`. */
+  /** Returns cleanup tasks for objects that consumers left on the previous primaries (`nodes`). */
   findAbandonedConsumers(
     input: Target & { nodes: readonly NodeId[]; accept: readonly string[] },
   ): Promise<readonly FollowUp[]>;
@@ -256,6 +266,7 @@ export interface ReadingActivities extends NodeReadingActivities {
   /** Queries the proxy for the node's routing state. */
   readRouting(input: Target & { node: NodeId }): Promise<RoutingState>;
   readSetting(input: Target & { request: OverrideRequest }): Promise<{ formerValue: string | undefined }>;
+  /** Compares the probe's acknowledged writes with the data in the cluster. */
   readWriteLedger(input: Target & { place?: ProbeLocation }): Promise<WriteLedger>;
   /** Observes the state from which a cluster formation is planned and its next stage is selected. */
   inspectFormation(input: Target & { formation: ClusterFormationSpec } & RetryPeriod): Promise<FormationView>;
@@ -326,6 +337,7 @@ export interface ChangingActivities extends NodeChangingActivities {
     input: Target & {
       from: NodeId;
       candidates: readonly NodeId[];
+      /** The cascading replicas, which keep their upstream node. */
       staying?: readonly NodeId[];
       /** The acknowledged risks. If absent, new risks do not block. */
       accept?: readonly string[];
@@ -340,7 +352,8 @@ export interface ChangingActivities extends NodeChangingActivities {
    */
   settlePrimary(input: ReconcileInput): Promise<ReconcileResult>;
   /**
-   * Writes a node's mode file (see `DataMode`). Fails unless the current mode is `to` or is listed in `from`.
+   * Writes a node's mode file, which records its progress toward cluster membership. Fails unless the current
+   * mode is `to` or is listed in `from`.
    */
   writeMode(
     input: Target & {
@@ -353,10 +366,12 @@ export interface ChangingActivities extends NodeChangingActivities {
   ): Promise<void>;
   stopStandalone(input: Target & Limits & { seed: NodeId }): Promise<void>;
   snapshotStandalone(input: Target & { seed: NodeId; version: string }): Promise<SeedSnapshot>;
+  /** Restores the snapshot as a new single-member cluster with the bootstrap token `token`. */
   restoreSeed(
     input: Target & { seed: NodeId; version: string; snapshot: SeedSnapshot; token: string },
   ): Promise<void>;
   verifySeed(input: Target & { seed: NodeId; version: string; snapshot: SeedSnapshot }): Promise<GateVerdict>;
+  /** Swaps the restored data into place. `kept` is the location of the original data. */
   finalizeSeed(input: Target & { seed: NodeId; version: string }): Promise<{ readonly kept: string }>;
   /**
    * Reverts a formation that was not finalized. With `start`, it starts the standalone node and waits for it
@@ -506,8 +521,10 @@ export interface MigrationReadingActivities {
   auditFence(input: PairTarget & { side: Side }): Promise<FenceAudit | null>;
   /** Returns the first audit whose `auditKey` differs from `known`, or `null` if the system has no audit. */
   watchFence(input: PairTarget & { side: Side; known: string }): Promise<FenceAudit | null>;
+  /** Returns the setting override that makes replication in this direction synchronous. */
   synchronousRequest(input: PairTarget & { direction: Direction }): Promise<OverrideRequest>;
   observeBackups(input: PairTarget): ReturnType<StandbyStart['copied']>;
+  /** Returns whether each cluster accepts clients. */
   observeSides(input: PairTarget): Promise<Readonly<Record<Side, Observed<boolean>>>>;
 }
 
@@ -526,17 +543,22 @@ export interface RedirectResult {
  */
 export interface MigrationChangingActivities {
   prepareMigration(input: PairTarget): Promise<void>;
+  /** Takes the snapshot for the initial copy, and retains all later changes for the target. */
   exportSource(input: PairTarget): Promise<ExportCut>;
   createSchema(input: PairTarget): Promise<void>;
   copyRanges(
     input: PairTarget & { cut: ExportCut; ranges: readonly TableRange[] },
   ): Promise<{ readonly rows: number; readonly bytes: number }>;
+  /** Creates the keys, indexes, constraints and triggers after the rows have been copied. */
   finishSchema(input: PairTarget): Promise<void>;
   startStream(input: PairTarget & { direction: Direction; synchronous: boolean }): Promise<void>;
   stopStream(input: PairTarget & { direction: Direction }): Promise<void>;
   /** Takes a cut, which is a pair of matching snapshots of the source and target. */
   makeCut(input: PairTarget & Parameters<MigrationFacet['cut']>[1]): Promise<Cut>;
   releaseCut(input: PairTarget & { name: string }): Promise<void>;
+  /**
+   * Locks clients out of the sending cluster, and returns proof that the other cluster has all its writes.
+   */
   fenceSide(
     input: PairTarget & { direction: Direction; maxWritePauseMs: number; timeoutMs: number },
   ): Promise<SideFence>;
@@ -549,14 +571,19 @@ export interface MigrationChangingActivities {
   ): Promise<CutoverResult & RedirectResult>;
   /** Enables writes on the source after the target is permanently lost. */
   openSurvivor(input: PairTarget): Promise<SourceRecovery & RedirectResult>;
-  /** Finalizes the major upgrade. */
+  /**
+   * Finalizes the major upgrade. `without` names a lost source, and `compared` states that both clusters were
+   * just found equal.
+   */
   acceptMigration(
     input: PairTarget & { without?: 'source'; compared?: boolean },
   ): Promise<readonly FollowUp[] | undefined>;
   /** Removes the upgrade's objects. `patienceMs` limits the wait for an unreachable cluster. */
   discardMigration(input: PairTarget & { patienceMs: number }): Promise<void>;
 
-  // See `StandbyStart`.
+  // These activities build the target from a physical standby of the source, which is created, promoted,
+  // upgraded and started. `checkIndexes` rebuilds indexes whose collation changed, first those that
+  // replication uses (`keys`) and later the `others`.
   followSource(input: PairTarget & { maxRate?: number | undefined }): Promise<readonly NodeId[]>;
   promoteStandby(input: PairTarget & { node: NodeId }): Promise<Position>;
   upgradeStandby(input: PairTarget & { node: NodeId; jobs: number }): Promise<readonly string[]>;

@@ -6,7 +6,8 @@ import type { RunState } from './state.js';
 /**
  * Returns the current calendars (maintenance windows and change freezes) of a run and its cluster. A
  * `reschedule` request overrides the spec, except for the cluster calendar of a pipeline stage that runs on a
- * different cluster.
+ * different cluster. A pipeline is a sequence of runs, and its stages after a major upgrade run on that
+ * upgrade's target cluster. `clusterOfRun` returns the first stage's cluster, to which the request refers.
  */
 export function effectiveCalendars(state: RunState): RunCalendars {
   const { calendars: overrides, spec, run } = state;

@@ -8,7 +8,11 @@ import { whyAmbiguous } from './unknown-keys.js';
  * attributes.
  */
 
-/** The control requests. Each is available both as a Temporal Update and as a Signal. */
+/**
+ * The control requests. Each is available both as a Temporal Update and as a Signal. `rejoin` returns a
+ * drained node to service, `proceed` starts a step outside the maintenance window, and `reschedule` replaces
+ * the windows.
+ */
 export const controlActions = [
   'pause',
   'resume',
@@ -87,7 +91,8 @@ const narrowingKeys: Partial<Record<ControlAction, readonly (keyof ControlInput)
 
 /**
  * Returns the reason that a control request's payload is too ambiguous to act on, or `undefined` if it is
- * not.
+ * not. An unknown key may be a misspelled narrowing key, whose default would then apply, so such a payload
+ * must specify all narrowing keys.
  */
 export const whyControlAmbiguous = (action: ControlAction, data: unknown): string | undefined =>
   whyAmbiguous(data, (key) => controlKeys.includes(key), narrowingKeys[action]);

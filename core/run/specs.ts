@@ -17,11 +17,15 @@ export interface UpgradeRunSpec {
   readonly upgrade: RollingUpgradeSpec;
 }
 
+/**
+ * A version switch sets the feature level (the cluster-wide version of behavior and formats) with a command.
+ */
 export interface SwitchRunSpec {
   readonly cluster: ClusterSpec;
   readonly versionSwitch: VersionSwitchSpec;
 }
 
+/** A formation converts a standalone node to a cluster. `stages` selects the parts that this run performs. */
 export interface FormationRunSpec {
   readonly cluster: ClusterSpec;
   readonly formation: ClusterFormationSpec;
@@ -38,16 +42,19 @@ export interface MigrationRunSpec {
   readonly destination: ClusterSpec;
 }
 
+/** A drain takes one node out of service for external maintenance. */
 export interface DrainRunSpec {
   readonly cluster: ClusterSpec;
   readonly drain: NodeDrainSpec;
 }
 
+/** A cluster growth adds nodes or rebuilds replicas. */
 export interface GrowthRunSpec {
   readonly cluster: ClusterSpec;
   readonly growth: ClusterGrowthSpec;
 }
 
+/** A storage change moves each node's data to new storage, such as another directory. */
 export interface StorageRunSpec {
   readonly cluster: ClusterSpec;
   readonly storageChange: StorageChangeSpec;

@@ -25,6 +25,10 @@ import type { Consumer, FollowUp } from '../ports/consumers.js';
 /*
  * The state of a run, which the workflow updates and the status query returns. It is stored in workflow
  * histories, so its properties cannot be renamed. All times are in ISO 8601 format.
+ *
+ * A run is one operation on a cluster, such as an upgrade. A gate is a health condition that a step waits
+ * for, and the probe is a process that sends test writes throughout the run. The feature level is the
+ * cluster-wide version of behavior and formats, such as etcd's cluster version.
  */
 
 /**
@@ -262,6 +266,7 @@ export interface Stall {
   readonly what: string;
   /** The known causes, each with its remedy. */
   readonly causes: readonly Pick<Obstacle, 'code' | 'message' | 'remedy'>[];
+  /** The temporary setting overrides that would unblock the writes, and their cost. */
   readonly relief?: WaitingWriter['relief'];
 }
 
@@ -309,7 +314,7 @@ export interface RunRecord {
   status: RunStatus;
   /** The active pauses. Use `pausesOf`, which also handles state from earlier releases. */
   pauses?: readonly Pause[];
-  /** The highest `ControlInput.token` of each owner. */
+  /** The highest fencing token from each application that controls the run. Older requests have no effect. */
   tokens?: readonly { readonly owner: string; readonly token: number }[];
   /**
    * The maintenance windows and change freezes from a `reschedule` request, which override those in `spec`.
@@ -324,6 +329,7 @@ export interface RunRecord {
   /** The step that completed its burn-in period before it started to wait for a maintenance window. */
   burntIn?: StepId;
   plan?: Plan;
+  /** `back` during and after a rollback. */
   direction: 'forward' | 'back';
   /** The step in progress. */
   step?: StepId;
@@ -332,9 +338,14 @@ export interface RunRecord {
   /** The latest verdict for each gate and node, in order of first evaluation. */
   gates: GateVerdict[];
   switchovers: SwitchoverRecord[];
+  /** The host and server identifiers of each node, which detect an address that now reaches another node. */
   identities?: Identities | undefined;
-  /** The consumers that were active before the first switchover. They are verified at the end. */
+  /**
+   * The consumers, such as WAL archivers and subscribers, that were active before the first switchover. They
+   * are verified at the end.
+   */
   consumers?: readonly Consumer[] | undefined;
+  /** The tasks that remain for the operator after the run. */
   followUps?: readonly FollowUp[];
   /** The pipeline that the run is a stage of. */
   pipeline?: PipelineState;
@@ -355,11 +366,13 @@ export interface RunRecord {
   skipped: NodeId[];
   /** The failure that triggered an automatic rollback. It remains set after the rollback succeeds. */
   cause?: RunFailure;
+  /** The results of the probe, including downtime and lost writes. */
   writes?: WriteLedger;
   /** Set while the system or a proxy reports blocked writers. */
   stall?: Stall;
   /** The cluster does not acknowledge test writes. Reported unless `stall` gives a more specific explanation. */
   probeStall?: Stall;
+  /** The host and directory in which the probe runs. */
   probePlace?: ProbeLocation;
   /** The undo actions that failed, each with the equivalent manual command. */
   leftUndone: { what: string; command: string; error: string }[];

@@ -22,6 +22,12 @@ import { describeUndo } from './undo.js';
 import { line, type Tone, toneOfNode, type ViewBlock, type ViewLine } from './view-block.js';
 import { describeChange, describeLeftUndone, verdictTexts } from './wording.js';
 
+/*
+ * A run is one operation on a cluster, such as an upgrade, and may be a stage of a pipeline of runs. `kindOf`
+ * supplies the text that is specific to the operation. A gate is a health condition that a step waits for,
+ * and `writes` holds the results of the probe, which sends test writes throughout the run.
+ */
+
 /**
  * Builds the status display of a run for `rollgate status`, `rollgate watch` and the Temporal UI, with the
  * most important information first.
@@ -79,7 +85,10 @@ function headerLines(state: RunState): ViewLine[] {
   ];
 }
 
-/** Describes who paused the run and why, and how to resume it. */
+/**
+ * Describes who paused the run and why, and how to resume it. `isPausedBy(state, undefined)` tests for an
+ * operator's pause, as opposed to an application's.
+ */
 export function pauseTexts(state: RunState): string[] {
   const pauses = pausesOf(state);
   if (pauses.length === 0 || state.status.kind === 'ended') return [];
@@ -105,7 +114,10 @@ export function windowTexts(state: RunState): string[] {
   ];
 }
 
-/** Describes blocked writes, their causes, and how to unblock them. */
+/**
+ * Describes blocked writes, their causes, and how to unblock them. The database or a proxy reports `stall`,
+ * whereas `probeStall` means only that test writes fail.
+ */
 function stallLines(state: RunState): ViewLine[] {
   const stalled = state.stall ?? state.probeStall;
   if (!stalled) return [];
@@ -120,6 +132,7 @@ function stallLines(state: RunState): ViewLine[] {
   ];
 }
 
+/** `relief` is set if a temporary setting override can unblock the writes, and `price` describes its cost. */
 function unblockLines(state: RunState, relief: Stall['relief']): ViewLine[] {
   const intro = relief
     ? `To unblock writes immediately (${relief.price})`

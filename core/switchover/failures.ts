@@ -3,7 +3,11 @@ import type { ReconcileResult, ReconcileInput } from '../run/activities.js';
 import type { NodeId } from '../view.js';
 import type { Move, NodeState } from './next-step.js';
 
-/* Builds the failures that the state machine in `reducer.ts` reports when it gives up a switchover. */
+/*
+ * Builds the failures that the state machine in `reducer.ts` reports when it gives up a switchover. A
+ * switchover fences (cleanly stops) the primary `from` and promotes one of the `candidates` that has all its
+ * writes. If that fails, `from` is restored. The functions here only describe the failure.
+ */
 
 export type SwitchoverFailure = NonNullable<ReconcileResult['refused']>;
 
@@ -24,6 +28,10 @@ export const splitBrain = (primaries: readonly NodeId[]): SwitchoverFailure => (
     'Keep the node that clients have written to as the primary, and rebuild any other primary as its replica. Then retry the step.',
 });
 
+/**
+ * Reports a switchover that was not started. `neededMs` is estimated from `checkMs`, the duration of one
+ * status check.
+ */
 export const tooSlow = (
   { from }: Move,
   checkMs: number,
@@ -38,9 +46,15 @@ export const tooSlow = (
 
 /** The part of the switchover state that explains a failure. */
 interface Evidence {
+  /** The latest observation. A replica has a `position` only if it responds. */
   readonly nodes: readonly NodeState[];
+  /** Set if the primary was observed to be fenced, which means that writes were interrupted. */
   readonly observedFence?: ReconcileResult['fenced'];
+  /**
+   * The latest reason to wait, such as a node in an unknown state or, after the fence, lagging candidates.
+   */
   readonly candidateBlocker?: string;
+  /** The latest error from stopping the primary or promoting a candidate. */
   readonly switchoverError?: string;
 }
 

@@ -183,6 +183,7 @@ function silentCandidates(state: SwitchoverState, fenced: StoppedPrimary): NodeI
 function onObserved(state: SwitchoverState, observation: Observation, checkMs: number): Transition {
   const { move, reported, isBackupWorker } = state.attempt;
   const step = decide(state, observation);
+  // Restoring the original primary means that the switchover has failed.
   if (step.kind === 'resume')
     return announce({ ...state, failure: state.failure ?? failureIfPrimaryIs(step.node, state) }, step);
   const startsSwitchover = move && stopsPrimary(step) && !state.failback && !isBackupWorker;
@@ -258,6 +259,7 @@ function startStep(state: SwitchoverState, step: Step): Transition {
     case 'wait': {
       const candidateBlocker = state.goal ? step.reason : state.candidateBlocker;
       const waiting = { ...state, blocker: step.reason, candidateBlocker };
+      // `lost` names a primary that crashed or was stopped outside rollgate.
       return step.lost === undefined
         ? sleepOrReport(waiting, step)
         : act(waiting, step, { kind: 'recover', node: step.lost, timeoutMs: startMs });
@@ -276,14 +278,18 @@ function startStep(state: SwitchoverState, step: Step): Transition {
       const ownFence = state.ownFence && { ...state.ownFence, promotionRequested: true };
       return change({ ...step, fence: ownFence?.fence, timeoutMs: stepTimeoutMs(state) }, { ownFence });
     }
+    // Force a hanging shutdown to finish, after what remains of the stop timeout.
     case 'abandon': {
       const { now, stopRequestedAt = now } = state;
       return change({ ...step, timeoutMs: Math.max(0, stopRequestedAt + stopMs - now) }, { stopRequestedAt });
     }
+    // A cluster manager, such as Patroni, performs the whole switchover.
     case 'handover':
       return change({ ...step, timeoutMs: stepTimeoutMs(state) });
+    // Stop a candidate whose requested promotion could still take effect.
     case 'restrain':
       return change({ ...step, timeoutMs: stopMs });
+    // Start an interrupted candidate (`revive`), the previous primary (`resume`), or a replica (`rejoin`).
     case 'revive':
     case 'resume':
     case 'rejoin':
@@ -327,7 +333,10 @@ function onStepSucceeded(state: SwitchoverState, step: Step, fence: Fence | unde
   return observe(step.kind === 'fence' && fence ? recordFence(state, step, fence) : state);
 }
 
-/** Caching the fenced primary's state is safe because `promote` verifies the fence on its host again. */
+/**
+ * Records that this attempt has fenced the primary, which is now cleanly stopped (`closed`) by rollgate
+ * (`ours`). Caching that state is safe because `promote` verifies the fence on its host again.
+ */
 function recordFence(state: SwitchoverState, step: StepOf<'fence'>, fence: Fence): SwitchoverState {
   const { node, epoch, position, at } = fence;
   const guard = { runId: state.attempt.runId, was: 'primary', heir: step.heir, at } as const;

@@ -5,7 +5,12 @@ import type { NodeId } from '../view.js';
 import type { SwitchoverFailure } from './failures.js';
 import type { Move, NodeState, SwitchoverStep } from './next-step.js';
 
-/* The state, commands and events of the switchover state machine, which `reducer.ts` describes. */
+/*
+ * The state, commands and events of the switchover state machine in `reducer.ts`. Each round observes the
+ * nodes, selects a step and issues a command, whose result is the next event. A switchover fences (cleanly
+ * stops) the primary, promotes a candidate that has all its writes, releases the clients that the proxy
+ * (router) has paused, and rejoins the old primary as a replica.
+ */
 
 /** The fixed parameters of one attempt of the `settlePrimary` activity. */
 export interface Attempt extends Omit<ReconcileInput, 'cluster' | 'group'> {
@@ -13,6 +18,7 @@ export interface Attempt extends Omit<ReconcileInput, 'cluster' | 'group'> {
   readonly timeoutMs: number;
   /** The time used by earlier attempts, which counts against the switchover deadline. */
   readonly earlierAttemptsMs: number;
+  /** Whether this worker took over from an unresponsive one. It may only complete a switchover. */
   readonly isBackupWorker: boolean;
   readonly canPauseClients: boolean;
 }
@@ -84,7 +90,12 @@ export interface SwitchoverState {
   readonly routerRejectedAt?: number;
 }
 
-/** A command that changes a node. */
+/**
+ * A command that changes a node. The recovery commands force a hanging primary to stop (`abandon`), restart a
+ * candidate whose promotion was interrupted (`revive`), make the previous primary writable again (`resume`),
+ * stop a candidate whose promotion could still take effect (`restrain`), and handle a crashed primary
+ * (`recover`).
+ */
 export type NodeCommand = { readonly timeoutMs: number } & (
   | StepOf<'fence' | 'handover' | 'abandon' | 'revive' | 'resume' | 'restrain' | 'rejoin'>
   /** If `fence` is absent, it must first be read from the previous primary's host. */
@@ -92,15 +103,23 @@ export type NodeCommand = { readonly timeoutMs: number } & (
   | { readonly kind: 'recover'; readonly node: NodeId }
 );
 
-/** A command that changes the cluster or its routing, and whose failure the reducer handles. */
+/**
+ * A command that changes the cluster or its routing, and whose failure the reducer handles. `prepare` does
+ * the slow work before the fence, and `clean-up` removes leftovers such as unused replication slots.
+ */
 export type ChangeCommand =
   | NodeCommand
   | StepOf<'release'>
   | { readonly kind: 'prepare'; readonly node: NodeId; readonly candidate: NodeId }
   | { readonly kind: 'clean-up'; readonly primary: NodeId; readonly replicas: readonly NodeId[] };
 
+/**
+ * `refused` is why the switchover failed. If `waiting` gives a blocker, the workflow calls the activity
+ * again.
+ */
 export type SwitchoverOutcome = Pick<ReconcileResult, 'primary' | 'epoch' | 'refused' | 'waiting'>;
 
+/** In `observe`, `quick` selects short timeouts, and `known` lists the node states that can be reused. */
 export type SwitchoverCommand =
   | ChangeCommand
   | { readonly kind: 'observe'; readonly quick: boolean; readonly known: readonly NodeState[] }

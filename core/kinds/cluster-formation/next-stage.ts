@@ -3,6 +3,11 @@ import { unreadableMemberList, votersOf } from '../../run/members.js';
 import type { ClusterFormationSpec, FormationStage } from '../../spec.js';
 import { type NodeId, valueOf } from '../../view.js';
 
+/**
+ * `init` converts the standalone node's data, `serve` starts it as the first member, and `expand` adds a
+ * member. `leads` means that the member to remove is the leader. `stuck` means that no stage can be selected
+ * safely.
+ */
 export type NextStage =
   | { readonly stage: 'init' | 'serve'; readonly node: NodeId }
   | { readonly stage: 'expand'; readonly node: NodeId }
@@ -30,6 +35,8 @@ export function nextStage(
         'Give the worker read access to the state file <data directory>.rollgate-mode.json, then retry.',
     };
   }
+  // Without a mode file, nothing has started. `preparing` is an unfinished conversion, `seeded` is a finished
+  // one whose member has yet to serve, and the remaining mode is `cluster`.
   const mode = view.mode.value?.mode ?? 'standalone';
   if (mode === 'standalone' || mode === 'preparing')
     return ifRequested(stages, { stage: 'init', node: seed });
@@ -39,6 +46,8 @@ export function nextStage(
   const leaders = view.view?.groups[0]?.primaries;
   if (!members || leaders?.length !== 1) return { stage: 'stuck', ...unreadableMemberList(view) };
   const voters = votersOf(view);
+  // A learner left by an interrupted attempt is selected again. A node that is listed for removal is never
+  // added, or it would rejoin after being removed.
   const joining = formation.expand.find((id) => !voters.includes(id) && !formation.remove.includes(id));
   if (joining !== undefined && stages.includes('expand')) return { stage: 'expand', node: joining };
   const [from] = leaders;

@@ -20,6 +20,11 @@ import { type FormationPlanInput, formationRefusals } from './refusals.js';
 /**
  * Plans a cluster formation, which converts a standalone node (the seed) to a single-member cluster, adds
  * members, and optionally transfers leadership and removes members. Returns the steps or the failed checks.
+ *
+ * Each step lists its health conditions (`gates`) and describes its actions (`effects`). Its rollback needs
+ * only cleanup (`free`), the reverse procedure (`re-roll`), or a backup (`restore`). The write probe sends
+ * test writes to measure downtime and detect lost writes. The hash covers the plan's decisions, and approvals
+ * are bound to it.
  */
 export function planFormation(input: FormationPlanInput): Plan {
   const { cluster, formation, stages } = input;
@@ -121,6 +126,7 @@ function pendingSteps(input: FormationPlanInput): PlanStep[] {
       : []),
     ...(isRequested('remove-member')
       ? formation.remove
+          // Before the cluster exists, no removal can have happened yet.
           .filter((id) => mode !== 'cluster' || membersOf(view).includes(id))
           .map((id) => remove(input, id, id === (formation.leader ?? leader ?? seed)))
       : []),
@@ -186,6 +192,7 @@ const expand = ({ formation, cluster }: FormationPlanInput, node: NodeId): PlanS
 const groupOf = ({ nodes }: ClusterSpec, node: NodeId): GroupId =>
   nodes.find((n) => n.id === node)?.group ?? 'default';
 
+/** A plan uses only the names of these gates, so `from` and `candidates` are placeholders. */
 const transferGates = ({ cluster, formation }: FormationPlanInput, node: NodeId): StepGates =>
   plannedSwitchover(
     {

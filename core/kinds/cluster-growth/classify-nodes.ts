@@ -17,6 +17,11 @@ export interface JoinersView {
  * Divides the nodes into existing members and nodes that still have to be added or rebuilt. The result
  * depends only on the observed state, so the same ClusterGrowth document can be run again after any
  * interruption.
+ *
+ * `growth.add` lists new, empty nodes, and `growth.rebuild` lists replicas whose data is to be replaced with
+ * a new copy. When a node becomes a full member, its mode file gets the mode `cluster` and the checkpoint
+ * `admitted`. The checkpoint advances once more after a final restart, which verifies that the node starts
+ * from disk. `begun` lists the nodes that a run has started to work on but has not admitted.
  */
 export function classifyGrowthNodes(
   { cluster, growth }: GrowthRunSpec,
@@ -31,6 +36,8 @@ export function classifyGrowthNodes(
     return node && valueOf<unknown>(node[name]);
   };
   const groupOf = (id: NodeId): string | undefined => cluster.nodes.find((n) => n.id === id)?.group;
+  // An identity is the cluster identifier in a node's data, such as PostgreSQL's system identifier. The
+  // group's nodes that are not being changed provide the reference value.
   const peerIdentities = (node: NodeId): unknown[] =>
     ids
       .filter((id) => !named.includes(id) && groupOf(id) === groupOf(node))
@@ -38,12 +45,14 @@ export function classifyGrowthNodes(
   const hasData = (id: NodeId): boolean => empty[id] !== undefined && valueOf(empty[id]) === false;
   const belongsToCluster = (id: NodeId): boolean =>
     peerIdentities(id).includes(fact(id, 'identity') ?? '') && fact(id, 'role') !== 'learner';
+  // A node that joined without rollgate has no mode file, so it is recognized by its identity.
   const isAdded = (id: NodeId): boolean =>
     hasData(id) &&
     !isPartiallyJoined(recordOf(id)) &&
     (recordOf(id)?.mode === 'cluster' || belongsToCluster(id));
   // An admitted node lacks only its final restart. If the group has no primary, this node may have been the
-  // last one, so its data must be kept.
+  // last one, so its data must be kept. A fully completed rebuild does not count, so that the node can be
+  // rebuilt again.
   const isRebuilt = (id: NodeId): boolean =>
     recordOf(id)?.checkpoint === 'admitted' &&
     (fact(id, 'inSync') === true ||

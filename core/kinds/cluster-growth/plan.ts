@@ -35,6 +35,11 @@ interface GrowthPlanInput extends JoinersView {
 /**
  * Plans a cluster growth, which rebuilds replicas, adds nodes, and then restarts them to verify that they
  * start from disk. Returns the steps or the failed checks (refusals). See R-FORM 5 in test/RULES.md.
+ *
+ * `modes` holds each joining node's mode file, the record on its host of how far earlier runs got. In the
+ * plan, `windows` lists the acknowledged risks, and `cutOff` the replication groups that an interrupted run
+ * left stopped, which a new run recovers first. `joinsAs` is a node's role until it is a full member, and
+ * `before` is the original state that a rollback restores.
  */
 export function planGrowth(observed: GrowthPlanInput): Plan {
   const { facts, cluster, growth, wanted, prospect, hostObstacles, modes } = observed;
@@ -196,6 +201,11 @@ function joinerRefusals(
   ];
 }
 
+/**
+ * Lists the steps, each with its health conditions (`gates`) and its description (`effects`). A rollback
+ * removes an added node (`take-out`) but cannot undo a rebuild.
+ * @param install The joining nodes that do not have the cluster's version installed yet.
+ */
 function buildSteps(
   input: PlanInput,
   observed: GrowthPlanInput,
@@ -235,9 +245,11 @@ function buildSteps(
     ),
   );
   return withApprovals(input, [
+    // `false` omits the initial canary write, which tests replication.
     draftPrepare(input, false),
     ...wanted.rebuild.map((id) => join('rebuild', id)),
     ...wanted.add.map((id) => join('add', id)),
+    // `false` states that no earlier step switches over, so the primary is known.
     ...grown.flatMap((group) =>
       restartsEveryNode(growth)
         ? restartSteps(input, group, false)

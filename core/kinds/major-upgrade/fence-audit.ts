@@ -2,7 +2,9 @@ import type { Side } from './migration.js';
 
 /**
  * The result of checking whether the fenced (inactive) cluster of a major upgrade has committed anything
- * other than replicated changes.
+ * other than replicated changes. The fence locks clients out, because their writes would never reach the
+ * active cluster. It is `intact`, was `bypassed`, or could not be checked (`unverified`). `side` is the
+ * audited cluster.
  */
 export type FenceAudit = { readonly side: Side; readonly message: string } & (
   | { readonly kind: 'intact' | 'unverified' }

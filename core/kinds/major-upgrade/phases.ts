@@ -21,6 +21,8 @@ import { sideName } from './labels.js';
  *
  * In the state, `authority` is the cluster that accepts writes, `destination` is the target, `switches` lists
  * the cutovers and rollbacks, and `standby` is set if the target is built from a physical standby.
+ * `standby.reached` is `upgraded` after its data files were upgraded, `checked` after its indexes were
+ * checked, and `compared` after its first validation.
  */
 
 /** The phases from which each phase can be entered. See R-MIG 1 in test/RULES.md. */
@@ -103,8 +105,10 @@ function whyCannotValidate(state: MigrationState): string | undefined {
 export const exportCut = 'at-export';
 /** The name of the source snapshot that is kept open until the initial copy has been validated. */
 export const exportSnapshotName = 'export';
+/** Returns the name of the cut whose validation authorizes the next cutover. */
 export const cutoverCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `before-cutover-${1 + countCutovers({ switches })}`;
+/** Returns the name of the cut taken during the latest cutover, when the source stopped accepting writes. */
 export const fenceCut = ({ switches }: Pick<MigrationState, 'switches'>): string =>
   `cutover-${countCutovers({ switches })}`;
 

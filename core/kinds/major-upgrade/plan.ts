@@ -29,6 +29,11 @@ export interface MigrationPlanInput {
 /**
  * Plans a major upgrade, which copies the source cluster to the target (`destination`), replicates changes,
  * validates the data, cuts over, and finalizes. Returns the steps or the failed checks (refusals).
+ *
+ * Each step lists its health conditions (`gates`) and describes its actions (`effects`). Its rollback needs
+ * only cleanup (`free`), moves writes back to the source (`cut-back`), or is impossible (`none`). The step
+ * `accept` finalizes the upgrade, whereas `migration.accept` lists the risks that the operator acknowledged.
+ * The hash covers the plan's decisions, and approvals are bound to it.
  */
 export function planMigration(input: MigrationPlanInput): Plan {
   const { pair, migration, view } = input;

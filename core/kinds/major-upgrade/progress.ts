@@ -3,7 +3,11 @@ import { phaseOf } from '../../run/status.js';
 import { counted, formatBytes, formatCount } from '../../format.js';
 import type { MigrationState, Progress } from './state.js';
 
-/* Formats the progress of a major upgrade's initial copy and validations for status output. */
+/*
+ * Formats the progress of a major upgrade's initial copy and validations for status output. The copy fills
+ * the target cluster during the phase `bootstrapping`. A validation (`comparison`) compares both clusters in
+ * a named pair of snapshots (`cut`). Both process tables in chunks (`ranges`).
+ */
 
 /** The throughput and estimated remaining time of a copy or validation. */
 interface Estimate {
@@ -78,6 +82,7 @@ export function activeOperation(migration: MigrationState): ActiveOperation | un
       nextWork: 'building indexes and constraints',
     };
   }
+  // The state keeps the latest validation. Ignore it if it started in an earlier phase.
   const current = comparison && Date.parse(comparison.startedAt) >= Date.parse(entered);
   if (!current || comparison.endedAt !== undefined) return undefined;
   return {

@@ -3,8 +3,13 @@ import type { FenceAudit } from './fence-audit.js';
 import type { Cut, Direction, ExportCut, Side, SideFence, Validation } from './migration.js';
 
 /*
- * The stored state of a major upgrade ("migration"), in which `destination` is the target cluster.
- * `phases.ts` explains the phases and their transitions. All times are in ISO 8601 format.
+ * The stored state of a major upgrade ("migration"), in which `destination` is the target cluster. The run
+ * takes a snapshot of the source (`exporting`), builds the target (`bootstrapping`), replicates changes to it
+ * (`dual-writing`), and validates it by comparing rows. The cutover fences the source, which locks out its
+ * clients, and enables writes on the target. The target then replicates back (`observing`) until the upgrade
+ * is finalized (`accepted`) or rolled back (`cut-back`).
+ *
+ * `phases.ts` defines the transitions. All times are in ISO 8601 format.
  */
 
 export const migrationPhases = [
@@ -30,7 +35,9 @@ export interface SideSwitch {
   /** The ID of the validation that authorized the cutover. */
   readonly validation: string;
   readonly startedAt: string;
+  /** The final replication position of the fenced cluster. */
   position?: Position;
+  /** The time at which writes were enabled on the other cluster. */
   openedAt?: string;
   /** The time from the start of the write pause until writes were enabled, as measured by the activities. */
   writeGapMs?: number;
@@ -57,6 +64,11 @@ export interface StandbyProgress {
   readonly node: NodeId;
   /** The spare standby, which replicates from the source until the target has been validated. */
   readonly untouched?: NodeId | undefined;
+  /**
+   * The last milestone. The standby streams from the source (`following`), runs the new version (`upgraded`),
+   * receives changes again (`flowing`), has had its indexes checked for collation changes (`checked`), or has
+   * been validated (`compared`).
+   */
   reached: 'following' | 'upgraded' | 'flowing' | 'checked' | 'compared';
   /** Set if upgrading the data files has already failed once. */
   wasRefused?: true;
@@ -82,6 +94,7 @@ export interface MigrationState {
   phases: { readonly phase: MigrationPhase; readonly at: string }[];
   /** The cluster on which the run last enabled writes. */
   authority: Side;
+  /** The source snapshot from which the initial copy reads. */
   export?: ExportCut;
   copy?: Progress;
   /** Replaces `export` and `copy` if the target is built from a standby. */
@@ -96,7 +109,7 @@ export interface MigrationState {
   fence?: SideFence;
   /** The snapshots taken at the latest fence, which are compared during the observation period. */
   fenceCut?: Cut;
-  /** The latest audit of the fenced cluster. */
+  /** The latest check for client writes on the fenced cluster, which would be missing on the active one. */
   fenceAudit?: FenceAudit;
   /** Every table that an audit has reported, including those that an operator has repaired since. */
   foreignWrites?: Partial<Record<Side, readonly string[]>>;

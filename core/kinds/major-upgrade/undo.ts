@@ -7,6 +7,10 @@ import { isRetiring, type MigrationState } from './state.js';
 /*
  * Describes the consequences of a rollback or approval in a major upgrade, and decides when an approved
  * cutover can start.
+ *
+ * The cutover moves writes from the source cluster to the target (`destination`), and requires a recent
+ * validation, which compares their rows. Reverse replication then allows a rollback until the upgrade is
+ * finalized. `authority` is the cluster that accepts writes, and `switches` lists the cutovers and rollbacks.
  */
 
 /** Describes what a rollback would do now and at what cost. See R-SAGA 6 in test/RULES.md. */

@@ -56,6 +56,11 @@ export interface MembershipPlanInput extends UpgradePlanInput {
  * Plans a rolling upgrade with `strategy: by-membership`. For each pair of nodes, a new member (`fresh`)
  * joins on the target version and the old member is then removed. Returns the steps or the failed checks
  * (refusals). See R-ROLL 11 in test/RULES.md.
+ *
+ * The feature level is the cluster-wide version of behavior and formats, such as etcd's cluster version. It
+ * rises automatically to the target's release series once the last old member is removed, so a step with
+ * checks and an approval precedes that removal. Each step lists its health conditions (`gates`) and describes
+ * its actions (`effects`). `re-roll` means that a rollback repeats the procedure in reverse.
  */
 export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInput): Plan {
   const input = { ...facts, change: upgrade };
@@ -91,6 +96,7 @@ export function planByMembership({ upgrade, file, ...facts }: MembershipPlanInpu
       : preconditionRefusals(input, changes, [...steps, ...everyStep(input, states)])),
   ];
   const refusals = unsupported.length > 0 ? unsupported : failed;
+  // `windows` lists the acknowledged risks, and `understands` the feature levels that each version supports.
   const plan = decidePlan({ nodes, steps, refusals, windows: [], isDone: pending.length === 0 });
   return completePlan(input, plan, {
     target: change.to,
@@ -116,6 +122,7 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
   const { change, rules } = input;
   const level = series(change.to, rules);
   const active = activeLevel(group);
+  // The level may have to be lowered, or a downgrade in progress canceled, before any member changes.
   const initialChange = rules.levels && initialLevelChange(group, level);
   const raised = rules.levels !== undefined && compareVersions(level, active ?? level) > 0;
   const changesLevel = raised || initialChange !== undefined;
@@ -133,6 +140,7 @@ function buildSteps(input: Input, group: GroupView, pending: PairState[]): PlanS
   ];
   const members = new Set([...group.nodes.map((n) => n.id), ...newMembers]);
   const staying = [...members].filter((id) => !pending.some((s) => s.old === id));
+  // If the spec sets `restart`, the remaining members are restarted at the end.
   return withRestarts(input, withApprovals(input, drafts), [withNodes(group, staying)]);
 }
 
@@ -190,6 +198,7 @@ function addGates(input: Input, node: NodeId): StepGates {
   );
 }
 
+/** If `active` is set, the group must reach that feature level after the removal. */
 const remove = (input: Input, node: NodeId, active?: string): Draft => ({
   id: `remove/${node}`,
   title: `Remove ${node}`,

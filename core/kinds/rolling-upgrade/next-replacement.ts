@@ -5,6 +5,10 @@ import { membersOf, unreadableMemberList, votersOf } from '../../run/members.js'
 import { type GroupId, type GroupView, type NodeId, valueOf } from '../../view.js';
 import { type NextStep, initialLevelChange } from './next-step.js';
 
+/**
+ * `switchover` transfers leadership, whereas `switch` changes the feature level (the cluster-wide version of
+ * behavior and formats, such as etcd's cluster version). `stuck` means that no step is safe.
+ */
 export type NextReplacement =
   | { readonly kind: 'add'; readonly node: NodeId }
   | { readonly kind: 'remove'; readonly node: NodeId }
@@ -36,6 +40,7 @@ export function nextReplacement(input: {
         'Abort this run, which leaves the members unchanged. To downgrade, start a new run with strategy in-place.',
     };
   }
+  // A downgrade in progress must be canceled before any member changes.
   if (levelChange) return levelChange;
   const states = pairStates(pairs, observed);
   const pending = states.find((s) => !s.joined || !s.left);
@@ -46,6 +51,7 @@ export function nextReplacement(input: {
     const candidates = states.filter((s) => s.joined).map((s) => s.fresh);
     return { kind: 'switchover', group: group.id, from: pending.old, candidates };
   }
+  // Removing the last old member raises the level automatically, so the checks and approval come first.
   const lastOld = states.filter((s) => !s.left).length === 1;
   const raises = level !== undefined && lastOld && limitsLevel(group, pending.old, level);
   if (raises && input.cleared?.includes(group.id) !== true) {

@@ -28,6 +28,10 @@ export interface UpgradePlanInput extends PlanFacts {
  * Plans an in-place rolling upgrade and returns its steps or failed checks (refusals), with notes for the
  * operator. The function is pure, and plans with the same decisions have the same hash. See R-PLAN in
  * test/RULES.md.
+ *
+ * A refusal prevents the run, and a note does not. `routineNotes` are the notes shown only with `--verbose`.
+ * The feature level is the cluster-wide version of behavior and formats, such as etcd's cluster version.
+ * `levels` holds its planned change, and `understands` the levels that each version supports.
  */
 export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): Plan {
   const facts: PlanInput = { ...observed, change: upgrade };
@@ -37,6 +41,7 @@ export function planRollingUpgrade({ upgrade, ...observed }: UpgradePlanInput): 
   const rollback = onTarget ? undefined : rollbackRestriction(facts, changes);
   const drafted = onTarget ? [] : withRestarts(facts, upgradeSteps(facts), facts.view.groups);
   const steps = rollback === 'impossible' ? asIrreversible(drafted) : drafted;
+  // The blockers of a switchover count only if the plan contains one.
   const input = withSwitchoverPreflight(
     facts,
     steps.some((s) => s.action.kind === 'switchover'),
@@ -192,6 +197,7 @@ const slowNotes = ({ view }: PlanInput): string[] =>
     slow === undefined ? [] : [`${slow}; a call that exceeds this limit can block the run`],
   );
 
+/** Explains the treatment of special-purpose replicas (`aside`), such as delayed and cascading ones. */
 const specialReplicaNotes = ({ view }: PlanInput): string[] =>
   view.groups.flatMap(({ nodes, primaries }) =>
     nodes.flatMap(({ id, aside }) => {
@@ -204,6 +210,7 @@ const specialReplicaNotes = ({ view }: PlanInput): string[] =>
   );
 
 function durabilityNotes({ view, capabilities }: PlanInput): string[] {
+  // In a `handover`, a cluster manager switches over, so rollgate cannot verify that no write is lost.
   const safe = capabilities.switchover === 'handover' ? '' : ' (a switchover does not lose writes)';
   return view.groups
     .filter((g) => valueOf(g.durability) === 'asynchronous')
@@ -225,6 +232,7 @@ function startNotes({ view, capabilities: { switchover, attaches } }: PlanInput)
   ];
 }
 
+/** Reports the risks that the operator acknowledged with `--accept` but that this plan does not incur. */
 function acceptNotes(input: PlanInput, changes: readonly PlanNode[]): string[] {
   const offered = acceptableNames(input);
   const used = new Set(changes.flatMap((n) => acceptedStopRisk(input, n.id)?.name ?? []));

@@ -10,6 +10,8 @@ interface RollbackPreview {
 
 /**
  * Predicts the rollback from the run state. The actual rollback selects its steps from fresh observations.
+ * Each node has an original (`from`), a target (`to`) and a last observed `version`. Replicas are reverted
+ * first, and the primary after a switchover.
  */
 export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' | 'plan'>): RollbackPreview {
   const changed = state.nodes.filter(
@@ -22,6 +24,8 @@ export function previewRollback(state: Pick<RunRecord, 'nodes' | 'switchovers' |
       ? ` (the last switchover took ${Date.parse(last.promotedAt) - Date.parse(last.fencedAt)} ms)`
       : '';
   const { levels, pointOfNoReturn } = state.plan ?? {};
+  // The feature level, such as etcd's cluster version, has changed once every node runs the target version. A
+  // rollback must restore it before reverting any node.
   const switched =
     levels !== undefined && levels.from !== levels.to && state.nodes.every((n) => n.version === n.to);
   const steps = [

@@ -3,6 +3,12 @@ import type { StorageView } from '../../ports/storage.js';
 import { type ClusterView, type NodeId, nodesOf, type NodeView, valueOf } from '../../view.js';
 import type { StorageViews } from './run.js';
 
+/*
+ * A storage change copies each node's data to new storage, such as another directory, and switches the node
+ * to it (the cutover). The old storage keeps receiving changes, so that a rollback (`back`) can switch to it
+ * again and delete the new one.
+ */
+
 /** A node on which a storage change, or its rollback, still has work to do. */
 export interface PendingNode {
   readonly node: NodeView;
@@ -30,6 +36,8 @@ export function pendingStorageNodes(
     // node also has a second, inactive storage.
     const { serves, hasOther } = storage;
     const cutsOver = serves !== (direction === 'forward' ? 'new' : 'old');
+    // A node that has cut over is pending until its old storage is known to be kept up to date. A rollback
+    // skips a node whose old storage is partially deleted (`isOldPartial`), because it cannot return to it.
     const isPending =
       direction === 'forward'
         ? cutsOver || (hasOther && !changed.includes(node.id))

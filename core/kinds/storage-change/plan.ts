@@ -40,6 +40,11 @@ interface StoragePlanInput {
 /**
  * Plans a storage change, which moves one node at a time to new storage, restarts every node, and finally
  * deletes the old storage. Returns the steps or the failed checks (refusals). See R-MIG 6 in test/RULES.md.
+ *
+ * A node's cutover is its switch to the new storage, such as another directory. `cutsOver` means that the
+ * cutover is still to come, and `hasOther` that an earlier run left a second, inactive storage on the node.
+ * The plan stores acknowledged risks as `windows`. A step's rollback needs only cleanup (`free`), returns to
+ * the old storage (`cut-back`), or is impossible (`none`).
  */
 export function planStorageChange(observed: StoragePlanInput): Plan {
   const { facts, storageChange, prospect, storages } = observed;
@@ -54,6 +59,7 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
     const storage = storages[n.id];
     return { ...n, to: n.from, storage: storage ? (valueOf(storage)?.name ?? unknownLabel) : 'not affected' };
   });
+  // The empty list states that this run has not completed any node yet.
   const pending = pendingStorageNodes(input.view, storages, 'forward', []);
   const isDone = pending.length === 0 && Object.values(storages).every((s) => s.kind === 'known');
   const steps = buildSteps(input, observed, pending);
@@ -63,6 +69,7 @@ export function planStorageChange(observed: StoragePlanInput): Plan {
       [...obstacleRefusals(prospect?.obstacles ?? [], storageChange.accept), ...upToDateRefusals(input)]
     : [
         ...stateRefusals(input, nodes)
+          // `verificationRefusals` reports this case, among its checks for the restarts.
           .filter((r) => r.code !== 'SWITCHOVER_UNSUPPORTED')
           // An interrupted run may have left replay paused on this node.
           .filter((r) => r.code !== 'NOT_IN_SYNC' || !started.includes(r.node ?? '')),

@@ -39,6 +39,8 @@ export function planVersionSwitch({ versionSwitch, ...facts }: SwitchPlanInput):
   const { view } = input;
   const { to } = versionSwitch;
   const from = currentLevel(view.groups, to);
+  // No node stops, so `false` omits the initial replication test, and the checks below receive an empty list
+  // of nodes to stop.
   const steps = withApprovals(input, [draftPrepare(input, false), command(input, from), finish(input)]);
   const unsupported = unsupportedRefusals(input);
   const isDone =
@@ -67,6 +69,10 @@ function currentLevel(groups: readonly GroupView[], to: string): string {
   return levels.find((level) => level !== to) ?? levels[0] ?? '';
 }
 
+/**
+ * Returns the step that sends the command, with its health conditions (`gates`) and description (`effects`).
+ * `re-roll` means that a rollback sends the opposite command.
+ */
 function command(input: PlanInput, from: string): Draft {
   const { change, view, capabilities } = input;
   const { burnIn } = change.switch;

@@ -1,6 +1,10 @@
 import type { SwitchRunState } from '../../run/state.js';
 
-/* Determines whether and how a version switch (a feature level change by command) can be rolled back. */
+/*
+ * Determines whether and how a version switch (a feature level change by command) can be rolled back. The
+ * feature level is the cluster-wide version of behavior and formats. `switches` records the run's level
+ * changes. The plan has a point of no return only if the system cannot lower the level.
+ */
 
 /**
  * Whether this run may have changed the feature level, or is rolling back a pipeline stage that did. A change
@@ -9,6 +13,7 @@ import type { SwitchRunState } from '../../run/state.js';
 export const hasSwitched = ({ switches, plan, pipeline }: SwitchRunState): boolean =>
   pipeline?.direction === 'back' || switches.some((s) => s.to === plan?.levels?.to && isCleared(s));
 
+/** Whether the checks and approval were complete, after which the command may have been sent at any time. */
 const isCleared = ({ clearedAt }: SwitchRunState['switches'][number]): boolean => clearedAt !== undefined;
 
 /** Returns the reason that a rollback is impossible, or `undefined` if it is possible. */
