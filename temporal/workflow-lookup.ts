@@ -5,6 +5,12 @@ import { type Holder, workflowIdOf } from '../core/index.js';
 import { grpcCode } from './errors.js';
 import { kindsOfRuns } from './runs.js';
 
+/*
+ * A run (the workflow of one cluster operation) locks each node with a file that names the run as its
+ * `Holder`. A terminated run leaves its locks behind, so only Temporal can tell whether a lock is still in
+ * use.
+ */
+
 const requestTimeoutMs = 10_000;
 
 /**
@@ -45,7 +51,7 @@ export function createWorkflowLookup(
     ownId,
     async otherRunning(lock) {
       const { workflowType = '' } = Context.current().info;
-      // A standalone plan describes the run that `rollgate start` would start.
+      // A read-only planning workflow has its own ID. Use the ID that the planned run would have instead.
       const callerId = kindsOfRuns.has(workflowType) ? ownId() : workflowIdOf(lock.cluster);
       const workflowId = await workflowIdOfLock(lock);
       // Temporal allows one open execution for a workflow ID, so any other run with the caller's ID has ended.

@@ -16,6 +16,12 @@ import { describeIfExists, firstRunIdOf, isOpen, readState, sendUpdate } from '.
 import { attributeOf, runStartOf, type StartContext, startRun } from '../temporal/runs.js';
 import { poll } from '../util/poll.js';
 
+/*
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. All runs of a
+ * cluster share one workflow ID. If the response to a start request is lost, the train knows only the time of
+ * that request (`since`), and must find the run to avoid starting it twice.
+ */
+
 const requestTimeoutMs = 15_000;
 /** The tolerated clock difference between a worker and the Temporal server. */
 const maxClockSkewMs = 300_000;
@@ -100,6 +106,7 @@ export function createTrainRuns(temporal: StartContext & { readonly connection: 
         if (!accepted)
           throw new Error(`the run on cluster ${cluster} did not accept the "${action}" request: ${effect}`);
       } catch (error) {
+        // The run has already ended, so the request is no longer needed.
         if (error instanceof WorkflowNotFoundError) return;
         // A finishing run rejects all requests. Any other rejection comes from a worker that does not support
         // the request, so a retry may succeed on another worker.

@@ -12,6 +12,9 @@ import { versionSwitch as switchLevel } from './version-switch/version-switch.js
 /*
  * The entry point of the workflow bundle. Each export name is a Temporal workflow type and must not change.
  * `storageMigration` is the major upgrade.
+ *
+ * `nonCancellable` lets a workflow treat a Temporal cancellation as an orderly abort, so that its cleanup
+ * still runs.
  */
 
 export {

@@ -22,6 +22,10 @@ import { switchStage } from './version-switch/version-switch.js';
  * Executes several runs (stages) in sequence within one workflow. Each stage is planned when it starts. If a
  * stage does not complete, the pipeline ends or, depending on `onFailure`, rolls back the earlier stages in
  * reverse order. Returns the state of the last stage, with the earlier ones in `chapters`.
+ *
+ * A stage is a rolling upgrade, a feature level change (`VersionSwitch`) or a major upgrade
+ * (`StorageMigration`). `input.state` is set only after continue-as-new, and `expectPlan` is the hash of the
+ * plan that the operator reviewed.
  */
 export async function pipeline(input: PipelineInput): Promise<RunState> {
   const { pipeline: spec, stages, cluster, expectPlan } = input;
@@ -49,6 +53,8 @@ export async function pipeline(input: PipelineInput): Promise<RunState> {
       next.direction === 'forward'
         ? initialStageState(stages, progress, next.stage)
         : rollbackState(next.done, progress);
+    // Requests outlast a stage: pauses, rescheduled maintenance windows (`calendars`), and the fencing tokens
+    // that reject outdated requests.
     const { pauses = [], calendars, tokens } = state;
     state = {
       ...fresh,

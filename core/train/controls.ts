@@ -17,6 +17,11 @@ import { clipText, clusterStatusLabels, shortList } from './text.js';
  * Validates and applies operator requests to a release train, which upgrades many clusters in waves. Requests
  * change `wanted` or the documents, and the next decision acts on them. This code runs in the workflow, so
  * changes must be compatible with replay.
+ *
+ * `wanted` is the state that operators requested. `progress` is written by decisions, which an activity
+ * computes. The documents are the train's `spec`, its cluster list (`fleet`) and the compressed cluster
+ * configurations (`packs`). A run is the upgrade workflow of one cluster. A halt is an automatic stop, for
+ * example after a failed run, whereas a pause comes from an operator.
  */
 
 /** The names of the Temporal updates and signals that control a train. */
@@ -149,11 +154,13 @@ export function applyTrainControl(
         ...(wanted.paused ? [`the pause requested by ${wanted.paused.by}`] : []),
       ];
       wanted.paused = undefined;
+      // Halts are numbered, so this clears the current halt but no later one.
       wanted.endedHalt = progress.halt?.number ?? 0;
       return `cleared ${cleared.join(' and ')}; runs that an operator paused individually remain paused`;
     }
     case 'approve': {
       const { clusters = [], wave = '' } = progress.approval ?? {};
+      // Store the hash of each plan summary (`terms`), so that a changed plan needs a new approval.
       for (const name of clusters) wanted.approved[name] = storedProgress(train, name).terms?.hash ?? '';
       return `approved the upgrade of ${counted(clusters.length, 'cluster')} in wave ${wave}`;
     }
@@ -162,6 +169,8 @@ export function applyTrainControl(
       return `the train will continue without cluster ${cluster}${resumeHint(train)}`;
     case 'retry':
       Reflect.deleteProperty(wanted.skipped, cluster);
+      // Name the failed attempt, so that it is retried only once. A cluster that never started needs no
+      // retry.
       if (storedProgress(train, cluster).status !== 'pending')
         wanted.retried[cluster] = storedProgress(train, cluster).attempt ?? 1;
       return `the train will schedule a new run for cluster ${cluster}${resumeHint(train)}`;

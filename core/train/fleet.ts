@@ -7,6 +7,10 @@ import { shortList } from './text.js';
 /*
  * Assigns Cluster documents to the waves of a release train, validates the assignment, and builds the compact
  * input of the train's workflow.
+ *
+ * A release train upgrades many clusters in successive groups (waves). A Cluster document is the parsed
+ * configuration file of one cluster. Clusters that share a value of one of a wave's `apart` labels are never
+ * upgraded concurrently.
  */
 
 /** A mismatch between a train and its clusters. `path` locates the key within the train's `spec`. */
@@ -161,7 +165,12 @@ function checkWaves(spec: ReleaseTrainSpec, documents: readonly ClusterSpec[], a
   }
 }
 
-/** Builds the workflow input. The documents must have no {@link fleetProblems}. */
+/**
+ * Builds the workflow input. The documents must have no {@link fleetProblems}.
+ *
+ * `fleet` summarizes each cluster and stores each distinct calendar (maintenance windows and change freezes)
+ * once. `packs` holds the full documents in batches, which `pack` compresses.
+ */
 export function trainDocuments(
   spec: ReleaseTrainSpec,
   documents: readonly ClusterSpec[],
@@ -181,6 +190,8 @@ export function trainDocuments(
       const value = getOwn(cluster.labels ?? {}, label);
       return value === undefined ? [] : [`${label}=${value}`];
     });
+    // A changed digest invalidates the cluster's approval. Labels and calendars affect only when it is
+    // upgraded.
     const bare = { ...cluster, labels: undefined, windows: undefined, freezes: undefined };
     return {
       name: cluster.name,

@@ -8,6 +8,10 @@ import { clipText } from './text.js';
  * `wanted`, and decisions (`decide/next.ts`) update `progress`. A train runs for weeks, possibly on workers
  * of different releases, so field names cannot change and code must preserve unknown fields. Times are in ISO
  * 8601 format.
+ *
+ * A run is the upgrade workflow of one cluster. Its probe writes continuously to measure lost writes and
+ * write gaps. A halt is an automatic stop that an operator must clear. A calendar is a set of maintenance
+ * windows and change freezes.
  */
 
 export const trainWorkflowType = 'releaseTrain';
@@ -152,6 +156,7 @@ interface WaveProgress {
   readonly begunAt?: string;
   /** The time at which every cluster in the wave was on the target version or skipped. */
   readonly doneAt?: string;
+  /** The time at which the train moved on, after the waiting (soak) period that follows the wave. */
   readonly soakedAt?: string;
 }
 
@@ -358,6 +363,10 @@ export type RunObservation =
       readonly gapMs?: number;
     };
 
+/**
+ * The result of an action. `unknown` means that its activity failed, and `late` that a start missed
+ * `notAfter`. A plan is `done` if the cluster needs no change, and `refused` if a check failed.
+ */
 export type ActionOutcome =
   | RunObservation
   | { readonly kind: 'started'; readonly runId: string; readonly startedAt: string }

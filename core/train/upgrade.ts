@@ -2,6 +2,12 @@ import type { Plan } from '../plan/plan.js';
 import type { RollingUpgradeSpec } from '../spec.js';
 import type { ReleaseTrainSpec } from './spec.js';
 
+/*
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. An operator
+ * can be required to approve the plans of a wave first. A feature level change (`switch`) raises the
+ * cluster-wide protocol version, and can otherwise require its own approval in each run.
+ */
+
 /**
  * Builds the RollingUpgrade document that a release train starts for one cluster. It includes the train's
  * calendar, so the run is independent of the train.
@@ -18,6 +24,8 @@ export const buildUpgradeSpec = (
   to: train.to,
   windows: train.windows,
   freezes: train.freezes,
+  // A train always installs the software itself, on the existing nodes. `replacements` and `learnerLag` apply
+  // only to upgrades that replace members.
   strategy: 'in-place',
   install: 'by-rollgate',
   replacements: {},

@@ -15,6 +15,11 @@ import { clipText, clusterStatusLabels, shortList } from './text.js';
 /*
  * Converts the state of a release train to lines and tables for the command line, the Temporal UI and the
  * report.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. `wanted`
+ * holds the requests of operators, and `progress.waits` the reasons that the train is waiting. Each run's
+ * write probe makes continuous test writes to measure lost writes and write gaps. A tone selects the color or
+ * emphasis of a line.
  */
 
 /** A cluster's progress with its name, wave and effective status. */

@@ -29,6 +29,17 @@ import {
   verifyMembers,
 } from './steps.js';
 
+/*
+ * The workflow of `rollgate form`. The seed's mode advances from `standalone` (no mode file) through
+ * `preparing` (its data is being converted) and `seeded` (the converted data is in place) to `cluster`.
+ *
+ * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
+ * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
+ * locks the nodes and starts the write probe, a process that detects downtime and lost writes. `targetNodes`
+ * changes `run.target`, so that later activities see only the given nodes. `undefined` selects all configured
+ * nodes.
+ */
+
 /**
  * Converts a standalone node (the seed) into a cluster. The stages convert its data, start it as the only
  * member, add members, transfer leadership and remove members. Each iteration selects the next requested
@@ -63,6 +74,7 @@ const isHalfDone = ({ state }: FormationRun): boolean =>
 
 function initialState(spec: FormationRunSpec): FormationRunState {
   const fresh = newState<FormationRunState>(spec);
+  // The bootstrap token of the new cluster (`initial-cluster-token` in etcd).
   const token = `${spec.cluster.name}-${fresh.run.id}`;
   return { ...fresh, formation: { mode: 'standalone', checkpoint: '', checkpoints: [], token } };
 }
@@ -71,6 +83,7 @@ async function planRun(run: FormationRun, expectedHash: string | undefined): Pro
   const { formation: spec, stages } = run.state.spec;
   const summary = `Plan the formation of cluster ${spec.cluster} (${stages.join(', ')})`;
   const result = await actToPlan('makeFormationPlan', summary, { ...run.target, formation: spec, stages });
+  // Nodes that are already voters start as complete.
   run.state.nodes = result.nodes.map((n) => initialProgress(n, n.role === 'voter'));
   acceptPlan(run, result, expectedHash, 'form plan');
 }
@@ -86,6 +99,7 @@ async function iterate(run: FormationRun): Promise<StepResult | 'complete'> {
     };
     let view = await inspect();
     targetNodes(run, membersOf(view));
+    // Resolving a leadership transfer with an unknown outcome makes the observation stale.
     if (await confirmSwitchover(run)) view = await inspect();
     recordProgress(run, view);
     if (run.state.direction === 'back') return { view };
@@ -164,6 +178,7 @@ function recordProgress(run: FormationRun, view: FormationView): void {
   }
 }
 
+/** Rolls back an unfinished conversion, and restarts the seed if it was running before. */
 async function restoreStandalone(run: FormationRun, view: FormationView): Promise<StepResult | 'complete'> {
   const state = run.state.formation;
   const spec = run.state.spec.formation;
@@ -199,6 +214,10 @@ const remainingWork = ({ state: { spec, formation, resumeHint } }: FormationRun)
   { what: `${spec.formation.seed} was left in formation mode "${formation.mode}"`, command: resumeHint },
 ];
 
+/**
+ * The hooks for the shared engine. While `isHalfDone` is true, steps do not wait for a maintenance window.
+ * `remainingWork` is reported if an automatic rollback fails.
+ */
 const formationProcedure: Procedure<FormationRunState> = {
   rollBack,
   remainingWork,

@@ -18,6 +18,15 @@ import { addMember, moveLeader, removeMember } from '../nodes/membership.js';
 /*
  * The stages of a cluster formation, which converts a standalone node (the seed) into a cluster. Each stage
  * records checkpoints in the mode file next to the node's data, so that a later run can resume.
+ *
+ * The file's mode advances from `standalone` (no file) through `preparing` (the data is being converted) and
+ * `seeded` (the converted data is in place) to `cluster`.
+ *
+ * `act(name, summary, input)` calls an activity, and `run.target` is the input that all activities share.
+ * `targetNodes` changes `run.target`, so that later activities see only the given nodes. `passGates` waits
+ * for health conditions (gates), and fails the step on a timeout. `startChange` wraps a change that affects
+ * clients. Before a step's first such change, it throws `Deferred` if the maintenance window has closed, and
+ * otherwise passes the window's deadline as `limit`.
  */
 
 export type FormationRun = Run<FormationRunState>;
@@ -118,6 +127,7 @@ export async function initSeed(run: FormationRun): Promise<void> {
     `Replace the data directory of ${seed} with the restored data`,
     input,
   );
+  // `kept` is the location to which the original data was moved.
   state.kept = kept;
   await saveCheckpoint(run, {
     mode: 'seeded',
@@ -149,6 +159,10 @@ export async function serveSeed(run: FormationRun): Promise<void> {
   setNodeStatus(run, seed, 'complete');
 }
 
+/**
+ * Adds a member, and records that first in its own mode file, which may not exist yet, and then in the
+ * seed's.
+ */
 export async function expandCluster(run: FormationRun, node: NodeId, view: FormationView): Promise<void> {
   await addMember(run, node, view, run.state.spec.formation);
   const milestone = { ...cluster, name: `member-added/${node}`, next: 'expand' };

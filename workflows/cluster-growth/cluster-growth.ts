@@ -32,6 +32,18 @@ import {
 } from '../nodes/reconcile.js';
 import { resumeCommand, type GrowthRun, joinMethod, joinNode, joinerId, removeJoiner } from './join.js';
 
+/*
+ * The workflow of `rollgate grow`. `loop` calls `iterate` until the run ends, and `finish` cleans up.
+ * `attempt` executes one step and handles its failure, in which case it returns a string that tells the loop
+ * how to continue. The `prepare` step locks the nodes and starts the write probe, a process that detects
+ * downtime and lost writes.
+ *
+ * `state.members` lists the full members. `targetNodes` changes `run.target`, so that later activities see
+ * only the given nodes. In the plan, `joins: 'no'` marks an existing member, `begun` lists the nodes that an
+ * earlier run partially joined, and `primaryStays` limits the restart test to the new nodes. To reconcile is
+ * to ensure one writable primary, by promoting or restarting nodes if necessary.
+ */
+
 /**
  * Adds or rebuilds nodes one at a time, then restarts them (or every node, on request) as a test. A rollback
  * removes the added nodes, newest first. `state.open` lists the nodes that remain to be joined or, in a
@@ -99,6 +111,7 @@ async function iterate(run: GrowthRun): Promise<StepResult | 'complete'> {
   return (state.direction === 'forward' ? stepForward : stepBack)(run, view) ?? verify(run);
 }
 
+/** A join in progress has an undo action (compensation) of kind `withdraw-node`. */
 const isJoinStarted = (run: GrowthRun, node: NodeId): boolean =>
   run.state.members.includes(node) || hasCompensation(run, joinerId(node));
 
@@ -116,6 +129,7 @@ const nonmembersWithData = (run: GrowthRun): NodeId[] =>
 const canReconcile = (run: GrowthRun): boolean =>
   nonmembersWithData(run).length === 0 && (run.state.direction === 'back' || run.state.open.length === 0);
 
+/** Observes the cluster. While reconciling is unsafe, only checks that no joining node has become primary. */
 async function observe(run: GrowthRun): Promise<ClusterView> {
   if (canReconcile(run)) return reconcileAndObserve(run);
   const { members, spec } = run.state;
@@ -135,6 +149,7 @@ async function observe(run: GrowthRun): Promise<ClusterView> {
   return view;
 }
 
+/** Joins the next node or continues the restart test. Returns `undefined` if no step remains. */
 function stepForward(run: GrowthRun, view: ClusterView): Promise<StepResult> | undefined {
   const { open } = run.state;
   const [node] = open;
@@ -149,6 +164,11 @@ function stepForward(run: GrowthRun, view: ClusterView): Promise<StepResult> | u
   });
 }
 
+/**
+ * Executes the next rollback step: returns a stopped member to service, switches back to the original
+ * primary, or removes a node, after a switchover if it is the primary. Returns `undefined` if no step
+ * remains.
+ */
 function stepBack(run: GrowthRun, view: ClusterView): Promise<StepResult> | undefined {
   const { state } = run;
   // Remove a new node that fails to start first, so that it cannot block the rollback.
@@ -171,6 +191,7 @@ const verify = (run: GrowthRun): Promise<StepResult | 'complete'> =>
   attempt(run, 'finish', 'Finish', undefined, async () => {
     const { members, direction, spec } = run.state;
     await awaitStepApproval(run, 'finish', 'Finish');
+    // No version or feature level changes, so there are no targets to pass.
     await verifyFinalState(run, {}, undefined, members);
     const nodes = [...spec.growth.rebuild, ...spec.growth.add];
     if (direction === 'forward')
@@ -178,6 +199,7 @@ const verify = (run: GrowthRun): Promise<StepResult | 'complete'> =>
     return 'complete';
   });
 
+/** The hooks that the shared engine calls for rollbacks, undo actions and cleanup. */
 const growthProcedure: Procedure<GrowthRunState> = {
   rollBack(run) {
     const { state } = run;
@@ -199,6 +221,7 @@ const growthProcedure: Procedure<GrowthRunState> = {
   reconcile: async (run) => {
     if (canReconcile(run)) await reconcileGroups(run);
   },
+  // The empty list exempts no stopped node from being restarted at the end of the run.
   restoreNodes: async (run) => {
     if (canReconcile(run)) await reconcileGroups(run, []);
   },
@@ -215,6 +238,7 @@ const growthProcedure: Procedure<GrowthRunState> = {
     whyRejected: () =>
       'steps cannot be skipped when adding or rebuilding nodes; retry, roll back or abort instead',
   },
+  // After a failover, select a step again instead of failing.
   obsoleteStepCodes: ['PRIMARY_MOVED', 'NOT_PRIMARY'],
   isResumable: true,
 };

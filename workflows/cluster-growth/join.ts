@@ -18,6 +18,16 @@ import { sameVersionStep } from '../nodes/restarts.js';
 /*
  * Joins one new or rebuilt node to a cluster for `rollgate grow`, and removes it again after a failure or in
  * a rollback.
+ *
+ * `state.members` lists the current members, `state.open` the nodes that still have to join, and
+ * `state.inherited` the nodes that an earlier run left partially joined. `targetNodes` changes `run.target`,
+ * so that later activities see only the given nodes. `passGates` waits for health conditions (gates), and
+ * fails the step on a timeout.
+ *
+ * `pushUndo` registers an undo action for a failure or the end of the run, and `forgetChange` drops it.
+ * `trackDrain` drains nothing: it registers the undo action that enables client traffic to a node.
+ * `startChange` wraps a change that affects clients. Before a step's first such change, it throws `Deferred`
+ * if the maintenance window has closed, and otherwise passes the window's deadline as `limit`.
  */
 
 export type GrowthRun = Run<GrowthRunState>;
@@ -25,8 +35,13 @@ export type GrowthRun = Run<GrowthRunState>;
 export const joinMethod = ({ state }: GrowthRun, node: NodeId): JoiningNode['how'] =>
   state.spec.growth.rebuild.includes(node) ? 'rebuild' : 'add';
 
+/** Returns the ID of the `withdraw-node` undo action, which calls {@link removeJoiner}. */
 export const joinerId = (node: NodeId): string => `joiner/${node}`;
 
+/**
+ * Builds the input of the join activities. `before` is the original cluster state that the plan recorded for
+ * a rollback, and `maxRate` throttles the copy.
+ */
 function joinInput(run: GrowthRun, node: NodeId): JoiningNode {
   const { synchronous, maxRate, timeouts } = run.state.spec.growth;
   return {
@@ -62,15 +77,19 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
   const { growth } = state.spec;
   const step = sameVersionStep(run, node);
   const gates = growthGates({ ...step, joinsAs: state.plan?.growth?.joinsAs ?? 'replica' }, growth);
+  // A retry after the admission skips to the health checks.
   if (!state.members.includes(node)) {
     await passGates(run, { what: `the cluster is ready for ${node} to join`, node, gates: gates.before });
     await repeatPreflight(run, step.to);
     targetNodes(run, [...state.members, node]);
+    // Activities verify each node's recorded (pinned) identity. This node's data is about to be replaced, so
+    // forget the identity of its database server until `pinIdentities` records the new one.
     unpinIdentities(run, withOnly(run.target.cluster, [node]), 'server');
     await initializeData(run, node, step.to);
     const input = { ...run.target, ...joinInput(run, node) };
     addEvent(run, 'step', `Starting ${node} and waiting for it to catch up`, node);
     const { hasCaughtUp } = await interruptible(run, () => actLong('startJoiner', `Start ${node}`, input));
+    // A node that caught up in an earlier attempt may already be a voter, so the learner gates do not apply.
     if (!hasCaughtUp)
       await passGates(run, {
         what: `${node} catches up`,
@@ -79,6 +98,8 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
         gates: gates.learning,
       });
     await act('admitNode', `Make ${node} a full cluster member`, input);
+    // The node is now a member, but still drained. If the run ends here, cleanup must enable its traffic
+    // instead of removing it.
     state.members.push(node);
     forgetChange(run, joinerId(node));
     trackDrain(run, node);
@@ -91,6 +112,7 @@ export async function joinNode(run: GrowthRun, node: NodeId): Promise<void> {
     gates: gates.started,
   });
   await pinIdentities(run, run.target.cluster);
+  // Verify replication, enable client traffic, and monitor the node for the soak period.
   await rejoin(run, step);
 }
 
@@ -143,6 +165,7 @@ async function initializeData(run: GrowthRun, node: NodeId, version: string): Pr
 export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> {
   const { state } = run;
   const target = targetWith(run, node);
+  // Only a full member can have clients. If its removal fails, the undo action restores its traffic.
   if (state.members.includes(node)) {
     trackDrain(run, node);
     await act('drainNode', `Drain ${node}`, { ...target, node });
@@ -158,12 +181,15 @@ export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> 
   forgetChange(run, routingId(node));
   recordPreservedData(run, node, { kept });
   setNodeStatus(run, node, 'pending');
+  // The rebuild stopped before the node was cleared, or after it was admitted, so the activity left the node
+  // in the cluster. Only its drain remains to be undone.
   if (!isRemoved) {
     trackDrain(run, node);
     return;
   }
   Object.assign(progressOf(run, node), { roleAfter: 'none', lag: undefined, restartedAt: undefined });
   addEvent(run, 'step', `Removed ${node} from the cluster`, node);
+  // A rebuilt node was a member before the run, so the operator must finish its rebuild.
   if (joinMethod(run, node) === 'add') return;
   state.leftUndone.push({
     what: `${node} has no data`,
@@ -172,6 +198,7 @@ export async function removeJoiner(run: GrowthRun, node: NodeId): Promise<void> 
   });
 }
 
+/** Reports where a node's data was moved (`kept`). The node's progress retains the first location. */
 function recordPreservedData(run: GrowthRun, node: NodeId, { kept }: { readonly kept?: string }): void {
   const progress = progressOf(run, node);
   if (kept === undefined || kept === progress.kept) return;

@@ -18,6 +18,12 @@ import { unblockWrites } from './writers.js';
  * already been stopped. The run then rolls back automatically or blocks until an operator retries, skips,
  * rolls back or aborts, depending on `onFailure`. A retry returns to the control loop, which observes the
  * cluster and selects a step again.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `state.compensations` is its stack
+ * of undo actions, `run.procedure` holds the hooks of the operation, and `direction` is `back` during a
+ * rollback. Three errors are not failures: `Interrupted` (an operator requested a rollback or abort),
+ * `StepObsolete` (the cluster changed), and its subclass `Deferred` (a maintenance window or pause postponed
+ * the step).
  */
 
 /** Attempts with these IDs are recorded as steps only if the plan lists them. */
@@ -56,6 +62,7 @@ export async function attempt(
   if (isStep) state.steps.push(progress);
   try {
     if (id === 'prepare' && planned?.approval === true) await awaitApproval(run, id, planned.title);
+    // A long wait may have stopped the run's test writes. Forward steps restart them in `awaitWindow`.
     if (isStep && state.direction === 'back') await tryReactivate(run);
     const value = await body();
     // `proceeding` is an operator's override of the maintenance window. It lasts for one step, but survives
@@ -131,7 +138,10 @@ async function handleFailure(
   // A stopped node must stay drained until a retry or rollback returns it to service.
   if (!stopped) await undoStep();
   if (!failure) return (await applyInterrupt(run)) ? 'done' : 'abort';
+  // Without a plan, there are no steps to retry or roll back.
   if (step.id === 'plan') return 'give-up';
+  // A failure during the rollback ends the run. Before a rollback, `unblockWrites` relaxes the settings that
+  // block commits, such as a wait for a stopped synchronous replica.
   if (rollsBackAutomatically(run)) {
     if (state.direction === 'back') return giveUp(run);
     await unblockWrites(run);
@@ -139,6 +149,7 @@ async function handleFailure(
     run.procedure.rollBack(run, 'failure');
     return 'done';
   }
+  // The operator may take hours to respond, so first try to ensure a writable primary.
   await tryReconcile(run);
   const wait = (): Promise<Unblock> => awaitUnblock(run, failure);
   const decision = await (run.procedure.duringWait?.(run, wait) ?? wait());
@@ -161,6 +172,7 @@ function recordObsoleteStep(run: Run, error: unknown, reason: string): void {
   addEvent(run, 'step', error instanceof Deferred ? reason : `Re-evaluating the next step: ${reason}`);
 }
 
+/** Ends a failed rollback, and lists the remaining manual tasks for the report. */
 function giveUp(run: Run): StepResult {
   const error = currentFailure(run.state)?.message ?? '';
   for (const task of run.procedure.remainingWork?.(run) ?? []) run.state.leftUndone.push({ ...task, error });

@@ -29,13 +29,16 @@ export function requireCanary(run: Run, canary: GateVerdict, from: NodeId, node:
   requirePass(run, { ...canary, node }, 'CANARY_MISSING', remedy);
 }
 
+/** Returns whether the plan includes {@link testInitialReplication} in the run's first step, `prepare`. */
 export const needsInitialCanary = ({ state }: Run): boolean =>
   state.plan?.steps.some(({ id, gates }) => id === 'prepare' && gates.includes('canary-replicated')) ===
     true && patched('canary-before-the-first-stop');
 
 /**
- * Every node must show a canary after its restart. Try one before any node is stopped, so that a cluster whose
- * replicas cannot show it fails while it is unchanged. Replicas that are down or behind are left to the gates.
+ * Every node must show a canary after its restart. Try one before any node is stopped, so that a cluster
+ * whose replicas cannot show it fails while it is unchanged. Replicas that are down or behind are left to the
+ * health checks (gates) of later steps. Special-purpose replicas (`aside`), such as delayed ones, are
+ * excluded.
  */
 export async function testInitialReplication(run: Run): Promise<void> {
   const view = await act('observeCluster', 'Check the cluster status', run.target);

@@ -41,6 +41,11 @@ import { changeStatus, runningStatus } from './status.js';
  * Handles requests that control a run, such as pause, approve, retry, rollback and abort. A handler validates
  * and records the request and sets a field of the `Run`, which the control loop then acts on. A request with
  * an `owner` comes from automation, such as a release train, and can lift only that owner's pause.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `proceed` lets one step start
+ * outside its maintenance window, and `reschedule` replaces the windows. `rejoin` reports that external
+ * maintenance of a drained node has finished, which ends the phase `waiting-for-caller`. A pipeline executes
+ * several runs (stages) in one workflow.
  */
 
 /**
@@ -73,6 +78,7 @@ export function installControls(run: Run): void {
           const input = withStepId(normalizeInput(action, payload), 'update');
           const rejection = whyRejected(run, action, input, 'update');
           if (rejection === undefined) return;
+          // This detail lets a release train recognize that a retry is pointless.
           const details = whyTooLate(run.state, action, input) === undefined ? [] : [runEndingDetail];
           throw ApplicationFailure.nonRetryable(rejection, 'CONTROL_REFUSED', ...details);
         },
@@ -84,6 +90,10 @@ export function installControls(run: Run): void {
   }
 }
 
+/**
+ * Rejects a payload that has an unknown key and omits a key such as `step`. The unknown key may be a
+ * misspelling, and the default could apply the request to the wrong step.
+ */
 const ambiguityRejection = (action: ControlAction, payload: unknown): string | undefined => {
   const ambiguity = whyControlAmbiguous(action, payload);
   return ambiguity !== undefined && patched('ambiguous-controls-are-rejected') ? ambiguity : undefined;
@@ -344,6 +354,7 @@ function apply(run: Run, action: ControlAction, input: ControlInput): string {
       run.unblock = action;
       // Cancel an interruptible wait, such as a gate. Other activities finish first.
       run.interruptibleWait?.cancel();
+      // A critical section, such as a switchover, is canceled only if client writes are stalled.
       return cancelIfStalled(run) || isWaiting || run.interruptibleWait ? 'at once' : safePoint;
   }
 }

@@ -29,11 +29,17 @@ import { changeStatus, setFailure, setWork } from './status.js';
 /*
  * The final checks and cleanup of every kind of run. The probe is the process that writes to the cluster
  * throughout the run and records each acknowledged write.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `run.procedure` holds the hooks of
+ * that operation. A stall is a period in which writes are blocked. `state.leftUndone` lists the cleanup that
+ * an operator must do manually. A pipeline executes several runs (stages) in one workflow.
  */
 
 /**
  * Verifies on the live cluster that all members are healthy and run their target versions. A node without an
  * entry in `targets` must run its original version.
+ *
+ * @param level The expected feature level (cluster-wide protocol version), or `undefined` to skip that check.
  */
 export async function verifyFinalState(
   run: Run,
@@ -108,6 +114,7 @@ export async function finish(run: Run, ending: Ending): Promise<void> {
     if (state.writes && state.writes.lost > 0) {
       outcome = 'failed';
       const { acknowledged, lost, groups } = state.writes;
+      // If a risk that the operator acknowledged explains the loss, only the reported error differs.
       const failure = kindOf(state).acceptedLoss?.(state) ?? {
         code: 'WRITES_LOST',
         message: `the cluster lost ${lost} of ${acknowledged} acknowledged probe writes${groups ? `: ${lostByGroup(groups)}` : ''}`,
@@ -178,6 +185,7 @@ async function closeRun(run: Run, outcome: Ending): Promise<void> {
   if (isPauseRequested(state)) state.pauses = pausesOf(state);
   changeStatus(state, { kind: 'ended', outcome, at: now(), failure: currentFailure(state) });
   recordStageOutcome(state, outcome);
+  // Keep the suggested resume command only if a later run can continue unfinished work.
   if (run.procedure.isResumable !== true || outcome === 'completed' || outcome === 'rolled-back')
     state.resumeHint = '';
   publish(state);

@@ -13,6 +13,11 @@ import { interruptible, type Run } from './run.js';
  * Waits for gates, which are health conditions such as low replication lag or an intact quorum. The
  * `awaitGates` activity polls the cluster and returns intermediate verdicts, so that the run's status can
  * show them.
+ *
+ * A verdict is `pass`, `hold` (the condition is not met) or `unknown`. The `no-obstacles` gate requires that
+ * the database reports no blockers other than the `accepted` ones. `state.borrowed` lists the run's temporary
+ * changes: drained nodes (`routing`) and overridden settings, where `opens` names the blocker that an
+ * override causes.
  */
 
 interface GateOptions {
@@ -49,11 +54,14 @@ export async function passGates(run: Run, options: GateOptions): Promise<Cluster
     recordVerdicts(run, wait.verdicts, wait.result !== 'timed-out');
     if (wait.result === 'passed') return wait.view;
     if (wait.result === 'timed-out') failOnTimeout(run, wait.verdicts, options);
-    // If the roles need reconciling, abandon the step. The next loop iteration reconciles them and selects it
-    // again.
+    // If a group has lost its primary or a replica has the wrong upstream, abandon the step. The next loop
+    // iteration fixes the roles and selects it again. A critical section (`shielded`), such as a switchover,
+    // is never abandoned.
     const reason = run.shielded ? undefined : run.procedure.whyReconcileFirst?.(run, wait.view);
     if (reason !== undefined) throw new StepObsolete(reason);
     const timeoutMs = Math.max(0, limitMs - (Date.now() - startedAt));
+    // `reported` lets the activity wait for different verdicts. `held` carries over how long the nodes have
+    // been healthy, so that soak periods do not restart.
     input = { ...input, timeoutMs, reported: wait.verdicts, held: wait.held };
   }
 }
@@ -70,6 +78,7 @@ export const buildGateInput = (
       ? {
           ...gate,
           accepted: [...gate.accepted, ...expectedBlockers(run)],
+          // Set if the run adds nodes without a switchover.
           primaryStays: run.state.plan?.growth?.primaryStays,
         }
       : gate,

@@ -8,6 +8,9 @@ import type { Run } from './run.js';
 /*
  * Keeps the cluster writable while a run waits between steps, for example for a maintenance window. The run
  * monitors replication roles and reconciles the primary and its replicas when they change.
+ *
+ * To reconcile is to ensure one writable primary from which the replicas replicate. The operation
+ * (`run.procedure`) supplies that function, and can wrap the wait with its own monitoring in `duringWait`.
  */
 
 /**
@@ -45,6 +48,8 @@ export async function waitAndReconcile(
 ): Promise<boolean> {
   const { state, procedure } = run;
   const { means: capabilities } = state.plan ?? {};
+  // Monitor only if the database relies on rollgate to ensure a primary or to point replicas at it
+  // (`attaches`), and only once the run has reached `prepare`, the step that locks the nodes.
   const managesRoles =
     (reconcilesPrimary(capabilities) || capabilities?.attaches === true) &&
     state.steps.some((s) => s.id === 'prepare');
@@ -61,6 +66,7 @@ export async function waitAndReconcile(
     if (previousRoles !== undefined)
       addEvent(run, 'step', `Replication roles changed (${describeRoles(run.roles ?? '')})`);
     if (!(await tryReconcile(run))) {
+      // Forget the roles, so that the caller's next wait sees a change and reconciles again.
       run.roles = undefined;
       showStatus();
       await condition(isOver, Math.min(timeoutMs, retryMs));
@@ -75,6 +81,7 @@ export async function waitAndReconcile(
 const describeRoles = (roles: string): string =>
   roles.replaceAll(': silent', ': unknown').replaceAll(/: (replica|learner) /g, ': $1 of ');
 
+/** Waits until the roles differ from `run.roles`, and stores them there. */
 async function watchRoles(run: Run): Promise<void> {
   try {
     run.roles = await watch('watchPrimaries', 'Monitor the cluster for failovers', {

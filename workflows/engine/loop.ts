@@ -11,6 +11,10 @@ import { safePoint } from './safe-point.js';
  * The control loop of every kind of run. Calls `iterate`, which observes the cluster and executes one step,
  * until the run completes, fails or is aborted. Pause, rollback and abort requests are applied between
  * iterations.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `work` labels its status.
+ * `iterate` returns `done` after a step, `complete` if no step remains, and `give-up` after an unrecoverable
+ * failure. Meanwhile, `withProbeMonitor` reports if the run's continuous test writes stall.
  */
 export const loop: typeof runIterations = (run, work, iterate) =>
   withProbeMonitor(run, () => runIterations(run, work, iterate));
@@ -23,9 +27,11 @@ async function runIterations<R extends Run>(
   const { state } = run;
   for (;;) {
     try {
+      // Waits during a pause, may continue as new, and throws `Interrupted` for a rollback or abort request.
       await safePoint(run, state.direction === 'forward' ? work : 'rolling-back');
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
+      // A rollback sets `direction` to `back`, and the same loop then executes its steps.
       if (!(await applyInterrupt(run))) return 'aborted';
       continue;
     }

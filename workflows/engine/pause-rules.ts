@@ -8,8 +8,13 @@ import type { Run } from './run.js';
 /*
  * Decides whether a pause or maintenance window may delay the next step of a run. A pause with an owner was
  * requested by automation, such as a release train.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. An operator's pause has the owner
+ * `undefined`. Windows and automation must not leave a cluster degraded for hours, so they yield to
+ * unfinished changes. `procedure.isHalfDone` reports such a change if no node status shows it.
  */
 
+/** `withCaller` is set while the node is drained for maintenance by an operator or external tool. */
 const isOutOfService = ({ status, withCaller }: NodeProgress): boolean =>
   withCaller !== undefined || status === 'joining' || outOfService.includes(status);
 
@@ -32,6 +37,7 @@ export function mustPauseForOwner(run: Run): boolean {
   const { state } = run;
   const hasOwnerPause =
     isPauseRequested(state) && state.pauses?.some((pause) => pause.owner !== undefined) === true;
+  // A `failed` switchover has an unknown outcome, which the run must resolve first.
   const isHalfDone = state.nodes.some(isOutOfService) || state.switchovers.at(-1)?.result === 'failed';
   return hasOwnerPause && !isHalfDone && !cannotWait(run, undefined);
 }

@@ -18,6 +18,11 @@ import { setFailure } from './status.js';
  * The first two steps of every run: planning and preparation. Preparation creates scratch objects (temporary
  * tables or keys) and starts the probe, a process that writes to them throughout the run to detect lost
  * writes.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. Its plan is `possible`, `done`
+ * (nothing to change) or `refused` (a check failed). `attempt` executes a step and handles its failure.
+ * `trackChange` records a temporary change before it is made, with an automatic undo action and manual
+ * instructions (`giveBack`). A canary is a single write that must appear on the replicas.
  */
 
 /** A rollback never prepares. It uses the existing scratch objects and probe, if there are any. */
@@ -64,6 +69,7 @@ export async function startProbe(run: Run): Promise<void> {
   const undo = { kind: 'stop-probe' } as const;
   const name = 'the write probe process';
   trackChange(run, { id: 'probe', kind: 'probe', name, value: 'running', giveBack: manualUndo(undo) }, undo);
+  // Each probed replication group has at least one writer. This count is used only in messages.
   const writers = Math.max(probe.writers, run.state.plan?.means?.probedGroups ?? 1);
   await ensureProbe(run, `Start the write probe with ${counted(writers, 'writer')}`);
   addEvent(run, 'probe', `Started the write probe with ${counted(writers, 'writer')}`);

@@ -11,6 +11,10 @@ import { compensate } from './saga.js';
  * Detects that a cluster has stopped accepting writes. During a run, the evidence comes from the probe, a
  * process that writes continuously (`probePlace` is its location). At the end, the run attempts one more
  * write.
+ *
+ * A stall is stored in `state.probeStall`, and fails the run if it persists at the end. Test writes go to
+ * scratch objects (temporary tables or keys). Compensations are the run's undo actions, which execute newest
+ * first.
  */
 
 /** The threshold for a stall, which is longer than a normal switchover or leader election. */
@@ -27,6 +31,7 @@ async function watchProbe(run: Run): Promise<void> {
   try {
     await condition(() => state.probePlace !== undefined);
     while (state.probePlace) {
+      // The activity returns when the status differs from `known`.
       const result = await watch('watchProbe', 'Monitor the probe for stalled writes', {
         runId: run.target.runId,
         place: state.probePlace,
@@ -56,6 +61,7 @@ export async function tryFinalWrite(run: Run): Promise<void> {
   const { state } = run;
   const scratch = state.compensations.findIndex(({ kind }) => kind === 'drop-scratch');
   if (scratch < 0 || !patched('final-write')) return;
+  // The second argument lists the undo actions to keep for later.
   await compensate(run, state.compensations.slice(0, scratch + 1));
   try {
     const { stall } = await act('tryWrites', 'Verify that the cluster accepts writes', {

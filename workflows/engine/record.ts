@@ -13,6 +13,9 @@ import { setWork } from './status.js';
  * Records events, node progress, lag samples and gate verdicts in the run state, from which the status and
  * report are rendered. The timeline and samples are bounded, because the state must fit in a Temporal
  * payload.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. A gate is a health condition that
+ * a step waits for. `publish` refreshes the run's display in the Temporal UI.
  */
 
 const maxTimeline = 1500;
@@ -72,6 +75,7 @@ export function setNodeStatus(run: Run, node: NodeId, status: NodeProgress['stat
   progress.status = status;
   progress.reason = reason;
   progress.startedAt ??= now();
+  // `swappedAt` is the time at which the run first started to change the node's software.
   if (status === 'upgrading') progress.swappedAt ??= now();
   if (status === 'complete' || status === 'failed') progress.endedAt = now();
   const text = statusText(run, node, status);

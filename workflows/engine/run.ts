@@ -15,6 +15,12 @@ import { Interrupted, now } from './failure.js';
 /*
  * Defines the in-memory context of a run and the hooks through which each kind of run customizes the shared
  * engine. The helpers at the end determine which waits an operator's rollback or abort can cancel.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. The engine's loop observes the
+ * cluster and executes one step at a time. A gate is a health condition that a step waits for. The write
+ * probe is a process that writes continuously to detect lost writes. The ledger (`state.borrowed`) lists
+ * temporary changes, and `state.compensations` holds their undo actions. `state.stall` is set while the
+ * database reports blocked writes.
  */
 
 /** An operator request that interrupts the current step. */
@@ -86,6 +92,7 @@ export interface Run<S extends RunState = RunState> {
   settings: RunSettings;
   /** The common input of activities. Its node list follows membership changes (see `targetNodes`). */
   target: Target;
+  /** A request that the control loop has not applied yet. */
   interrupt?: Interrupt;
   unblock?: Unblock;
   /** The operator's response to the pending approval request. */
@@ -163,6 +170,7 @@ export function newState<S extends RunState>(
     nodes: [],
     gates: [],
     switchovers: [],
+    // Changes of the feature level (cluster-wide protocol version).
     switches: [],
     backups: [],
     borrowed: [],
@@ -172,6 +180,7 @@ export function newState<S extends RunState>(
     samples: [],
     approved: [],
     skipped: [],
+    // The cleanup that an operator must do manually.
     leftUndone: [],
     faults: [],
     resumeHint: '',

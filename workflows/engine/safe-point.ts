@@ -17,6 +17,11 @@ import { changeStatus, runningStatus, setWork } from './status.js';
 /*
  * The places where a run waits for outside input: a pause, an approval, the end of external maintenance, or a
  * decision about a failed step. The handlers in `controls.ts` set the fields that end these waits.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `run.interrupt` is a pending
+ * rollback or abort request, for which `checkInterrupt` throws. `state.proceeding` is an operator's
+ * permission to start a step outside its maintenance window; a pause or an approval wait revokes it.
+ * `withCaller` is the time at which a node was handed over for external maintenance.
  */
 
 /**
@@ -49,6 +54,7 @@ export async function waitWhilePaused(run: Run, work: Work): Promise<void> {
   const showPaused = (): void => {
     if (mustPause(run)) changeStatus(state, { kind: 'paused', work, failure: currentFailure(state) });
   };
+  // A pause by automation, such as a release train, has an owner. An operator's pause has none.
   const byOperator = (): boolean => isPausedBy(state, undefined);
   const isOver = (): boolean => !mustPause(run) || run.interrupt !== undefined;
   state.proceeding = undefined;
@@ -61,6 +67,8 @@ export async function waitWhilePaused(run: Run, work: Work): Promise<void> {
       await condition(() => !byOperator() || run.interrupt !== undefined);
       continue;
     }
+    // Keep a writable primary during the pause. If it outlasts `longWaitMs`, stop the run's test writes and
+    // re-enable automatic package updates on the hosts.
     if (await waitAndReconcile(run, showPaused, () => isOver() || byOperator(), longWaitMs))
       await suspend(run);
     if (workflowInfo().continueAsNewSuggested) return;

@@ -10,8 +10,17 @@ import { pushUndo } from './saga.js';
 /*
  * The precautions that a run takes before its first change and repeats after a long wait: node locks, the
  * write probe (a process that detects lost writes), data comparison and backups.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `act(name, summary, input)` calls
+ * an activity, and `run.target` is the input that all activities share. A comparison's verdict is `pass`,
+ * `hold` (the data differs) or `unknown`. `probePlace` records where the probe runs, so that any worker can
+ * find it.
  */
 
+/**
+ * Locks every node until the run ends, and records the identity of its host and server for later activities
+ * to verify. The undo action is registered first, so that a partial lock is released too.
+ */
 export async function lockNodes(run: Run): Promise<void> {
   pushUndo(run, { id: 'data-lock', kind: 'release-data' });
   const { cluster } = run.state.spec;

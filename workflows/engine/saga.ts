@@ -15,6 +15,14 @@ import { type Run, targetOf, targetWith } from './run.js';
  * changes that are in effect, each with manual undo instructions (`giveBack`). The stack
  * `state.compensations` contains the undo actions that run automatically when a step fails or the run ends.
  * Entries for the same change share an ID.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `act(name, summary, input)` calls
+ * an activity, and `run.target` is the input that all activities share. The write probe is a process that
+ * writes to temporary (scratch) tables or keys to detect lost writes. The feature level is the cluster-wide
+ * protocol version. `staysOut` marks a node that was drained before the run and must stay drained.
+ *
+ * A major upgrade replicates (`stream`) between a source and a target cluster, and fences one of them
+ * (`side`) for the cutover. The operation itself implements such specific undo actions in `procedure.undo`.
  */
 
 export const hasCompensation = ({ state }: Run, id: string): boolean =>
@@ -74,6 +82,7 @@ export async function overrideSettings(
     const id = `setting/${request.node}/${request.setting}`;
     const { value, opens } = request;
     const existing = run.state.borrowed.find((b) => b.id === id);
+    // Do not read the setting again, which would record the override as its original value.
     if (existing) {
       const instructions = restoreInstructions(request, existing.formerValue);
       const entry = reapply

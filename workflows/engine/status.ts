@@ -6,6 +6,12 @@ import type { RunFailure, RunStatus, Work } from '../../core/run/status.js';
 import { currentFailure, isPauseRequested, phaseOf } from '../../core/run/status.js';
 import { publish } from './publish.js';
 
+/*
+ * Updates the status of a run, the workflow of one operation on a cluster. `kind` tells whether the run is
+ * running, waiting or ended, and `work` tells what it is doing, such as `planning` or `rolling-back`. The
+ * phase condenses the status into one keyword by which runs are listed.
+ */
+
 const phaseKey = defineSearchAttributeKey(searchAttributes.phase, SearchAttributeType.KEYWORD);
 
 /** Sets the status of a run. If its phase changes, also updates the search attribute and the Temporal UI. */
@@ -14,6 +20,8 @@ export function changeStatus(state: RunState, status: RunStatus): void {
   state.status = status;
   const phase = phaseOf(state);
   if (phase === previous) return;
+  // The memo has this key if the namespace lacks the search attributes, in which case Temporal would reject
+  // the update.
   if (workflowInfo().memo?.[withoutSearchAttributes] === undefined)
     upsertSearchAttributes([{ key: phaseKey, value: phase }]);
   publish(state);

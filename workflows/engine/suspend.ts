@@ -8,6 +8,11 @@ import { hasCompensation } from './saga.js';
 /*
  * Suspends a run during a long pause or a wait for a maintenance window, and reactivates it afterward.
  * `state.restingSince` is set while the run is suspended.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. Its `prepare` step locks the
+ * nodes, stops the hosts' package update timers, and starts the write probe, a process that writes
+ * continuously and journals each acknowledged write. The pending undo actions (compensations) `data-lock` and
+ * `probe` show which of these have happened.
  */
 
 /** A run is suspended for waits longer than this. The write probe's lease would expire after a day. */
@@ -50,6 +55,7 @@ export async function reactivate(run: Run): Promise<void> {
   const { state } = run;
   const isSuspended = state.restingSince !== undefined;
   if (!isSuspended && run.hasWaited !== true) return;
+  // Locking again stops the package update timers.
   if (isSuspended && hasCompensation(run, 'data-lock')) await lockNodes(run);
   // The initial backup may be weeks old by now.
   if (state.direction === 'forward' && state.backups.length > 0 && isAtStart(run))

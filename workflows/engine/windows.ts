@@ -19,6 +19,12 @@ import { changeStatus, runningStatus } from './status.js';
  * Enforces maintenance windows and change freezes. A step that affects clients calls `awaitWindow` first,
  * then waits for its gates (health checks), and makes its first change through `startChange`, which checks
  * the window again. After that change, the step continues even if the window closes.
+ *
+ * `run.deferrable` tracks whether the step can still be postponed: it is `untouched` at first, `drained`
+ * after a drain that affected no client, and unset afterward. `state.calendars` is a schedule that a
+ * `reschedule` request substituted. An owner's pause comes from automation, such as a release train.
+ * `suspend` stops the run's test writes (the write probe) and re-enables package updates for a long wait, and
+ * `reactivate` reverts that.
  */
 
 type Closed = Extract<CalendarStatus, { kind: 'closed' }>;
@@ -36,6 +42,7 @@ const maxWaits = 100;
  * @throws Deferred after a wait or for a pause, so that the loop observes the cluster again.
  */
 export async function awaitWindow(run: Run, node?: NodeId): Promise<void> {
+  // A rollback, or a step that completes a partial change, ignores the schedule.
   if (cannotWait(run, node)) return tryReactivate(run);
   if (mustPauseForOwner(run)) throw new Deferred();
   const schedule = await checkSchedule(run);
@@ -96,6 +103,7 @@ export async function startChange<T>(
   } catch (error) {
     const { code, message } = toRunFailure(error);
     if (code !== 'WINDOW_CLOSED') throw error;
+    // The activity started too late and changed nothing, so revert the progress that `change` recorded.
     if (progress) Object.assign(progress, { status, swappedAt, startedAt });
     throw new Deferred(`Postponed step ${stepName(state.step ?? '')}: ${message}`);
   }

@@ -9,6 +9,9 @@ import { overrideSettings } from './saga.js';
 /*
  * Monitors the database for blocked client writes during a run, such as commits that wait for a missing
  * synchronous replica.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `state.stall` describes the
+ * blocked writes and their causes, and is unset while writes succeed.
  */
 
 /** The delay before the monitor restarts after a non-retryable failure. */
@@ -53,6 +56,8 @@ async function recordNextChange(run: Run): Promise<boolean> {
   else if (stall.what !== previous?.what) addEvent(run, 'failure', `Writes are blocked: ${stall.what}`);
   for (const { code, message } of stall?.causes ?? []) addEvent(run, 'failure', `${code}: ${message}`);
   publish(state);
+  // A pending rollback or abort normally waits for a critical section, such as a switchover. Let it interrupt
+  // that section if writes are blocked, because it may be the only way to unblock them.
   cancelIfStalled(run);
   return true;
 }

@@ -26,6 +26,14 @@ import { sameVersionStep } from '../nodes/restarts.js';
 import { recoverTerminatedRun, reconcileGroups } from '../nodes/reconcile.js';
 import { confirmSwitchover, switchOver } from '../nodes/switchover.js';
 
+/*
+ * The workflow of `rollgate drain`. `loop` calls `iterate` until the run ends, and `finish` cleans up.
+ * `attempt` executes one step and handles its failure, in which case it returns a string that tells the loop
+ * how to continue. The `prepare` step locks the nodes and starts the write probe, a process that detects
+ * downtime and lost writes. `reconcileGroups` ensures that each replication group has a writable primary, and
+ * `confirmSwitchover` resolves a switchover whose outcome is unknown.
+ */
+
 type DrainRun = Run<DrainRunState>;
 
 /**
@@ -54,6 +62,7 @@ async function planRun(run: DrainRun, expectedHash: string | undefined): Promise
     await recoverTerminatedRun(run, result, result.cutOff);
     result = await makePlan();
   }
+  // All other nodes start as complete.
   run.state.nodes = result.nodes.map((n) => ({
     ...initialProgress(n, n.id !== drain.node),
     version: n.from,
@@ -87,6 +96,7 @@ async function iterate(run: DrainRun): Promise<StepResult | 'complete'> {
   if (view.groups.some((g) => g.primaries.includes(node))) return movePrimary(run, step, view);
   return attempt(run, `drain/${node}`, `Drain ${node}`, node, async () => {
     await takeOutOfService(run, step, view);
+    // From here on, the drain is no longer undone automatically.
     handOver(run, node);
   });
 }
@@ -104,6 +114,11 @@ function movePrimary(run: DrainRun, { node, group }: NodeStep, view: ClusterView
   );
 }
 
+/**
+ * The hooks for the shared engine. At the end of the run, `restoreNodes` reports a node that is still under
+ * maintenance instead of restarting it. `gateRemedy` is the advice after a health check times out.
+ * `isByCaller` means that an operator or external tool performs the maintenance.
+ */
 const drainProcedure: Procedure<DrainRunState> = {
   rollBack: (run) =>
     startRollback(run, `Canceled the drain of ${run.state.spec.drain.node}, which remains in service`),

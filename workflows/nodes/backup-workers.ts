@@ -15,6 +15,9 @@ import type { Run } from '../engine/run.js';
  * Schedules backup workers for a switchover. Writes are blocked between fencing and promotion, so a backup
  * worker takes over from a crashed worker sooner than Temporal's heartbeat timeout would allow. `standBy` is
  * the stored activity name and does not refer to a database standby.
+ *
+ * A backup worker is another rollgate worker process, reached through its private task queue. `withMonitor`
+ * runs the backup activities until the switchover returns, and then cancels them.
  */
 
 /** Backup workers are optional, so their activities are not retried. */
@@ -57,6 +60,7 @@ export async function withBackupWorkers(
   const runBackup = async (taskQueue: string): Promise<void> => {
     const summary = 'Take over the switchover if the active worker fails';
     const result = await standBy.executeWithOptions({ summary, taskQueue }, [input]);
+    // This worker did not take over.
     if (!result) return;
     takeovers.push(result);
     addEvent(
@@ -73,6 +77,8 @@ export async function withBackupWorkers(
     () => Promise.all(queues.map((queue) => runBackup(queue).catch(reportUnavailable))),
     () => pending,
   );
+  // After a takeover, Temporal still retries the original activity. Its result (`last`) has the final state,
+  // but a backup worker may have performed the fencing or promotion.
   const results = [...takeovers, last];
   const { fenced } = results.find((s) => s.fenced) ?? last;
   const { promotedAt } = results.findLast((s) => s.promotedAt !== undefined) ?? last;

@@ -18,6 +18,11 @@ import { attachToPrimary, nodeGates, rejoin, type NodeStep, takeOutOfService } f
  * Hands a drained node to the caller (an operator or external tool) for maintenance, and returns it to
  * service after `rollgate rejoin`. Node drains use this module, as do upgrades in which the caller installs
  * the software. The node's `withCaller` field is set in between.
+ *
+ * The ledger (`state.borrowed`) lists the run's temporary changes, including the drain (`routingId`).
+ * `dropUndo` cancels the automatic undo of a change but keeps its entry. `rejoin` waits for the node to catch
+ * up, reverts the changes, and removes their entries. Activities verify the recorded (pinned) identity of
+ * each host and server.
  */
 
 /** The delay before a failed attempt to drain the node again is retried. */
@@ -69,7 +74,8 @@ export async function rejoinAfterMaintenance(
   } catch (error) {
     setNodeStatus(run, node, status);
     const hasClients = changes.some((b) => b.id === routingId(node)) && !isInLedger(run, routingId(node));
-    // An interrupt leaves the node as it is. If it already serves clients, its maintenance is over.
+    // A rollback or abort request leaves the node as it is. If it already serves clients, its maintenance is
+    // over. Otherwise, put the changes back into the ledger, so that the next attempt applies them again.
     if (error instanceof Interrupted && hasClients) progressOf(run, node).withCaller = undefined;
     else for (const change of changes) trackChange(run, change);
     throw error;
@@ -116,6 +122,7 @@ export function reportNodesInMaintenance(run: Run): NodeId[] {
   const nodes = run.state.nodes.filter((n) => n.withCaller !== undefined).map((n) => n.id);
   for (const node of nodes) {
     const isDrained = isInLedger(run, routingId(node));
+    // In a system with `handsOver`, a drained node also gives up the leadership of its consensus groups.
     const leadershipHint =
       run.state.plan?.means?.handsOver === true ? ', and make it eligible for leadership again' : '';
     run.state.leftUndone.push({

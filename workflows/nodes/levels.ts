@@ -18,6 +18,15 @@ import { awaitWindow, startChange } from '../engine/windows.js';
  * Changes the feature level during a rolling upgrade. The feature level is the cluster-wide protocol or data
  * format version, such as etcd's cluster version. It can rise automatically with the last upgraded node, and
  * must be lowered before a downgrade.
+ *
+ * `how` is `by-last-node` (the automatic rise), `lower` (start a downgrade) or `cancel` (cancel one). Each
+ * change has a record in `state.switches` that survives retries: `predicates` holds the preconditions that
+ * passed, `clearedAt` is when the change was permitted, and `at` is when all nodes reached the level.
+ *
+ * `passGates` waits for health conditions (gates), and fails the step on a timeout. `pushUndo` registers an
+ * undo action for a failure or the end of the run, and `forgetChange` drops it. `startChange` wraps a change
+ * that affects clients. Before a step's first such change, it throws `Deferred` if the maintenance window has
+ * closed, and otherwise passes the window's deadline as `limit`.
  */
 
 type Switch = Extract<NextStep, { kind: 'switch' }>;
@@ -88,6 +97,10 @@ export const commitDowngrade = (run: Run, group: string): void => forgetChange(r
 
 const levelId = (group: string): string => `feature-level/${group}`;
 
+/**
+ * Returns the record of an earlier attempt, or creates one. `other` is the planned level that is not the
+ * target.
+ */
 function ensureRecord(run: Run, { group, how, to }: Switch, view: ClusterView): SwitchRecord {
   const pending = run.state.switches.find(
     (s) => s.group === group && s.to === to && s.how === how && s.clearedAt === undefined,
@@ -146,6 +159,7 @@ export async function burnIn(run: Run, to: string, gates: readonly Gate[], forMs
   try {
     await awaitWindow(run);
   } catch (error) {
+    // The step restarts after a wait for a window. Remember that its burn-in is complete.
     if (error instanceof Deferred) state.burntIn = state.step;
     throw error;
   }

@@ -18,11 +18,21 @@ import { switchOver } from './switchover.js';
 /**
  * Steps that change the member list of a consensus cluster, one verified change at a time. Cluster formation
  * and upgrades by membership use them. See R-FORM 4 and R-ROLL 11 in test/RULES.md.
+ *
+ * `targetNodes` changes `run.target`, so that later activities see only the given nodes. `passGates` waits
+ * for health conditions (gates), and fails the step on a timeout. `pushUndo` registers an undo action for a
+ * failure or the end of the run, and `forgetChange` drops it. `startChange` wraps a change that affects
+ * clients. Before a step's first such change, it throws `Deferred` if the maintenance window has closed, and
+ * otherwise passes the window's deadline as `limit`.
  */
 
 /**
  * Adds a node as a nonvoting learner and promotes it when it has caught up. Until the promotion, an undo
  * action removes the learner.
+ *
+ * `learnerLag` is the maximum lag for the promotion. `level` is the feature level (cluster-wide protocol
+ * version) that a downgrade requires first, and `plan.understands` lists the levels that each version
+ * supports. On a retry, the node may already be in the member list.
  */
 export async function addMember(
   run: Run,
@@ -64,6 +74,8 @@ export async function addMember(
   });
   await act('promoteLearner', `Promote ${node} to a voting member`, { ...run.target, node });
   forgetChange(run, learner);
+  // The node now stays in the cluster. This undo action marks its traffic as not yet enabled, and enables it
+  // if the run ends early.
   if (isRouted(run)) pushUndo(run, { id: routingId(node), kind: 'restore-routing', node });
   await passGates(run, {
     what: `${node} is a healthy voting member`,
@@ -77,12 +89,14 @@ export async function addMember(
   setNodeStatus(run, node, 'complete');
 }
 
+/** Writes a test value (canary) on `from`, and fails the step unless it reaches `node`. */
 async function verifyReplication(run: Run, from: NodeId, node: NodeId): Promise<void> {
   requireCanary(run, await sendCanary(run, `member/${node}`, from, [node]), from, node);
 }
 
 const learnerId = (node: NodeId): string => `learner/${node}`;
 
+/** Returns whether the cluster has a connection pooler or load balancer that rollgate controls. */
 const isRouted = ({ state }: Run): boolean => routersOf(state.spec.cluster).length > 0;
 
 /** Enables client traffic to a new member, unless that has already been done. */

@@ -31,6 +31,15 @@ import { withBackupWorkers } from './backup-workers.js';
  * The workflow side of a switchover. It waits for the gates (health conditions), prepares, calls the
  * `settlePrimary` activity, and verifies the new primary. That activity fences, promotes and rejoins, or
  * transfers leadership in a consensus system. An epoch is a PostgreSQL timeline or a Raft term.
+ *
+ * A run is the workflow of one operation on a cluster, such as an upgrade. `run.interrupt` is a pending
+ * rollback or abort request. `state.stall` is set while commits are blocked, and its `relief` proposes
+ * settings that would unblock them. `state.borrowed` lists temporary changes. The probe is a process that
+ * writes continuously. `reconcilesPrimary` is true if the database relies on rollgate to ensure a primary.
+ * Special replicas (`asides`), such as delayed or cascading ones, are never promoted.
+ *
+ * `startChange` wraps a change that affects clients. Before a step's first such change, it throws `Deferred`
+ * if the maintenance window has closed, and otherwise passes the window's deadline as `limit`.
  */
 
 type Switchover = Extract<NextStep, { kind: 'switchover' }>;
@@ -84,6 +93,7 @@ export async function switchOver(
         addEvent(run, 'switchover', `Switching over from ${from}`);
         const outcome = await reconcilePrimary(run, id, { from, candidates, epoch }, [], limit);
         recordResult(record, outcome);
+        // The switchover failed, and the activity has reverted it.
         if (outcome.refused) {
           result = 'restored';
           const { code, message, remedy } = outcome.refused;
@@ -147,6 +157,8 @@ async function prepareSwitchover(
       // A rollback must remain possible, and a running workflow cannot acknowledge a new risk.
       ...(run.state.direction === 'forward' && { accept: settings.accept }),
     });
+    // Remember the WAL archiving and subscribers that worked before the first switchover, for the final
+    // checks.
     if (prepared?.consumers) run.state.consumers ??= prepared.consumers;
     // Settings are restored in reverse order. These may take seconds, so they must not delay the return of synchronous commits.
     const earlier = run.state.borrowed.length;
@@ -190,6 +202,7 @@ export async function reconcilePrimary(
     const result = await (isBlocked ? unlessInterrupted : unlessStalled)(run, () =>
       scheduleReconcile(run, summary, request, limit),
     );
+    // A rollback or abort request canceled the activity.
     if (!result) {
       // The primary is up, but its commits are blocked. The run unblocks them at its next safe point.
       if (state.stall?.relief) throw new Interrupted(run.interrupt ?? '');
@@ -203,6 +216,7 @@ export async function reconcilePrimary(
     // `waiting` is the reason that the activity could not finish.
     if (result.waiting === undefined) {
       if (isBlocked) changeStatus(state, { ...runningStatus(state), failure: previousFailure });
+      // The switchover was dropped above. The group has a primary again, so the request can be applied.
       if (move && !request.move) throw new Interrupted(run.interrupt ?? '');
       return result;
     }
@@ -279,6 +293,7 @@ export async function confirmSwitchover(run: Run): Promise<boolean> {
     addEvent(run, 'switchover', `${from} is still the primary`, from);
     return true;
   }
+  // If only the verification failed, preserve the recorded promotion time.
   recordResult(record, { primary, epoch, did: [], ...(record.promotedAt !== undefined && record) });
   await shielded(run, () => verify(run, record, groupView.nodes));
   return true;

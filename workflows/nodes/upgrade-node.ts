@@ -28,6 +28,12 @@ import { commitDowngrade } from './levels.js';
  * Upgrades one replica in place (the stored step name is `replace`): drain, stop, install, start, catch up,
  * restore traffic and soak. Gates (health conditions) are checked between the operations. Restarts, drains
  * and storage changes reuse the individual parts.
+ *
+ * To soak is to stay healthy for a set period. `state.borrowed` lists the run's temporary changes, such as
+ * drains (`routing`). `plan.means` lists the capabilities of the database system. With `handsOver`, a drained
+ * node also gives up the leadership of its consensus groups. `startChange` wraps a change that affects
+ * clients. Before a step's first such change, it throws `Deferred` if the maintenance window has closed, and
+ * otherwise passes the window's deadline as `limit`.
  */
 
 export type NodeStep = Extract<NextStep, { kind: 'replace' }>;
@@ -85,6 +91,7 @@ export async function takeOutOfService(
     gates: nodeGates(run, step).before,
   });
   if (latest?.groups.some((g) => g.primaries.includes(node))) {
+    // After a failover, the control loop must select a different step. This is not a failure.
     throw new StepObsolete(`${node} is now the primary`);
   }
   if (preflight) await preflight();
@@ -170,6 +177,10 @@ export function trackDrain(run: Run, node: NodeId, staysOut = false): void {
   trackChange(run, entry, { kind: 'restore-routing', node, ...(staysOut && { staysOut }) });
 }
 
+/**
+ * Returns the gates for each phase of the step. `since` is the time of the drain, which only the `draining`
+ * gates need. `understands` lists the feature levels that each version supports.
+ */
 export const nodeGates = (run: Run, step: NodeStep, since = '') =>
   replaceGates(
     {
@@ -299,6 +310,7 @@ export async function rejoin(run: Run, step: NodeStep): Promise<void> {
   const { node } = step;
   setNodeStatus(run, node, 'rejoining');
   await catchUp(run, step);
+  // After external maintenance, revert only a drain that this run recorded.
   if (!isByCaller(run) || isDrained(run, node)) {
     const staysOut = run.state.borrowed.some((b) => b.id === routingId(node) && b.formerValue === 'drained');
     await act('restoreNode', `Restore client routing for ${node}`, {
@@ -317,6 +329,7 @@ export async function rejoin(run: Run, step: NodeStep): Promise<void> {
     gates: nodeGates(run, step).soak,
   });
   await restoreSettings(run);
+  // If this is a downgrade, a node now runs the older version, so cleanup must no longer cancel it.
   commitDowngrade(run, step.group);
   setNodeStatus(run, node, 'complete');
   addEvent(run, 'step', `${node} is running version ${progressOf(run, node).version ?? step.to}`, node);

@@ -33,6 +33,11 @@ import { toMarkdown } from '../engine/publish.js';
 /*
  * Connects a release train's workflow to operators: the status query, the display in the Temporal UI, and the
  * request handlers. The rules for each request are in `core/train/controls.ts`.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. An accepted
+ * request increments `wanted.revision`. The workflow loop then obtains a new decision from an activity, which
+ * sets `progress.revision` to match. `underway` lists the actions in flight, and `packs` holds the cluster
+ * configurations in compressed batches.
  */
 
 /** How long the reply to a request waits for the resulting decision. */
@@ -122,6 +127,7 @@ export function installTrainControls(state: TrainState, loop: LoopState): void {
       },
       {
         validator(payload?: TrainControlInput) {
+          // Let an ambiguous request through, so that the handler can record its rejection.
           if (ambiguityOfRequest(action, payload) !== undefined) return;
           const input = parse(payload);
           const rejection =
@@ -149,7 +155,11 @@ function stringFields(payload: unknown): TrainControlInput {
 
 const textKeys = ['by', 'reason', 'cluster', 'wave', 'planHash'];
 
-/** Only an approval has defaults that widen it. {@link stringFields} drops a value that is not text, so its key counts as unknown. */
+/**
+ * Detects an approval that has an unknown, possibly misspelled key and omits `wave` or `planHash`, whose
+ * defaults could approve something that the sender did not intend. Other requests have no such defaults.
+ * {@link stringFields} drops a value that is not text, so its key counts as unknown.
+ */
 const ambiguityOfRequest = (action: TrainControl, payload: unknown): string | undefined =>
   whyAmbiguous(
     payload,

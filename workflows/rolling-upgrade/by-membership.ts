@@ -21,6 +21,16 @@ import { targetLevel } from '../nodes/upgrade-node.js';
 import { testRestartsIfRequested } from '../nodes/restarts.js';
 import { confirmSwitchover } from '../nodes/switchover.js';
 
+/*
+ * `loop` calls `iterate` until the run ends. `attempt` executes one step and handles its failure, in which
+ * case it returns a string that tells the loop how to continue. `attemptInWindow` also waits for approval and
+ * a maintenance window. `targetNodes` changes `run.target`, so that later activities see only the given
+ * nodes. `undefined` selects all configured nodes.
+ *
+ * A `switchover` step transfers leadership. A `switch` step changes the feature level (cluster-wide protocol
+ * version), or permits it to rise when the last old member leaves; such a group is then `cleared`.
+ */
+
 type Step = Exclude<NextReplacement, { kind: 'stuck' | 'complete' }>;
 
 /**
@@ -45,6 +55,7 @@ async function iterate(run: Run<UpgradeRunState>): Promise<StepResult | 'complet
       return membership;
     };
     let membership = await observe();
+    // Resolving a leadership transfer with an unknown outcome makes the observation stale.
     if (await confirmSwitchover(run)) membership = await observe();
     if (membership.view) recordView(run, membership.view);
     const level = targetLevel(state);
@@ -106,6 +117,7 @@ function executeStep(run: Run<UpgradeRunState>, next: Step, membership: MembersV
       const id = switchStepId(next.how, next.group);
       const title = `Switch to feature level ${next.to}`;
       const { view } = membership;
+      // The members did not respond, so let the loop observe again.
       if (!view) return Promise.resolve('done');
       return attempt(run, id, title, undefined, () =>
         switchLevel(run, next, view, () => awaitStepApproval(run, id, title), expectedVersions(run, view)),

@@ -42,6 +42,16 @@ import {
 import { upgradeSwitchoverGates, switchOver } from '../nodes/switchover.js';
 import { rollByMembership } from './by-membership.js';
 
+/*
+ * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
+ * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
+ * locks the nodes and starts the write probe, a process that detects downtime and lost writes.
+ *
+ * To reconcile is to ensure that each replication group has a writable primary. "By caller" means that an
+ * operator or external tool installs the software on each drained node. The `by-membership` strategy replaces
+ * members instead of upgrading them in place.
+ */
+
 type UpgradeRun = Run<UpgradeRunState>;
 
 /**
@@ -123,6 +133,10 @@ async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
   return executeStep(run, next, view);
 }
 
+/**
+ * Selects a step from the observation. Special replicas, such as delayed ones, are never promoted. `cleared`
+ * lists the groups whose last node may be upgraded although that raises the feature level.
+ */
 function selectStep(run: Run, view: ClusterView): Exclude<NextStep, { kind: 'stuck' }> {
   const { state } = run;
   const next = nextStep({
@@ -211,6 +225,11 @@ function rollBack(run: Run): void {
   startRollback(run, 'Rolling back to the previous version');
 }
 
+/**
+ * The hooks for the shared engine. Once an irreversible upgrade has started (`isPastNoReturn`), a failure
+ * waits for an operator. `requiredVersions` are fetched in advance, including those for a rollback. The
+ * `obsoleteStepCodes` indicate a failover, after which the loop selects a step again instead of failing.
+ */
 const upgradeProcedure: Procedure<UpgradeRunState> = {
   rollBack,
   remainingWork,

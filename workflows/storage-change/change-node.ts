@@ -27,6 +27,16 @@ import { nodesOutOfService } from '../nodes/reconcile.js';
  * Moves one replica to new storage, or back, during a storage change. The node keeps both copies until
  * finalization. To "feed" the unused copy is to keep applying writes to it, and the "wire" settings are the
  * identity and replication protocol that the node presents to its peers.
+ *
+ * `cutsOver` is false if the node already uses the desired copy and only the later operations remain.
+ * `isOldPartial` means that an interrupted removal has made the old copy unusable. `takeOutOfService` drains
+ * a node, and `rejoin` restores its traffic after it has caught up. The verdict `hold` means that a check
+ * found a difference.
+ *
+ * `passGates` waits for health conditions (gates), and fails the step on a timeout. `pushUndo` registers an
+ * undo action for a failure or the end of the run, and `forgetChange` drops it. `startChange` wraps a change
+ * that affects clients. Before a step's first such change, it throws `Deferred` if the maintenance window has
+ * closed, and otherwise passes the window's deadline as `limit`.
  */
 
 export type StorageRun = Run<StorageRunState>;
@@ -151,6 +161,7 @@ async function compare(
   addEvent(run, 'step', `The old and new storage on ${node} match ${observed}`, node);
 }
 
+/** Keeps the unused copy up to date. `which` names that copy only for display. */
 const feed = (run: StorageRun, node: NodeId, which: WhichStorage): Promise<void> =>
   interruptible(run, () =>
     actLong('feedStorage', `Keep the ${which} storage on ${node} up to date`, storageInput(run, node)),

@@ -43,6 +43,17 @@ import {
   type StorageRun,
 } from './change-node.js';
 
+/*
+ * The workflow of a storage change, which builds a second copy of each node's data and cuts over to it. A
+ * node `serves` from its `old` or `new` storage, or from `neither` after an interrupted cutover. `cutsOver`
+ * means that it still has to switch. `state.changed` lists the finished nodes, `state.wires` holds their
+ * original replication protocol settings, and `acceptedAt` marks the point of no return.
+ *
+ * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
+ * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
+ * locks the nodes and starts the write probe, a process that detects downtime and lost writes.
+ */
+
 /**
  * Moves each node to new storage, the primary last after a switchover, and then restarts every node as a
  * test. The old storage is kept up to date for a rollback until the finalize step (`accept`) removes it.
@@ -66,6 +77,7 @@ async function planRun(run: StorageRun, expectedHash: string | undefined): Promi
       ...state.spec,
     });
   let result = await makePlan();
+  // `cutOff` lists the replication groups that a terminated run left in the middle of a change.
   if (result.cutOff) {
     for (const node of result.storage?.halfway ?? []) {
       await lockNodes(run);
@@ -190,6 +202,7 @@ function finalize(run: StorageRun, storages: StorageViews): Promise<StepResult> 
   if (nodes.length === 0 && !hasFailed) return undefined;
   return attemptApproved(run, 'accept', 'Remove the old storage', undefined, async () => {
     await verifyFinalState(run, {}, undefined);
+    // This is the last chance to apply a pending rollback or abort request.
     checkInterrupt(run);
     state.acceptedAt ??= now();
     for (const node of state.changed) await dropStorage(run, node, 'old');
@@ -203,6 +216,11 @@ const verify = (run: StorageRun): Promise<StepResult | 'complete'> =>
     return 'complete';
   });
 
+/**
+ * The hooks for the shared engine. `reconcileGroups` ensures a writable primary, and with `[]` exempts no
+ * stopped node from a restart. The `obsoleteStepCodes` indicate a failover, after which the loop selects a
+ * step again instead of failing.
+ */
 const storageProcedure: Procedure<StorageRunState> = {
   rollBack(run) {
     run.state.skipped = [];

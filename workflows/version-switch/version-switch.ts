@@ -27,6 +27,14 @@ import {
   whyLevelUnexpected,
 } from './command-level.js';
 
+/*
+ * `loop` calls `iterate` until the run ends, and `finish` cleans up. `attempt` executes one step and handles
+ * its failure, in which case it returns a string that tells the loop how to continue. The `prepare` step
+ * locks the nodes and starts the write probe, a process that detects downtime and lost writes. `ensurePlan`
+ * returns an outcome only if the run must end without executing steps. A pipeline executes several runs
+ * (stages) in one workflow.
+ */
+
 /**
  * Changes a cluster's feature level (its cluster-wide protocol or data format version) without installing
  * software. The run plans, prepares, issues the command, and verifies that every node reached the level. A

@@ -14,12 +14,18 @@ import { clipText } from '../text.js';
 /**
  * A release train decision under construction. Each phase of `decide` adds progress and actions to the draft
  * through the helpers in this module. `train` is never modified.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Each decision
+ * reads the stored state (`train`), including operator requests (`wanted`) and actions in flight
+ * (`underway`), and yields new progress and actions, such as starting a run. A calendar is a set of
+ * maintenance windows and change freezes.
  */
 export interface Draft {
   readonly train: Train;
   /** The decision time in Unix milliseconds. `at` is the same time in ISO 8601 format. */
   readonly now: number;
   readonly at: string;
+  /** Hashes a text. */
   readonly digest: (text: string) => string;
   /** The new progress. Its `clusters` contains only the entries that changed. */
   readonly progress: TrainProgress;
@@ -28,6 +34,10 @@ export interface Draft {
   readonly occupied: Set<string>;
 }
 
+/**
+ * Starts a decision that covers all requests so far (`revision`). The reasons for waiting are recomputed each
+ * time.
+ */
 export function createDraft(train: Train, now: number, digest: Draft['digest']): Draft {
   const { progress, underway, wanted } = train;
   return {
@@ -50,6 +60,7 @@ export function createDraft(train: Train, now: number, digest: Draft['digest']):
 export const progressOf = ({ progress, train }: Draft, cluster: string): ClusterProgress =>
   getOwn(progress.clusters, cluster) ?? storedProgress(train, cluster);
 
+/** Returns the cluster's status in the draft, taking an operator's skip request into account. */
 export const currentStatus = (draft: Draft, cluster: string): ClusterStatus =>
   statusOf(draft.train, cluster, progressOf(draft, cluster));
 
@@ -86,6 +97,7 @@ export const calendarsOf = (
   (calendar === undefined ? undefined : fleet.calendars[calendar]) ?? {},
 ];
 
+/** Identifies a cluster's calendars, to detect that its run must be rescheduled. */
 export const calendarsDigest = (draft: Draft, cluster: TrainCluster): string =>
   draft.digest(JSON.stringify(calendarsOf(draft.train, cluster))).slice(0, 8);
 

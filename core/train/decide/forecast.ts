@@ -10,6 +10,11 @@ import { iso, currentStatus, formatTrainTime, type Draft, zoneOf } from './draft
 /*
  * Estimates when a release train will finish, by simulating its waves with their concurrency limits,
  * anti-affinity labels and maintenance windows.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. A wave has at
+ * most `atOnce` concurrent runs, never two that share a value of an `apart` label, and is followed by a
+ * waiting period (`soak`). `findSlot` returns the earliest start that a cluster's maintenance windows (its
+ * `calendar`) allow. `progress.took` holds the durations of recent runs.
  */
 
 /** Estimates the duration of a run before any has been measured: one minute plus the soak period per node. */
@@ -67,6 +72,7 @@ export function forecast(
         for (const key of keys) freeAt.set(key, to);
       }
     }
+    // The next wave starts after the soak period, which counts from the actual finish time if there is one.
     const done = doneAt(wave.name);
     const end = Math.max(...laneFreeAt);
     time = done === 'soaked' || members.length === 0 ? end : Math.max(end, (done ?? end) + wave.soak);

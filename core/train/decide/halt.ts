@@ -19,6 +19,12 @@ import {
  * Halts a release train when writes are lost or when failures, write gaps or metrics exceed their limits. A
  * halted train starts no runs until an operator resumes it. This module also forwards halts, pauses and
  * schedule changes to the runs in progress.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Each run
+ * makes continuous test writes, and reports how many were `lost` and the longest gap between them.
+ * `draft.train` is the stored state, `draft.progress` is the new progress that this decision builds, and
+ * `wanted` holds the requests of operators. `draft.notable` lists the clusters that are in progress or have a
+ * problem. `draft.occupied` lists those with an action in flight.
  */
 
 export interface MetricVerdict {
@@ -41,6 +47,7 @@ export function haltIfNeeded(draft: IndexedDraft, metrics: Readonly<Record<strin
   const causes = [...lost, ...others, ...collectMetricCauses(draft, metrics)];
   if (causes.length === 0) return;
   const activeHalt = isHalted(train) ? progress.halt : undefined;
+  // A resume request clears halts up to a number, so each new cause needs a higher one.
   const number = (progress.halt?.number ?? 0) + 1;
   // Lost writes come first, so that truncating the list does not hide them.
   const all = [...lost, ...(activeHalt?.causes ?? []), ...causes.slice(lost.length)];
@@ -58,6 +65,10 @@ export function haltIfNeeded(draft: IndexedDraft, metrics: Readonly<Record<strin
     queueNotification(draft, 'halted', String(number), `is halted: ${text}`, haltCommands(draft));
 }
 
+/**
+ * `refused` means that the plan failed its checks, and `blocked` that the run awaits an operator after a
+ * failed step.
+ */
 export const isFailedOrBlocked = ({ status, waits }: ClusterProgress): boolean =>
   status === 'failed' || status === 'refused' || waits?.phase === 'blocked';
 
@@ -99,6 +110,10 @@ function collectClusterCauses(draft: IndexedDraft): { lost: string[]; others: st
   return { lost, others };
 }
 
+/**
+ * Stores the metric verdicts, and returns a cause for each metric that has been out of range for its `for`
+ * period. Only a return to the range resets that period and allows another halt.
+ */
 function collectMetricCauses(draft: Draft, verdicts: Readonly<Record<string, MetricVerdict>>): string[] {
   const causes: string[] = [];
   const entries = draft.train.spec.halt.metrics.flatMap(

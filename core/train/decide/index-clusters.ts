@@ -4,6 +4,11 @@ import { progressOf, type Draft } from './draft.js';
 /*
  * Groups a release train's clusters in one pass, so that the rest of a decision examines a few dozen relevant
  * clusters instead of the whole fleet.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. A decision
+ * computes its next actions in a `Draft`. `busySince` is set while a run that the train did not start
+ * occupies a cluster. `gapMs` is the longest interruption of writes during a run; above `writeGap`, even a
+ * successful run halts the train.
  */
 
 interface WaveIndex {
@@ -33,6 +38,7 @@ export function indexClusters(draft: Draft): IndexedDraft {
   const waves = new Map(train.spec.waves.map(({ name }) => [name, emptyWave()]));
   for (const cluster of train.fleet.clusters) {
     const progress = progressOf(draft, cluster.name);
+    // Unlike `progress.status`, this status reflects an operator's skip request.
     const status = statusOf(train, cluster.name, progress);
     const isRoutine =
       progress.status === 'pending'

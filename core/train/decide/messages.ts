@@ -6,6 +6,11 @@ import { addAction, iso, logEvent, type Draft } from './draft.js';
 /*
  * The notification outbox of a release train. Each receiver gets its messages in order, and failed deliveries
  * are retried with exponential backoff.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. This module
+ * sends nothing itself. It adds `notify` actions to the decision under construction (`draft`), and the
+ * workflow executes them. A later decision finds each action in `train.underway` or, when finished, in
+ * `train.outcomes`, where `unknown` means that the delivery failed.
  */
 
 /**
@@ -45,6 +50,7 @@ export function queueNotification(
     text: clipText(`Release train ${name} ${text}`, 1000),
     ...(commands.length > 0 && { commands }),
   };
+  // Only a receiver's oldest message is ever attempted, so this counts the failing receivers.
   const failingCount = progress.outbox.filter((m) => m.error !== undefined).length;
   for (const to of train.spec.notify) {
     const queue = progress.outbox.filter((m) => keyOf(m.to) === keyOf(to));
@@ -74,6 +80,7 @@ export function deliverNotifications(draft: Draft): void {
       return [{ ...m, tries: m.tries + 1, nextAt: iso(now + delayMs), error: outcome.why }];
     });
   }
+  // Drop the messages for receivers that were removed from the configuration.
   progress.outbox = progress.outbox.filter((m) => train.spec.notify.some((to) => keyOf(to) === keyOf(m.to)));
   const inFlight = new Set(train.underway.flatMap((a) => (a.kind === 'notify' ? [keyOf(a.to)] : [])));
   for (const to of train.spec.notify) {

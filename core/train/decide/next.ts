@@ -33,6 +33,13 @@ import { advanceWave } from './wave.js';
  * updates the progress of each cluster, halts the train if necessary, pauses or resumes runs, advances the
  * current wave, and delivers notifications. It returns the new progress and the actions for the workflow to
  * execute.
+ *
+ * A run is the upgrade workflow of one cluster. A halt is an automatic stop that an operator must clear, and
+ * a soak period is the wait after a wave. `draft.train` is the stored state, `draft.progress` is the new
+ * progress that this decision builds, and `wanted` holds the requests of operators. `draft.notable` lists the
+ * clusters that are in progress or have a problem. `underway` lists the actions in flight, and `occupied`
+ * their clusters. `progress.waits` collects the reasons for waiting that the status shows. `isOver` lets the
+ * workflow close.
  */
 
 /** One observation of the runs listed by `runQueries` and of every metric. */
@@ -78,6 +85,7 @@ export function decide(
     updateProgress(draft, observation.runs, observation.began ?? now);
     const indexed = indexClusters(draft);
     advanceTrain(indexed, observation);
+    // Update the report's timeline, then drop excess failure details to bound the size of the state.
     recordSpans(indexed);
     trimFailures(indexed);
   }

@@ -6,6 +6,11 @@ import { iso, progressOf } from './draft.js';
 /*
  * Records the periods (spans) in which a release train or one of its runs waited. The report draws its
  * timeline from them.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Every
+ * decision of the train calls this module. `progressOf` returns a cluster's progress after that decision, and
+ * `storedProgress` before it. `draft.notable` lists the clusters that are in progress or have a problem. A
+ * span without `to` is still open, and one without `cluster` applies to the whole train.
  */
 
 /**

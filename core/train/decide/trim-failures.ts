@@ -1,6 +1,13 @@
 import type { IndexedDraft } from './index-clusters.js';
 import { progressOf, currentStatus } from './draft.js';
 
+/*
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. Its state
+ * must fit in a Temporal payload. `draft` is the state update under construction. `draft.notable` lists the
+ * clusters that are in progress or have a problem. `refused` means that a cluster's plan failed its checks,
+ * and `skipped` that an operator excluded it.
+ */
+
 const maxDetailedFailures = 30;
 
 /**

@@ -16,6 +16,16 @@ import { updateCluster, planInputDigester, logEvent, progressOf, type Draft } fr
  * actions and from the runs observed in Temporal. A cluster moves from `pending` through `starting` and
  * `running` to `done`, `already` (no change needed), `failed` or `refused`. A start that did not happen, or
  * an operator's retry, returns it to `pending`.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. `draft.train`
+ * is the stored state, `draft.progress` is the new progress that this decision builds, and `wanted` holds the
+ * requests of operators.
+ *
+ * An observation is `open` or `ended` for the train's own run, `busy` if only an unrelated run is in
+ * progress, and `none` if there is no run. `unknown` means that a lookup or action failed, and `late` that a
+ * start request expired. The actions `hold` and `release` pause and resume a run, and `heldFor` identifies
+ * the cause of that pause. `calendars` is a digest of the run's maintenance windows. `known` lists the
+ * problems that already halted the train or were reported (`told`).
  */
 
 /** Identifies the run to look up in Temporal for one cluster. */
@@ -175,6 +185,7 @@ function markRefused(draft: Draft, cluster: string, reason: string): void {
   logEvent(draft, `The plan for ${cluster} was refused: ${reason}`);
 }
 
+/** Returns a cluster to `pending`. With `isBusy`, it waits for an unrelated run to end. */
 function requeue(draft: Draft, cluster: string, isBusy: boolean): void {
   const { busySince } = progressOf(draft, cluster);
   if (isBusy && busySince === undefined)
@@ -250,6 +261,10 @@ const endings = {
   completed: 'the run completed',
 } as const;
 
+/**
+ * Records a run's result, including its acknowledged and lost test writes and the longest gap between them.
+ * `plan: 'done'` means that the run found nothing to change.
+ */
 function applyRunEnd(draft: Draft, cluster: string, run: Extract<RunObservation, { kind: 'ended' }>): void {
   const { runId, startedAt, outcome, plan, acknowledged, lost, gapMs } = run;
   const { attempt, known } = progressOf(draft, cluster);

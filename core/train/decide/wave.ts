@@ -24,6 +24,13 @@ import {
  * Advances the current wave of a release train. If the wave requires approval, all its clusters are planned
  * first and approved together. Runs then start within the concurrency limit (`atOnce`), the anti-affinity
  * labels (`apart`) and the maintenance windows.
+ *
+ * A release train upgrades many clusters in waves, with one run (upgrade workflow) per cluster. This module
+ * only adds actions and reasons for waiting to a decision, which the workflow then executes. `draft.train` is
+ * the stored state, `draft.progress` is the new progress that this decision builds, and `wanted` holds the
+ * requests of operators. `draft.notable` lists the clusters that are in progress or have a problem.
+ * `draft.occupied` lists those with an action in flight. `busySince` marks a cluster with a run that this
+ * train did not start.
  */
 
 const maxConcurrentPlans = 10;
@@ -90,6 +97,7 @@ function collectApproved(
       if (busySince === undefined) unplanned.push(cluster);
     } else if (getOwn(train.wanted.approved, cluster.name) === terms.hash) {
       allowed.push(cluster);
+      // The risks are needed only for the approval request. Drop them to keep the state small.
       if (terms.risks) updateCluster(draft, cluster.name, { terms: { ...terms, risks: undefined } });
     } else unapproved.push(cluster.name);
   }
@@ -154,6 +162,7 @@ function startEligible(
     const slot = slots.get(cluster.calendar) ?? findSlot(cluster, now, durationMs);
     slots.set(cluster.calendar, slot);
     const shared = cluster.apart?.find((key) => activeLabels.has(key));
+    // `why` is set if the maintenance windows do not allow a start now.
     if (slot.why !== undefined) closed.push({ name: cluster.name, slot });
     else if (shared !== undefined) conflicting.push({ name: cluster.name, shared });
     else {
