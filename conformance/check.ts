@@ -3,6 +3,8 @@ import type { Harness } from './harness.js';
 /*
  * Types and result constructors for the conformance checks. `rollgate adapter test` runs these checks against
  * a live cluster to verify that its adapter behaves as rollgate expects.
+ *
+ * An adapter is the code through which rollgate observes and controls a database or custom service.
  */
 
 /**

@@ -7,6 +7,10 @@ const leaderCount = (node: NodeView | undefined): number | undefined => node?.le
 /**
  * The conformance check for systems in which each node leads some of the Raft groups or partitions. It drains
  * the node that leads the most, and waits until other nodes lead all of them.
+ *
+ * `rollgate adapter test` runs this check against a live cluster to validate the adapter, the executable
+ * through which rollgate controls the service. `handOver` calls the adapter's `drain` operation, which also
+ * keeps the node from being elected until `allow` is called. Undo actions run after the check.
  */
 export const drain: Check = {
   name: 'drain',
@@ -39,6 +43,7 @@ export const drain: Check = {
     let totalAfter = 0;
     const transferred = await harness.until((view) => {
       totalAfter = totalLeaders(nodesOf(view));
+      // The total must not drop, because a count of 0 alone could mean that the groups have no leader.
       return totalAfter >= totalLeaders(nodes) && leaderCount(findNode(view, id)) === 0;
     });
     return transferred

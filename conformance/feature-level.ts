@@ -6,6 +6,9 @@ import { type Check, fails, passes, unsupported, skipped } from './check.js';
  * The conformance check for feature levels. A feature level is the cluster-wide version of the protocol and
  * data format, which is changed separately from the installed software. The check switches to another level
  * that all nodes support, and then back.
+ *
+ * `rollgate adapter test` runs this check against a live cluster to validate the adapter, the executable
+ * through which rollgate controls the service.
  */
 export const level: Check = {
   name: 'level',
@@ -23,6 +26,8 @@ export const level: Check = {
       return skipped('the adapter does not implement "lower", so a feature level change could not be undone');
     const { group } = await harness.waitHealthy();
     const original = group.featureLevel && valueOf(group.featureLevel.active);
+    // `understands` lists the levels that a node's version supports. `valueOf` is undefined for an unknown
+    // value.
     const supported = group.nodes.map((n) => (n.understands && valueOf(n.understands)) ?? []);
     const [other] = (supported[0] ?? []).filter(
       (l) => l !== original && supported.every((levels) => levels.includes(l)),
@@ -32,6 +37,7 @@ export const level: Check = {
         `this check requires all nodes to support a second feature level in addition to ${original ?? 'the current level'}`,
       );
     harness.announce(`Changing the feature level from ${original} to ${other} and back`);
+    // A change always starts from the other of the two levels, which determines its direction.
     const change = (to: string, callCtx: EffectContext): Promise<void> =>
       (compareVersions(to, to === original ? other : original) > 0 ? raise : lower)(cluster, to, callCtx);
     harness.addUndo(`restore feature level ${original}`, (callCtx) => change(original, callCtx));
@@ -51,6 +57,7 @@ export const level: Check = {
           `Make "observe" report each node's active feature level in "level".`,
         );
       }
+      // `levelSince` is the log entry at which the level took effect. An adapter may omit it on all nodes.
       const since = new Set(nodes.map((n) => n.levelSince && valueOf(n.levelSince)?.text));
       const [entry] = since;
       if (since.size > 1) {

@@ -25,6 +25,10 @@ import { signalNode } from './signal-node.js';
 /*
  * The harness that `rollgate adapter test` passes to each conformance check. It observes the cluster, makes
  * test writes, injects faults, and keeps a stack of undo actions.
+ *
+ * The checks run against a live cluster to validate its adapter, the code through which rollgate controls the
+ * service. The runner calls `undoAll` after each check. A group is one primary with its replicas. The `why…`
+ * helpers return a problem, or undefined if there is none.
  */
 
 interface Timeouts {
@@ -52,7 +56,9 @@ export interface HarnessOptions {
  */
 export interface Harness extends HarnessOptions {
   readonly ctx: EffectContext;
+  /** Returns the optional capabilities that the adapter supports for this cluster. */
   offers(): Promise<OfferedCapabilities>;
+  /** Queries every node once. `ms` is the duration of the observation. */
   observe(): Promise<{ readonly view: ClusterView; readonly ms: number }>;
   /** Waits until every node is serving and in sync, and returns the given group (by default, the first). */
   waitHealthy(group?: GroupId): Promise<HealthyGroup>;
@@ -81,6 +87,7 @@ export interface Harness extends HarnessOptions {
 export interface HealthyGroup {
   readonly group: GroupView;
   readonly primary: NodeId;
+  /** The leadership term, which increases with each new primary. */
   readonly epoch: number;
   /** Returns a replica that can be stopped without affecting clients, or throws if there is none. */
   requireSpareReplica(): NodeId;
@@ -144,8 +151,11 @@ export function createHarness(
   const restoreNode: Harness['restoreNode'] = async (node, callCtx = ctx) => {
     const { spec, nodeHost, launch } = locate(node);
     const state = await nodeHost.lifecycle.status(launch, callCtx);
+    // A frozen process counts as running. SIGCONT has no effect on a process that is not frozen.
     if (state.kind === 'running') await signalNode(nodeHost, state.pid, 'CONT', callCtx);
     else await nodeHost.lifecycle.start(launch, callCtx);
+    // Attaching points a node at the primary. Only systems whose replicas do not find it automatically need
+    // this.
     if (!system.attach || (await readCapabilities(system, cluster, callCtx)).attaches !== true)
       return { wasSecondPrimary: false };
     const observeNode = async () => findNode(await system.observe(cluster, callCtx), node);
@@ -218,6 +228,7 @@ export function createHarness(
       if (!client) throw new PreconditionError(`${system.name} does not support the write probe`, '');
       try {
         const attempt = async () => {
+          // Each attempt uses a new key, because an unacknowledged write may still have been applied.
           const key = { runId: ctx.runId, writer: 0, seq: ++written };
           return { key, ...(await client.write(key, timeouts.requestMs)) };
         };
@@ -253,6 +264,7 @@ export function createHarness(
   };
 }
 
+/** Selects a replica whose `stop` verdict says that the group stays available without it. */
 function pickSpareReplica({ nodes }: GroupView): NodeId {
   const replicas = nodes.filter((n) => !whyNotReplica(n));
   const spare = replicas.findLast((n) => n.stop.verdict === 'pass');

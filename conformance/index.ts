@@ -22,6 +22,9 @@ export type AdapterTestOptions = Pick<
  * Runs the adapter conformance checks against a live cluster and returns the result of each check. The checks run from the
  * current host and do not need Temporal.
  *
+ * An adapter is the code through which rollgate observes and controls a service. `breakNodes` enables the
+ * checks that freeze and kill nodes, `announce` is called before each disruption, `onTried` receives each
+ * result as it becomes available, and `accept` names the acknowledged risks.
  * @throws `DATA_HELD` if a run or another test has locked the cluster.
  * @throws The abort reason if `signal` is aborted.
  */
@@ -32,6 +35,7 @@ export async function testAdapter({
   ...options
 }: AdapterTestOptions): Promise<readonly CheckResult[]> {
   const secrets = createSecretResolver();
+  // Warnings about adapter calls in the current check that took more than half of their timeout.
   const slow: string[] = [];
   const { host, system: systemOf } = createAdapters({
     secrets,

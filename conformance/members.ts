@@ -12,6 +12,9 @@ const rejoinPolls = 10;
 /**
  * The conformance check for membership changes. It also verifies that a removed node stays removed when it
  * restarts.
+ *
+ * `rollgate adapter test` runs the check against a live cluster, on a replica that the cluster can do
+ * without.
  */
 export const members: Check = {
   name: 'members',
@@ -34,7 +37,8 @@ export const members: Check = {
     const remove = () => membership.removeMember(cluster, id, limits, ctx);
     await remove();
     await remove();
-    // In some systems, a removed member cannot start, which is acceptable.
+    // `removeMember` also stopped the node, so start it on its old data. In some systems, a removed member
+    // cannot start, which is acceptable.
     await harness.restoreNode(id).catch((error: unknown) => {
       if (!(error instanceof RollgateError)) throw error;
     });
@@ -46,6 +50,7 @@ export const members: Check = {
       );
     }
     await remove();
+    // The third removal stopped the node again, so that it is down while it is added, like a new node.
     for (let i = 0; i < 2; i++) await membership.addLearner(cluster, id, ctx);
     const added = await readRole();
     if (added !== 'learner') {
@@ -67,6 +72,7 @@ async function join(harness: Harness, id: NodeId, ctx: EffectContext): Promise<v
   await system.membership?.startMember(cluster, id, ctx);
   await harness.until((view) => {
     const node = findNode(view, id);
+    // Require a lag of 0. The empty string is the unit for a message that is not used here.
     return node !== undefined && valueOf(node.role) !== undefined && !whyLagExceeds(node, 0, '');
   });
   await system.membership?.promoteLearner(cluster, id, ctx);

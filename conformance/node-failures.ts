@@ -103,6 +103,7 @@ export const frozenNode: Check = {
       // Write before each observation, so that the node always has something to catch up on.
       await writeCanary(token(verified), [], timeouts.requestMs);
       const node = findNode((await observe()).view, id);
+      // Keep polling until the node reports a lag of 0. The empty string is the unit for an unused message.
       if (!node || whyLagExceeds(node, 0, '')) return false;
       // The node reports no lag, so the token must be readable without waiting (a timeout of 0).
       if (!(await writeCanary(token(verified), [id], 0)).includes(id))
@@ -124,6 +125,10 @@ export const frozenNode: Check = {
 /** A comparison that wrongly skips the frozen node finishes within this time. */
 const compareMs = 3000;
 
+/**
+ * Returns whether the adapter claims that all nodes have identical data. Returns false if it cannot compare
+ * them.
+ */
 async function comparisonPasses({ system, cluster, ctx, offers }: Harness): Promise<boolean> {
   if (!system.backup || !comparesCopies(await offers())) return false;
   const signal = AbortSignal.any([ctx.signal, AbortSignal.timeout(compareMs)]);

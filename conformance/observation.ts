@@ -8,6 +8,10 @@ import { type Check, fails, passes, skipped } from './check.js';
 /*
  * Read-only conformance checks, which `rollgate adapter test` runs first. They verify that the adapter's
  * `observe` operation returns complete and consistent data.
+ *
+ * The adapter is the code through which rollgate controls the service. Each observed value is either `known`,
+ * or `unknown` with a reason. `identity` is the cluster ID, `epoch` is the leadership term, and
+ * `view.obstacles` lists the conditions that would block an upgrade.
  */
 
 const liveValuesRemedy =
@@ -18,6 +22,7 @@ export const requiredFields: Check = {
   claim: 'every node responds in time and reports the required fields',
   async run({ observe, timeouts }) {
     const { view, ms } = await observe();
+    // A cluster file that assigns nodes to the wrong replication groups invalidates all other checks.
     const misplaced = view.obstacles.find((o) => o.code === wrongGroup);
     if (misplaced) return fails(misplaced.message, misplaced.remedy);
     const missing = nodesOf(view).flatMap((node) =>
@@ -129,6 +134,9 @@ export const sameProcess: Check = {
   claim: "the process at each node's address is the process that rollgate would stop",
   async run({ observe, cluster, host, system, ctx, accept = [] }) {
     const { view } = await observe();
+    // The observation compares the responding server with the one on the host. It reports `otherServer` for a
+    // mismatch, and PROCESS_UNPROVEN if the adapter gives no process ID. An operator can acknowledge the
+    // latter with `--accept`, in which case the check counts as skipped.
     const blockers = view.obstacles.filter((o) => [otherServer, 'PROCESS_UNPROVEN'].includes(o.code));
     const [refusal] = obstacleRefusals(blockers, accept);
     if (refusal) return fails(refusal.message, refusal.remedy);

@@ -66,6 +66,9 @@ const holderId = (): string => `${holderPrefix} ${process.pid}@${hostname()}`;
  * Runs the conformance checks of `rollgate adapter test`. Locks all nodes, and runs each check followed by
  * its undo actions. Finally deletes the test data, releases the locks, and compares the cluster with its
  * original state.
+ *
+ * The checks validate an adapter, the code through which rollgate controls a service, against a live cluster.
+ * A result is `blocked` if the cluster or an earlier failure kept the check from running.
  * @throws `DATA_HELD` if a run or another test has locked the cluster.
  * @throws The abort reason if `signal` is aborted.
  */
@@ -95,7 +98,9 @@ export async function runChecks(options: RunChecksOptions): Promise<readonly Che
   const needsRecovery = await releaseStaleLocks(options, ctx);
   try {
     const holder = { cluster: cluster.name, temporal: holderId(), runId, since: new Date().toISOString() };
+    // If only some locks are acquired, the `finally` block releases them.
     for (const node of cluster.nodes) await host(node).lock.acquire(holder, ctx);
+    // The killed test may have left any node frozen or stopped. Restoring a healthy node is harmless.
     if (needsRecovery) for (const { id } of cluster.nodes) await harness.restoreNode(id);
     if (breakNodes) {
       const ids = cluster.nodes.map((n) => n.id).join(', ');
@@ -129,7 +134,8 @@ export async function runChecks(options: RunChecksOptions): Promise<readonly Che
       harness.addUndo(`release the data directory lock on ${node.id}`, (undoCtx) =>
         host(node).lock.release(runId, undoCtx),
       );
-    // Test data may exist if this test reached its first write, or if an earlier test was killed.
+    // Test data may exist if this test reached its first write, or if an earlier test was killed. Undo
+    // actions run in reverse order, so the data is deleted before the locks are released.
     if (before ?? needsRecovery)
       harness.addUndo('delete the test data', (undoCtx) => system.scratch.drop(cluster, undoCtx));
     await cleanUp();
@@ -146,6 +152,7 @@ async function verifyRestored(
   before: ClusterView,
   ctx: EffectContext,
 ): Promise<Finding | undefined> {
+  // `kept` describes the test data that the adapter is unable to delete.
   const leftovers = await system.scratch.kept?.(cluster, ctx);
   const compare = async () => compareWithOriginal(before, await system.observe(cluster, ctx), leftovers);
   return poll(compare, (finding) => finding?.kind !== 'fails', {

@@ -20,6 +20,7 @@ export async function signalNode(
   signal: 'KILL' | 'STOP' | 'CONT',
   ctx: EffectContext,
 ): Promise<void> {
+  // `rollgate` becomes the script's `$0`. `artifact` is the directory of the executable.
   const args = ['-c', script, 'rollgate', signal, String(pid)];
   const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 10_000 };
   const { code, stderr } = await host.exec.run(tool, ctx);

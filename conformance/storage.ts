@@ -7,6 +7,10 @@ import { type Harness, PreconditionError } from './harness.js';
 /**
  * The conformance check for storage changes. It exercises the system's storage facet (the optional interface
  * for replacing a node's storage engine) on one replica.
+ *
+ * `rollgate adapter test` runs the check against a live cluster. During a change, the node has an active and
+ * an inactive engine. `another` suggests an engine to switch to, `inspect` runs the preflight checks, and
+ * `look` reports which engine is active and whether an inactive one exists (`hasOther`).
  */
 export const storage: Check = {
   name: 'storage',
@@ -41,6 +45,7 @@ interface Change {
   readonly harness: Harness;
   readonly facet: StorageFacet;
   readonly target: ChangingNode;
+  /** Whether the node must be stopped while its active engine is switched. */
   readonly stopsNode: boolean;
 }
 
@@ -59,6 +64,7 @@ async function switchAndRevert(change: Change): Promise<Finding> {
   await facet.export(cluster, target, ctx);
   const exportedAt = await facet.export(cluster, target, ctx);
   await write(change);
+  // The write above came after the export, so a comparison at `exportedAt` must ignore it.
   await facet.make(cluster, target, exportedAt, ctx);
   const imported = await facet.compare(cluster, target, exportedAt, ctx);
   if (imported.verdict !== 'pass')
@@ -83,6 +89,7 @@ async function switchAndRevert(change: Change): Promise<Finding> {
   );
   if (feedFailure) return feedFailure;
 
+  // After the cutover, `feed` sends writes to the old engine. Those dual writes must survive a restart.
   await cutOver(change, 'new', ctx);
   await harness.waitHealthy();
   await facet.feed(cluster, target, ctx);
@@ -118,6 +125,7 @@ async function checkDualWrites(
 ): Promise<Finding | undefined> {
   const { harness, facet, target } = change;
   await write(change);
+  // Without a position, the engines are compared at a current log entry.
   const { verdict, observed, digest } = await facet.compare(harness.cluster, target, undefined, harness.ctx);
   if (verdict !== 'pass')
     return fails(
@@ -178,6 +186,7 @@ async function start({ harness, target }: Change, ctx: EffectContext): Promise<v
     );
 }
 
+/** Activates the engine `use`. The node is started afterward even if the cutover fails. */
 async function cutOver(change: Change, use: WhichStorage, ctx: EffectContext): Promise<void> {
   const { harness, facet, target, stopsNode } = change;
   try {
@@ -192,6 +201,7 @@ async function cutOver(change: Change, use: WhichStorage, ctx: EffectContext): P
 async function rollBack(change: Change, ctx: EffectContext): Promise<void> {
   const { harness, facet, target } = change;
   const { cluster } = harness;
+  // The check may have failed while the node was down. Without `stopsNode`, `look` needs a running node.
   if (!change.stopsNode) await start(change, ctx);
   // `serves` is the active engine. The old engine must be brought up to date (`feed`) before it serves again.
   const { serves } = await facet.look(cluster, target, ctx);

@@ -58,6 +58,8 @@ async function switchAndRevert(harness: Harness, group: GroupId, groups: number)
     const to = i % 2 === 0 ? other : primary;
     const from = i === 0 ? before : await harness.waitHealthy(group);
     const { system, cluster, ctx } = harness;
+    // A `fence` system, such as PostgreSQL, stops the old primary before the promotion. `prepare` does the
+    // work that is possible beforehand, such as flushing data.
     if (system.switchover?.kind === 'fence')
       await system.switchover.prepare(cluster, from.primary, [to], ctx);
     const load = await whileWriting(harness, group, () => switchOver(harness, from, to));
@@ -84,7 +86,11 @@ async function switchAndRevert(harness: Harness, group: GroupId, groups: number)
   return `${primary} → ${other} → ${primary}, epoch ${epochs.join(' → ')}; ${written} writes at ${rate} per second${caveat}`;
 }
 
-/** Brings the group to exactly one primary. With `move`, attempts that switchover. */
+/**
+ * Brings the group to exactly one primary, without involving a connection pooler or load balancer. With
+ * `move`, first attempts that switchover. In the result, `refused` explains a failed switchover, and
+ * `waiting` explains why the group is not reconciled yet. The attempt is limited to 120 s.
+ */
 const reconcile = (
   { system, cluster }: Harness,
   { group, move }: { group: string; move?: { from: NodeId; to: NodeId; epoch: number } },

@@ -33,8 +33,11 @@ export async function whileWriting<T>(
   body: () => Promise<T>,
 ): Promise<LoadResult<T>> {
   const { system, cluster, ctx, timeouts } = harness;
+  // The probe provides clients that write uniquely keyed test records, and lists the stored keys
+  // (`readBack`).
   const { probe } = system;
   if (!probe) throw new PreconditionError(`${system.name} does not support the write probe`, '');
+  // The acknowledged writes that have not been read back yet. Any that remain at the end are lost.
   const unverified = new Set<string>();
   const counts = new Map<number, number>();
   const stop = new AbortController();

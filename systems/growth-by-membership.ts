@@ -58,6 +58,10 @@ const pollMs = 100;
  *
  * A node that is rebuilt is first removed from the member list (`retire`). If it kept its identity without
  * its data, the cluster would rely on it for acknowledged writes that it no longer has.
+ *
+ * `retire` also stops the node and renames its data directory with `suffix`, returning the new path as
+ * `kept`. In a `GrowthRequest`, `members` keep their data, `rebuild` lists the nodes to recreate in order,
+ * and `add` lists the new nodes.
  */
 export function growthByMembership(deps: Dependencies): GrowthFacet {
   const { membership, host, launch, startBlocker } = deps;
@@ -104,6 +108,7 @@ function isServing({ view }: ClusterState, node: NodeId | undefined): boolean {
 function whyNoQuorumWithout(state: ClusterState, node: NodeId): string | undefined {
   const voters = state.listed.filter((m) => m.role === 'voter');
   const others = voters.filter((m) => m.node !== node);
+  // Removing a learner or an unlisted node does not affect the quorum.
   if (others.length === voters.length) return undefined;
   const needed = Math.floor(others.length / 2) + 1;
   const serving = others.filter((m) => isServing(state, m.node)).length;
@@ -163,6 +168,7 @@ async function moveDataAside(
     try {
       const name = n === 1 ? suffix : `${n}.${suffix}`;
       const keptPath = await nodeHost.data.moveAside(name, launch(cluster, spec.id), ctx, startBlocker);
+      // `moveAside` returns a path even if there was nothing to move, so check that the path exists.
       const exists = {
         artifact: '/bin',
         executable: 'sh',
@@ -171,6 +177,7 @@ async function moveDataAside(
       };
       return (await nodeHost.exec.run(exists, ctx)).code === 0 ? keptPath : undefined;
     } catch (error) {
+      // An earlier join in this run already left data under this name, so try the next number.
       const isTaken = error instanceof RollgateError && error.code === 'HOST_PATH_REFUSED';
       if (!isTaken || n === maxKeptDirectories) throw error;
     }
@@ -186,6 +193,8 @@ async function inspect(
 ): Promise<GrowthPreflight> {
   const prospect: GrowthPreflight = {
     joinsAs: 'learner',
+    // No original state is needed for a rollback (`before`), and growth resolves no existing blockers
+    // (`cures`).
     before: {},
     cures: [],
     obstacles: clusterSizeObstacles(cluster),

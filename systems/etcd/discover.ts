@@ -31,6 +31,7 @@ export async function discoverEtcd(
     ...(url.protocol === 'https:' && { tls }),
     ...(url.username !== '' && { user: decodeURIComponent(url.username), password: 'env:ETCD_PASSWORD' }),
   };
+  // The client addresses nodes through a cluster specification, so wrap the URL in a provisional one.
   const first = NodeSpec.parse({
     id: 'first',
     address: `${url.hostname}:${url.port || '2379'}`,
@@ -92,7 +93,10 @@ async function listMembers(etcd: EtcdConnection, node: string): Promise<readonly
   }
 }
 
-/** Describes how discovery recognizes an etcd process and its data directory on a host. */
+/**
+ * Describes how discovery recognizes an etcd process and its data directory on a host. `file` is relative to
+ * the data directory, and `dataDirBy` names the flag and variable that set the directory.
+ */
 const etcdProcess: DiscoveredProcess = {
   program: 'etcd',
   file: 'member/snap/db',

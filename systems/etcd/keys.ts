@@ -43,6 +43,8 @@ export async function readRange(
 /**
  * Returns the key that marks `settings.scratchPrefix` as owned by rollgate. The `~` sorts it after rollgate's
  * other keys, so that it is deleted last.
+ *
+ * rollgate writes its temporary test keys under that prefix.
  */
 export const ownerKey = (cluster: ClusterSpec): string => `${settingsOf(cluster).scratchPrefix}~owner`;
 

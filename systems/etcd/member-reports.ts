@@ -98,6 +98,7 @@ export async function readLinearizable(
   node: string,
   options?: RequestOptions,
 ): Promise<void> {
+  // Only the success of the read matters. The key is one of rollgate's own and need not exist.
   await readRange(etcd, node, { key: ownerKey(etcd.cluster), keysOnly: true }, options);
 }
 

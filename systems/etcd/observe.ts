@@ -23,6 +23,9 @@ import { readGroupLevel, nodeLevel } from './version-switch.js';
  * Converts the responses of etcd's members to the system-independent `ClusterView` on which plans and gates
  * are based. The Raft leader is the primary, the term is the epoch, the applied index is the position, and
  * the cluster version is the feature level.
+ *
+ * Gates are the health checks between the steps of a run, and `obstacles` are conditions that block a run. A
+ * `MemberReport` contains one node's responses, where `quorumRead` is the outcome of a linearizable read.
  */
 
 export const positionUnit = 'entries';
@@ -58,6 +61,7 @@ export async function observe(etcd: EtcdOperation): Promise<ClusterView> {
   };
 }
 
+/** Returns a blocker unless the responding member owns the data directory on the node's configured host. */
 async function hostMismatches(
   { host, cluster, ctx }: EtcdOperation,
   report: MemberReport,
@@ -88,6 +92,10 @@ function groupView(id: string, context: Context, level: FeatureLevelView): Group
   };
 }
 
+/**
+ * Builds one node's view. If its address reaches a different member (`problem`), the response is not about
+ * this node and all values are unknown.
+ */
 function nodeView(report: MemberReport, context: Context): NodeView {
   const { spec, status, failure } = report;
   const problem =
@@ -128,6 +136,9 @@ function nodeView(report: MemberReport, context: Context): NodeView {
   };
 }
 
+/**
+ * Denied access (`forbidden`) and a TLS or gateway error (`fault`) also prove that the server is reachable.
+ */
 function reachable(
   { status, forbidden, fault, failure }: MemberReport,
   problem: string | undefined,
@@ -170,6 +181,8 @@ function upstreamOf(status: MemberStatus, { reports, members }: Context): Observ
 /**
  * Determines whether enough voters remain responsive, serving and in sync for a quorum if this node stops. A
  * write needs n/2+1 of n voters. See https://etcd.io/docs/v3.6/faq/#what-is-failure-tolerance.
+ *
+ * The verdict is `pass` if the node can stop, and `hold` if the run must wait.
  */
 export function stopSafety(
   report: MemberReport,

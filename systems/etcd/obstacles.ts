@@ -7,6 +7,10 @@ import { compareSeries } from './status.js';
 /**
  * Returns the conditions in an observation of an etcd cluster that block a run. client/codes explains each
  * code.
+ *
+ * Each report contains one declared node's responses. `initialStatus` and `status` come from two rounds of
+ * status queries, and are missing if the node did not respond. A member's `node` is the node of the cluster
+ * file that has its peer address, if any.
  */
 export function clusterObstacles(
   reports: readonly MemberReport[],
@@ -46,6 +50,11 @@ function severalGroups(reports: readonly MemberReport[]): Obstacle[] {
   ];
 }
 
+/**
+ * Reports nodes that a misconfiguration makes impossible to query. A `fault` with the code SYSTEM_REFUSED
+ * means that etcd's JSON gateway is unusable. Any other fault is a certificate problem, which may have been
+ * inferred from a closed connection.
+ */
 const gatewayFaults = (reports: readonly MemberReport[]): Obstacle[] =>
   reports.flatMap(({ spec, fault }) => {
     const code = fault?.code === 'SYSTEM_REFUSED' ? 'NO_GATEWAY' : 'AUTH_REFUSED';

@@ -58,6 +58,8 @@ export async function whyNotOnHost(
         );
   } catch (error) {
     const message = `${finding}, but rollgate could not verify that this member uses the data directory of ${spec.id}: ${messageOf(error)}`;
+    // An unverified member also blocks the run. With this cause, the plan hides the blocker if it already
+    // reports missing permissions on the host.
     return { ...otherServerAt(spec.id, message), cause: hostUnreadable };
   }
 }

@@ -28,9 +28,12 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
     name: 'etcd',
     positionUnit,
     versionRules,
+    // The optional host interfaces (not network ports) that every node's host must implement.
     requiredPorts: () => ['files', 'data', 'exec', 'scratch'],
     observe: (cluster, ctx) => observe({ ...etcdDeps, cluster, ctx }),
     launch,
+    // `checkNextConfig` tests the members' settings against the target versions. `rehearse` can return only
+    // its blockers, so its notes are returned here.
     async dependents(cluster, targets, ctx) {
       const [patroni, { notes }] = await Promise.all([
         checkDependents({ client, cluster, ctx }, targets),
@@ -48,16 +51,21 @@ export function createEtcdSystem(deps: SystemDependencies): DataSystem {
       return [...config.obstacles, ...v2Data, ...privileges];
     },
     startAsReplica: (cluster, node, _upstream, ctx) => startAsReplica(deps.host, cluster, node, ctx),
+    // Manages the temporary keys with which a run tests replication.
     scratch: createScratch(client),
     settings: {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
       write: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
     },
     switchover: createTransfer(client),
+    // Writes continuously during a run to measure downtime and detect lost writes.
     probe: createProbe(deps.secrets),
+    // Enables and cancels downgrades of the cluster version.
     versionSwitch: createVersionSwitch(client),
     backup: createBackup(etcdDeps),
     membership: createMembership(etcdDeps),
+    // `growth` adds or rebuilds members, and `formation` turns a standalone etcd into a cluster's first
+    // member.
     growth: createGrowth(etcdDeps),
     formation: createFormation(etcdDeps),
   };
@@ -83,6 +91,10 @@ const policy = 'https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/';
  * time. A `known-bad` row lists releases with a serious defect, and a `waypoint` row requires an intermediate
  * upgrade to `via`. See https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ and
  * https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/.
+ *
+ * A series is the first `seriesDepth` components of a version. A waypoint applies to upgrades into `series`
+ * from versions that are at least `from` and less than `below`. `beyond` is the error for a skipped series,
+ * `asOf` dates the rows, and `levels.lowerFrom` is the first release that can lower the cluster version.
  */
 export const versionRules: VersionRules = {
   seriesDepth: 2,

@@ -8,6 +8,10 @@ import { type EtcdClient, settingsOf } from './client.js';
 import { type EtcdContext, post } from './context.js';
 import { readStatuses, latestLeader, type MemberStatus, type Statuses } from './status.js';
 
+/**
+ * `candidates` lists the acceptable new leaders in order of preference. `epoch` is the term in which the
+ * previous leader was observed.
+ */
 type TransferOptions = Parameters<TransferSwitchover['transfer']>[2];
 
 interface Transfer extends TransferOptions {

@@ -35,6 +35,9 @@ const limits = { timeoutMs: 10_000, pollMs: 100 };
  * Enables and cancels downgrades of etcd's cluster version, which rollgate calls the feature level. etcd
  * raises the cluster version automatically when the last member is upgraded, and lowers it a few seconds
  * after a downgrade is enabled. See https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/.
+ *
+ * This module also reads the level for observations. Levels are release series, such as `3.5`. Both
+ * operations are idempotent: they read the state first and confirm it afterward.
  */
 export function createVersionSwitch(client: EtcdClient): SelfRaisingSwitch {
   return {
@@ -112,7 +115,9 @@ const mayHaveSucceeded = (error: unknown): boolean =>
 
 interface VersionState {
   readonly statuses: Statuses;
+  /** The cluster version that the leader reports. */
   readonly active: Observed<string>;
+  /** The target of the enabled downgrade. A known value of undefined means that none is enabled. */
   readonly downgrade: Observed<string | undefined>;
   /**
    * The node to send downgrade requests to. This is the leader, unless only another voter is recent enough to

@@ -70,6 +70,7 @@ export async function invokeAdapter<V extends Verb>(
     input: `${JSON.stringify(request)}\n`,
     env: { ...asEnvironment(spec, { withinMs, ...args }), ...(await resolveSecrets(secrets, settings)) },
     timeoutMs: withinMs,
+    // A `read` may return every test key that a run has written.
     maxOutputBytes: verb === 'read' ? 64 * 2 ** 20 : 2 ** 20,
     ...(killOnDeadline === true && { killOnDeadline }),
   };
@@ -160,6 +161,10 @@ export async function resolveSecrets(
   return Object.fromEntries(await Promise.all(pairs));
 }
 
+/**
+ * Runs the adapter on the node's host (`settings.runs: node`). Each call starts a process, even if a session
+ * was requested.
+ */
 async function runOnNode(host: NodeHost, call: ProgramCall, signal: AbortSignal): Promise<CallResult> {
   const ctx: EffectContext = { signal, heartbeat: () => undefined, runId: 'adapter' };
   const tool = { ...call, artifact: '', executable: call.program };

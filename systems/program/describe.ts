@@ -65,35 +65,47 @@ async function fetchDescription(
   );
 }
 
-/** Converts an adapter's description to the capabilities that a plan can use. */
+/**
+ * Converts an adapter's description to the capabilities that a plan can use. A verb is an adapter operation.
+ */
 export function offeredCapabilities(
   description: Description,
   { runs }: Pick<ProgramSettings, 'runs'>,
 ): OfferedCapabilities {
   const has = (verb: Verb): boolean => description.verbs.includes(verb);
+  // `series` is the number of version components that identify a release series, and `order` lists the series
+  // if their numbering has gaps. `understands` maps each series to its feature levels (cluster-wide protocol
+  // or data format versions). `reversible` says whether an older release can run on a newer release's data.
   const { series, order, understands, reversible } = description.releases;
   return {
     versionRules: {
       seriesDepth: series,
       step: 'adjacent-series',
+      // The error for an upgrade that skips a series.
       beyond: {
         code: 'VERSION_TOO_FAR',
         reason: `${description.system} cannot skip a release series, because old and new versions run side by side during a rolling upgrade`,
         remedy: `Upgrade to the next release series first (for example, from 2.x to 3.x before 4.x). If the version numbering has gaps, list the series under releases.order in the adapter's "describe" response.`,
         source: "the cluster's adapter",
       },
+      // Adapters declare no defective releases or required intermediate versions.
       rows: [],
       ...(order && { order }),
       ...(reversible && { reversible }),
       ...(understands && { understands }),
     },
     switchover: has('transfer') ? 'transfer' : undefined,
+    // `raise` and `lower` change the feature level.
     versionSwitch: has('raise') ? { kind: 'by-command', lowers: has('lower') } : undefined,
-    // The worker could neither read nor verify a backup file on a node's host.
+    // `unrestored` means that backups are not verified by a test restore. The adapter must run on the worker,
+    // which could neither read nor verify a backup file on a node's host.
     backup: has('backup') && runs === 'worker' ? 'unrestored' : false,
     compare: has('compare'),
+    // The continuous test writes during a run need only `write` and `read`, which every adapter implements.
     probe: true,
     membership: has('add') && has('promote') && has('remove'),
+    // `attach` points a replica at the primary, and `drain` moves partition leadership off a node before it
+    // stops.
     ...(has('attach') && { attaches: true }),
     ...(has('drain') && { handsOver: true }),
   };

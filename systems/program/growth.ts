@@ -39,6 +39,10 @@ const emptyStartNote =
 /**
  * Implements `rollgate grow` for a custom service with the adapter's `add`, `promote` and `remove`
  * operations. Each replication group has its own member list and is treated as a separate cluster.
+ *
+ * The adapter is the operator's executable that controls the service. `inspect` runs the preflight checks.
+ * For each node, a run then calls `fill` (add it as a learner), `start` and `admit` (promote it). `retire`
+ * removes a node and moves its data aside, for a rebuild or a rollback.
  */
 export function createGrowth(deps: Dependencies): GrowthFacet {
   const growth = createGroupGrowth(deps);
@@ -52,6 +56,8 @@ export function createGrowth(deps: Dependencies): GrowthFacet {
         groups.map(async (group) => {
           const ids = nodesIn(cluster, group);
           const inGroup = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((id) => ids.includes(id));
+          // The existing members, the new nodes, the nodes to recreate, and the nodes that have started to
+          // join.
           const { members, add, rebuild, begun } = wanted;
           const scoped = {
             members: inGroup(members),
@@ -78,6 +84,7 @@ export function createGrowth(deps: Dependencies): GrowthFacet {
   };
 }
 
+/** Adds checks for a faulty adapter or service to the generic growth steps of one group. */
 function createGroupGrowth(deps: Dependencies): GrowthFacet {
   const growth = growthByMembership({
     ...deps,
@@ -111,6 +118,8 @@ function createGroupGrowth(deps: Dependencies): GrowthFacet {
       const hasJoinedOrStopped = async (): Promise<boolean> =>
         (await verifyJoined(adapter, spec.id)) ||
         (await deps.host(spec).lifecycle.status(launch(cluster, spec.id), ctx)).kind === 'stopped';
+      // This wait exists only to stop a node that bootstraps its own cluster. A timeout or an exited process
+      // is left to the health checks that follow.
       await waitUntil(hasJoinedOrStopped, limits, ctx);
       if (!isEarlyVoter) return;
       throw new RollgateError(
@@ -123,8 +132,9 @@ function createGroupGrowth(deps: Dependencies): GrowthFacet {
 }
 
 /**
- * Returns whether `add` wrongly created a voter. The run records its progress in the node's mode file, and
- * advances the checkpoint beyond `filled` before it promotes the node.
+ * Returns whether `add` wrongly created a voter. On a retry, the node may also be a voter because the run
+ * promoted it. The mode file next to the data directory tells the two apart: its checkpoint is `filled` after
+ * `add`, and the run advances it before the promotion.
  */
 async function votesBeforePromotion(adapter: AdapterContext & Dependencies, node: NodeId): Promise<boolean> {
   const { cluster, ctx } = adapter;
@@ -145,6 +155,7 @@ async function verifyJoined(adapter: AdapterContext & Dependencies, node: NodeId
     if (error instanceof RollgateError) return undefined;
     throw error;
   });
+  // The node is not responding yet, or belongs to no cluster so far.
   if (!state || state.role === 'none') return false;
   const nodes = cluster.nodes.filter((n) => n.id !== node);
   const members = await adapter.observe({ ...cluster, nodes }, ctx);

@@ -18,7 +18,10 @@ import type { Observe } from './observe.js';
 /** How long a change may take to appear in the primary's member list. */
 const changeMs = 30_000;
 
-/** Errors with these codes are not retried. */
+/**
+ * These errors are not retried: the node to remove is the primary (NOT_PRIMARY), or a newer attempt has
+ * superseded this activity's fencing token, which `requestChange` checks (EFFECT_OVERTAKEN).
+ */
 const permanentCodes: readonly string[] = ['NOT_PRIMARY', 'EFFECT_OVERTAKEN'];
 
 interface MemberList {
@@ -50,6 +53,7 @@ export function createMembership(deps: AdapterDependencies, observe: Observe): M
         id,
         node: cluster.nodes.find((n) => n.id === id)?.id,
         role: voters.includes(id) ? 'voter' : 'learner',
+        // The adapter protocol does not report whether a member has ever started.
         started: true,
       })),
     };

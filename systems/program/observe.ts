@@ -31,10 +31,19 @@ import {
 import type { AdapterResponse } from './protocol.js';
 
 /*
- * Builds the system-independent `ClusterView`, on which plans and gates are based, from the `observe`
- * responses of a custom service's adapter. protocol.ts describes the response fields.
+ * Builds the system-independent `ClusterView`, on which plans and health gates are based, from the `observe`
+ * responses of a custom service's adapter (the operator's executable that controls the service). A group is
+ * one primary with its replicas, and `obstacles` are conditions that block a run.
+ *
+ * `Description` contains the adapter's capabilities: its operations (`verbs`), and whether a quorum or the
+ * primary alone `acknowledges` a write.
  */
 
+/**
+ * One node's response. `applied` and `committed` are log indexes, `epoch` is the leadership term, `follows`
+ * names the node's primary, and `leads` counts the partitions that it leads. `level` is its feature level, in
+ * effect since log entry `levelSince`, and `understands` lists the levels that its version supports.
+ */
 type NodeState = AdapterResponse<'observe'>;
 
 /** Observes all replication groups, or `only` one. */
@@ -103,6 +112,7 @@ async function observeGroup(
   return {
     view: groupView(id, reports, context),
     obstacles: [
+      // Use the unfiltered responses, because differing cluster IDs reveal shards that were put in one group.
       ...groupObstacles(cluster, responses),
       ...obstacles.flat(),
       ...voterObstacles(cluster, description, primariesOf(reports, description)),
@@ -180,6 +190,7 @@ function levelOf(reports: readonly NodeReport[]): FeatureLevelView | undefined {
   const text = reports.map((s) => `${s.spec.id} ${s.state?.level ?? 'unknown'}`).join(', ');
   return {
     active: isUniform ? known(active) : unknown(`the nodes do not report the same feature level: ${text}`),
+    // A custom service lowers its level with one log entry, so no downgrade is ever pending.
     downgrade: known(undefined),
   };
 }
@@ -202,6 +213,7 @@ function nodeView(node: NodeReport, reports: readonly NodeReport[], context: Con
     address: spec.address,
     lag: asMember(() => lag),
     reachable: fromState(() => known(true)),
+    // `asMember` has already handled `none`. The test only narrows the type.
     role: asMember((s) => (s.role === 'none' ? unknown('') : known(s.role))),
     version: fromState((s) => known(s.version)),
     serving: asMember((s) => known(s.serving)),
@@ -268,6 +280,7 @@ function stopSafety(id: string, reports: readonly NodeReport[], context: Context
         evidence: 'the adapter reports neither "voters" nor "stop" in its "observe" response',
       };
     const { safe, why, acceptAs: name } = declared;
+    // `hold` blocks the stop. `borrow` lists settings to override temporarily, which adapters do not support.
     const window = safe || name === undefined ? undefined : { name, risk: why, borrow: [] };
     return { verdict: safe ? 'pass' : 'hold', evidence: why, ...(window && { window }) };
   }

@@ -10,6 +10,10 @@ import { createSession } from './session.js';
  * The custom service client of the write probe, a process that writes throughout a run to measure downtime
  * and detect lost writes. Each write adds a unique ledger key, which is read back at the end of the run. If
  * writes are atomic, it also overwrites a register key, which readers poll to detect stale reads.
+ *
+ * Requests go through the adapter, the operator's executable that controls the service. Each replication
+ * group (shard) has its own clients and keys. A write is `acknowledged`, `refused` (certainly not applied) or
+ * `unknown`. A read with `stale: false` is linearizable.
  */
 
 const registersPerGroup = 3;
@@ -30,6 +34,7 @@ const registerCount = (cluster: ClusterSpec, { atomicWrites }: Description): num
  */
 export function createProbe(deps: AdapterDependencies, describe: Describe): ProbeFacet {
   const signal = new AbortController().signal;
+  // Counts the clients of each group, so that each client starts on the next node.
   const connected = new Map<GroupId, number>();
   return {
     byGroup: true,
@@ -69,6 +74,7 @@ function connect(
 ): ProbeClient {
   const nodes = nodesIn(cluster, group);
   const closed = new AbortController();
+  // A session is a persistent adapter process. It starts on the first request that is sent through it (`by`).
   const session = createSession(deps, cluster);
   let cursor = start;
   const node = (): NodeId => {

@@ -5,6 +5,10 @@ import { Name, VersionText } from '../../core/spec.js';
  * The protocol between rollgate and an adapter, the executable through which it controls a custom service.
  * Each operation (verb) has one JSON request and one JSON response. Field names and values are a public
  * interface, documented in docs/reference/adapter.md.
+ *
+ * A feature level is the cluster-wide version of the service's protocol and data format, which changes
+ * separately from the installed release. A storage change moves a node to another storage engine with
+ * `export`, `import`, `feed`, `cutover` and `drop`, in that order.
  */
 
 /** Only breaking changes increase this version. New operations and new optional fields do not. */

@@ -17,9 +17,12 @@ export async function replicaReadObstacles(
     throw error;
   };
   const check = async ({ id, group }: NodeSpec): Promise<Obstacle[]> => {
+    // `stale` requests the node's local data. Only the success of the read matters, so the key need not
+    // exist.
     const args = { prefix: `${testKeyPrefix(cluster, group)}canary`, stale: true };
     const read = (): Promise<unknown> => callAdapter(adapter, id, 'read', args).catch(asResult);
     if (!((await read()) instanceof RollgateError)) return [];
+    // The read failed, which blocks the run only if the node is an otherwise healthy replica.
     const state = await callAdapter(adapter, id, 'observe', {}).catch(asResult);
     if (
       state instanceof RollgateError ||

@@ -9,6 +9,10 @@ type ChangeVerb =
 /**
  * Requests a cluster-wide change from a custom service's adapter. The activity's fencing token is checked on
  * the hosts first, so that a superseded attempt changes nothing.
+ *
+ * The adapter is the operator's executable that controls the service, and `verb` is its operation.
+ * `killOnDeadline` kills the adapter after the timeout even if the worker stalls, so that the change is not
+ * requested late.
  * @throws Any error from {@link claimHosts} or {@link callAdapter}.
  */
 export async function requestChange<V extends ChangeVerb>(

@@ -36,8 +36,10 @@ export const createScratch = (deps: AdapterDependencies, describe: Describe): Sc
     const adapter = { ...deps, cluster, ctx };
     const startedAt = performance.now();
     const key = `${testKeyPrefix(cluster, nodeSpec(cluster, from).group)}canary`;
+    // `token` identifies this write. The adapter protocol allows only these characters in values.
     const value = token.replaceAll(/[^A-Za-z0-9._/:-]/g, '-');
     await callAdapter(adapter, from, 'write', { entries: [[key, value]] });
+    // The error of each node whose latest local (`stale`) read failed. The result reports them as `why`.
     const errors = new Map<NodeId, string>();
     const hasCanary = async (node: NodeId): Promise<boolean> => {
       try {

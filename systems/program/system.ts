@@ -22,9 +22,13 @@ import { createVersionSwitch } from './version-switch.js';
 /**
  * Creates the `DataSystem` for custom services, which rollgate controls through an operator-supplied adapter
  * executable. See docs/your-own-service.md.
+ *
+ * A `DataSystem` is the interface through which activities observe and change a cluster. `describe` returns
+ * the adapter's cached capabilities.
  */
 export function createProgramSystem(deps: SystemDependencies): DataSystem {
   const describe = createDescriptions(deps);
+  // Caches the process IDs that the adapter reported and the hosts confirmed.
   const verifiedPids: VerifiedPids = new Map();
   const observeCluster: Observe = async (cluster, ctx, only) =>
     observe({ ...deps, verifiedPids, cluster, ctx }, await describe(cluster, ctx), only);
@@ -33,6 +37,7 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     name: 'program',
     positionUnit: 'entries',
     versionRules: placeholderRules,
+    // Ports are optional host interfaces. An adapter that runs on the nodes needs command execution there.
     requiredPorts: (cluster) => (settingsOf(cluster).runs === 'node' ? ['exec'] : []),
     // This object has every facet (optional group of operations). `offers` tells the plan which ones the
     // adapter supports.
@@ -41,22 +46,29 @@ export function createProgramSystem(deps: SystemDependencies): DataSystem {
     launch,
     // A replica either finds its primary automatically or is attached after it starts.
     startAsReplica: () => Promise.resolve(),
+    // `attach` points replicas at the primary. `keepUpstream` lets a replica save that setting before it
+    // stops.
     attach: createAttach(deps, describe, observeCluster),
     keepUpstream: createKeepUpstream(deps, describe, observeCluster),
+    // The preflight checks, which run for all nodes during planning and again for each node before it stops.
     rehearse: async (cluster, { nodes }, ctx) => [
       ...(await checkSessionMode({ ...deps, cluster, ctx }, describe, nodes[0])),
       // Skip this preflight check before a single-node step, which may be the rollback of a version that
       // serves no reads.
       ...(nodes.length > 1 ? await replicaReadObstacles({ ...deps, cluster, ctx }, nodes) : []),
     ],
+    // Moves the leadership of Raft groups or partitions off a node before it stops.
     leadership: createLeadership(deps, describe),
+    // Manages the temporary keys with which a run tests replication.
     scratch: createScratch(deps, describe),
     settings: {
       read: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
       write: (_cluster, node, setting) => Promise.reject(noSettings(node, setting)),
     },
     switchover: createTransfer(deps, observeCluster),
+    // Writes continuously during a run to measure downtime and detect lost writes.
     probe: createProbe(deps, describe),
+    // Changes the feature level, the cluster-wide protocol or data format version.
     versionSwitch: createVersionSwitch(deps, observeCluster),
     membership,
     growth: createGrowth({ ...deps, describe, membership, observe: observeCluster }),

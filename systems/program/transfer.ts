@@ -15,13 +15,19 @@ const minUsefulTimeoutMs = 2000;
  * primary, calls the adapter's `transfer` operation for a candidate that has caught up. Regardless of the
  * adapter's response, the switchover succeeds only when a candidate is observed as the only primary in a
  * later epoch.
+ *
+ * The adapter is the operator's executable that controls the service. `epoch` is the leadership term before
+ * the switchover, and `candidates` is in order of preference.
  */
 export const createTransfer = (deps: AdapterDependencies, observe: Observe): TransferSwitchover => ({
   kind: 'transfer',
   async transfer(cluster, from, { group, candidates, epoch, timeoutMs, pollMs }, ctx) {
     const deadline = performance.now() + timeoutMs;
+    // The latest state, for the timeout message.
     let progress = 'no primary was found';
     let lastError: string | undefined;
+    // Whether the latest call failed. If the primary changed anyway, the error becomes a warning, because the
+    // adapter may have skipped its last steps.
     let hasFailed = false;
     const requestTransfer = async (to: NodeId): Promise<void> => {
       const timeoutMs = Math.max(100, deadline - performance.now());
@@ -31,6 +37,8 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
         progress = `the adapter reported a successful transfer to ${to}, but ${from} is still the primary`;
       } catch (error) {
         ctx.signal.throwIfAborted();
+        // Stop if a newer attempt has superseded this activity's fencing token. The next poll retries other
+        // errors.
         if (error instanceof RollgateError && error.code === 'EFFECT_OVERTAKEN') throw error;
         hasFailed = true;
         progress = `${from} is still the primary`;
@@ -42,6 +50,8 @@ export const createTransfer = (deps: AdapterDependencies, observe: Observe): Tra
       if (!view) return undefined;
       const [node, ...others] = view.primaries;
       const currentEpoch = valueOf(view.epoch);
+      // No single healthy primary exists, as is normal in mid-transfer. Wait, or finish an interrupted
+      // transfer.
       if (node === undefined || others.length > 0 || currentEpoch === undefined) {
         const candidate = interruptedCandidate(view, from, candidates);
         if (candidate !== undefined) await requestTransfer(candidate);

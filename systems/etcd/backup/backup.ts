@@ -41,6 +41,7 @@ export function createBackup(deps: EtcdDeps): BackupFacet {
 
 async function save(etcd: EtcdOperation, path: string): Promise<Backup> {
   const { cluster, ctx } = etcd;
+  // A retried activity reuses the verified backup of an earlier attempt.
   const existing = await findExistingBackup(cluster, path, ctx);
   if (existing !== undefined) return existing;
   try {
@@ -54,6 +55,10 @@ async function save(etcd: EtcdOperation, path: string): Promise<Backup> {
   }
 }
 
+/**
+ * Downloads a snapshot, restores it into a temporary etcd, and compares its hash with the live member's. Only
+ * a matching snapshot is renamed to `path`. An inconclusive comparison is repeated with a new snapshot.
+ */
 async function saveAndVerify(etcd: EtcdOperation, path: string): Promise<Backup> {
   const partial = `${path}.partial`;
   await mkdir(dirname(path), { recursive: true });
@@ -138,6 +143,8 @@ async function compareOnce(
 ): Promise<Comparison> {
   const { cluster, ctx } = etcd;
   try {
+    // Members are matched to the nodes of the cluster file (`m.node`). Add the excluded nodes, so that they
+    // are recognized and not mistaken for undeclared members.
     const wholeCluster = { ...cluster, nodes: [...cluster.nodes, ...excluded] };
     const { members } = await readLeaderView({ ...etcd, cluster: wholeCluster });
     const voters = members.filter((m) => m.role === 'voter' && !excluded.some((n) => n.id === m.node));

@@ -153,6 +153,7 @@ function privateLaunch(
   };
 }
 
+/** Polls `/health` until it returns `{"health":"true"}`. Fails immediately if the process exits. */
 async function waitUntilHealthy(
   { client, cluster, ctx }: EtcdContext,
   { node: scratch, lifecycle }: NodeHost,

@@ -44,6 +44,8 @@ export async function verifyRestore(
   const { client, host: hostOf, version, ctx } = source;
   const spec = nodeSpec(source.cluster, source.node);
   const origin = hostOf(spec);
+  // Both directories are on the worker host. `scratch` receives the restored data, and `files` contains the
+  // binaries and a copy of the snapshot.
   const scratch = hostOf(origin.scratch.node('restored'));
   const files = hostOf(origin.scratch.node('restored-from'));
   const cleanUp = async (context: EffectContext) => {
@@ -51,6 +53,7 @@ export async function verifyRestore(
     await scratch.copies.removeScratch(context);
     await files.copies.removeScratch(context);
   };
+  // A crashed attempt may have left its process and files behind.
   await cleanUp(ctx);
   try {
     const directory = await ensureScratchDirectory(files, ctx);
@@ -74,16 +77,22 @@ export async function verifyRestore(
       compare(source, member, saved.revision),
     );
   } finally {
+    // Use a new signal, so that the cleanup also runs after cancellation.
     await cleanUp({ ...ctx, signal: AbortSignal.timeout(120_000) });
   }
 }
 
+/**
+ * Compares the running copy with the live member. etcd's hashes are comparable only at the same revision and
+ * compaction revision, so the copy is compacted if the live member has been compacted since the snapshot.
+ */
 async function compare(
   source: SnapshotSource,
   copy: PrivateMember,
   lastRevision: number,
 ): Promise<RestoreResult> {
   try {
+    // Revision 0 means the current one. Only the compaction revision of this result is used.
     const first = await readHash(copy, copy.node, 0);
     // Use the file's revision, because expiring leases can advance the running copy. The file reports the
     // revision of its last key, which is too low for an empty keyspace (revision 1) or if compaction removed

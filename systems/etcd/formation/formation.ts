@@ -30,6 +30,10 @@ import { databasePath, readStoredState } from './stored-membership.js';
  * The run snapshots the stopped standalone node, restores the snapshot into a temporary directory, and
  * verifies it. `finalize` then swaps the restored data in and keeps the original, and `discard` abandons the
  * attempt. The worker must run on the seed's host.
+ *
+ * In the workspace, `host` accesses the node's real data directory, `seed` the temporary (scratch) directory
+ * with the restored data, and `files` the directory with the snapshot and the milestones. A milestone is a
+ * JSON file that records a step. `kept` is the path at which the standalone data is retained.
  */
 export function createFormation(deps: EtcdDeps): FormationFacet {
   return {
@@ -85,6 +89,8 @@ async function beginFinalize(
   await requireStopped(workspace);
   const standalone = await host.data.inspect(ctx);
   if (standalone === undefined) throw missingError(workspace, "the standalone node's data");
+  // The fingerprint covers file names, sizes and modification times, so it changes if etcd ran in the
+  // meantime.
   if ((await fingerprint(standalone.path)) !== snapshot.fingerprint) {
     throw new RollgateError(
       'SYSTEM_REFUSED',
@@ -127,12 +133,16 @@ const discardSeed =
     const record = await readMilestone(files, finalizing);
     if (files !== undefined && record !== undefined) {
       const isInPlace = await hasData(host, ctx);
+      // Both renames are done, so the node's data already belongs to the new cluster.
       if (isInPlace && !(await hasData(workspace.seed, ctx))) return;
+      // If only the first rename is done, move the standalone data back. `moveTo` operates on nodes, so
+      // describe the retained directory as a node.
       const original = { ...node, host: { ...node.host, dataDir: record.kept } };
       if (!isInPlace) await deps.host(original).copies.moveTo(node, ctx);
       await deleteMilestone(files, finalizing);
     }
     const copies = [workspace.snapshotCopy, workspace.seedCopy, workspace.inspectionCopy];
+    // An interrupted step may have left a temporary etcd running on one of the copies.
     for (const scratch of copies) await stopPrivateMember(scratch, ctx);
     // Delete the milestones (`files`) last, so that a retry after a crash can still read them.
     for (const scratch of [...copies, workspace.seed, workspace.files]) {

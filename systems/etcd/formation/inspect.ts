@@ -21,12 +21,17 @@ type Content = Pick<StandaloneView, 'series' | 'members' | 'coherent' | 'content
  * Inspects a standalone etcd for the plan that turns it into a cluster. A running node is queried. For a
  * stopped node, the files are read and a temporary copy is started to prove that the WAL is readable too. The
  * original data is never modified.
+ *
+ * `seed` is the standalone node, which becomes the first member. A value that cannot be determined is
+ * returned as `unknown` with a reason. A series is a minor version, such as 3.6.
  */
 export const inspectStandalone =
   (deps: EtcdDeps): FormationFacet['inspect'] =>
   async (cluster, seed, ctx) => {
     const workspace = openWorkspace({ ...deps, cluster, ctx }, seed);
     const { host } = workspace;
+    // The mode file next to the data directory records how far an earlier run got in forming or joining a
+    // cluster.
     const record = await host.data.readMode(ctx);
     const facts = await host.data.inspect(ctx);
     const mode = record?.mode ?? 'standalone';
@@ -42,6 +47,9 @@ export const inspectStandalone =
     };
   };
 
+/**
+ * Checks the node's address as well as its host, which may not know of an etcd that rollgate did not start.
+ */
 async function isRunning(workspace: Workspace): Promise<Observed<boolean>> {
   const { cluster, node, host, ctx } = workspace;
   const status = await host.lifecycle.status(launch(cluster, node.id), ctx);
@@ -126,6 +134,7 @@ async function inspectStopped(workspace: Workspace, facts: DirectoryFacts): Prom
     await checkDatabase(tool, databasePath(facts.path), toolTimeoutMs(facts.bytes), ctx);
     await copyData(workspace, host, workspace.inspectionCopy);
     const options = { version, name: node.id };
+    // Run an isolated etcd on the copy for the duration of the callback.
     const checked = await withPrivateMember(workspace, workspace.inspectionCopy, options, (member) =>
       inspectRunning(member, member.node),
     );
@@ -144,6 +153,10 @@ const unverified = (files: Content, reason: string): Content => ({
   content: unknown(reason),
 });
 
+/**
+ * Explains why no copy is started for data that is not `alone`, meaning that its owner is not its only
+ * member.
+ */
 const whyNotStarted = ({ members }: StoredState): string =>
   members.length === 1
     ? 'the node was removed from a cluster and is missing from its own member list'

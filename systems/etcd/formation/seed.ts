@@ -24,7 +24,11 @@ import {
 
 /*
  * Restores and verifies the data of the seed, which is the first member of a cluster formed from a standalone
- * etcd. formation.ts describes the sequence.
+ * etcd. The previous step took a snapshot of the stopped node. The next step, finalization, swaps the
+ * restored data into the node's data directory.
+ *
+ * `workspace.seed` is the temporary directory for the restored data. `files` contains the snapshot and the
+ * milestones, which are JSON files that record steps for retries. `token` is etcd's initial cluster token.
  */
 
 /**
@@ -48,6 +52,7 @@ export const restoreSeed =
     if ((await digestFile(snapshot.path, ctx)) !== snapshot.sha256) {
       throw missingError(workspace, `snapshot ${snapshot.path} with digest ${snapshot.sha256}`);
     }
+    // Delete the milestone first, so that an interrupted restore is never mistaken for a complete one.
     await deleteMilestone(files, seedRestored);
     await workspace.seed.copies.removeScratch(ctx);
     const dataDir = await ensureScratchDirectory(workspace.seed, ctx);
@@ -63,6 +68,9 @@ export const restoreSeed =
 /**
  * Checks that the restored data matches the snapshot's hash and lists only the seed. etcd runs on a copy, so
  * the restored data stays byte-identical even if verification is interrupted.
+ *
+ * The verdict is `hold` for a mismatch, and `unknown` if no comparison was possible, for example because the
+ * hashes have different revisions. `withPrivateMember` runs the isolated etcd process.
  */
 export const verifySeed =
   (deps: EtcdDeps): FormationFacet['verify'] =>

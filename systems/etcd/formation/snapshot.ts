@@ -33,6 +33,10 @@ import { databasePath, requireStandalone } from './stored-membership.js';
  * Takes the snapshot of a stopped standalone etcd from which a new cluster is formed (see formation.ts). The
  * database file alone is not enough, because after a kill the last 100 ms of writes may exist only in the
  * WAL. A temporary etcd therefore replays the WAL on a copy of the data and serves the snapshot.
+ *
+ * `seed` is the standalone node, which becomes the first member. Later steps restore the snapshot into a
+ * temporary directory and swap that directory with the original (finalization). Each step writes a milestone,
+ * a JSON file next to the snapshot in `workspace.files`, so that a retry can reuse its result.
  */
 export const takeSnapshot =
   (deps: EtcdDeps): FormationFacet['snapshot'] =>
@@ -44,6 +48,8 @@ export const takeSnapshot =
     await requireStopped(workspace);
     const { host, snapshotCopy } = workspace;
     const dataDir = await requireSpaceForCopy(workspace);
+    // A copy of a cluster member must never start, because it would contact its peers under the original's
+    // identity.
     await requireStandalone(seed, dataDir);
     // This check blocks if a running etcd has locked the file, and detects corruption before anything is
     // copied.
@@ -57,6 +63,7 @@ export const takeSnapshot =
       saveSnapshot(member, member.node, files),
     );
     await snapshotCopy.copies.removeScratch(ctx);
+    // Any data that was restored from an earlier snapshot is now outdated.
     await deleteMilestone(files, seedRestored);
     await writeMilestone(files, snapshotTaken, { ...snapshot, fingerprint: dataFingerprint, version });
     return snapshot;
@@ -85,6 +92,7 @@ async function findReusableSnapshot(workspace: Workspace): Promise<SeedSnapshot 
   if (record === undefined || (await digestFile(record.path, ctx)) !== record.sha256) return undefined;
   const { path, sha256, bytes, content, hash } = record;
   const snapshot = { path, sha256, bytes, content, hash };
+  // Finalization may already have moved the original data, so its fingerprint can no longer be checked.
   if ((await readMilestone(files, finalizing)) !== undefined) return snapshot;
   const facts = await workspace.host.data.inspect(ctx);
   return facts !== undefined && (await fingerprint(facts.path)) === record.fingerprint ? snapshot : undefined;

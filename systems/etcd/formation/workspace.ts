@@ -12,8 +12,9 @@ import { launch } from '../launch.js';
 
 /*
  * The temporary directories and progress records of cluster formation, which turns a standalone etcd into the
- * first member (the seed) of a cluster. Each directory is a scratch node: a disposable node on the same host.
- * formation.ts describes the sequence.
+ * first member (the seed) of a cluster. Formation snapshots a copy of the stopped node's data, restores and
+ * verifies the snapshot, and then swaps the restored data with the original (finalization). Each directory is
+ * a scratch node: a disposable node on the same host.
  */
 
 /** The node that becomes the seed, and the scratch nodes used to build its data. */
@@ -61,6 +62,10 @@ interface Milestone<T> {
 
 const milestone = <T>(name: string, schema: z.ZodType<T>): Milestone<T> => ({ name, schema });
 
+/**
+ * Describes the saved snapshot. `sha256` is the file's digest, `hash` is etcd's keyspace hash, and `content`
+ * is a summary for display.
+ */
 export const snapshotTaken = milestone(
   'snapshot',
   z.strictObject({
@@ -75,6 +80,10 @@ export const snapshotTaken = milestone(
   }),
 );
 
+/**
+ * Records the inputs of a completed restore: the snapshot's digest, the etcd version, the initial cluster
+ * token and the peer URL.
+ */
 export const seedRestored = milestone(
   'restored',
   z.strictObject({ sha256: z.string(), version: z.string(), token: z.string(), peerUrl: z.string() }),

@@ -41,6 +41,8 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
       `Check the contents and permissions of ${dataDir} on the host, then retry.`,
     );
   };
+  // `claim` presents the activity's fencing token to the host, and throws if a newer attempt has superseded
+  // it.
   const claimAndRun = async (action: Action, id: string, options?: RunOptions): Promise<void> => {
     await host.lock.claim(ctx);
     await run(action, id, options);
@@ -56,6 +58,8 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
         'log-outputs': ['stderr'],
         'enable-log-rotation': false,
       });
+      // If the unit uses a configuration file, the script saves the modified copy from standard input at this
+      // path.
       const flags = file ? [`--config-file=${staging}/config`] : args;
       return claimAndRun('begin', id, {
         args: [unit.program, ...flags],
@@ -75,6 +79,7 @@ export function initialSyncOn(host: NodeHost, ctx: EffectContext) {
     commit: (id: string) => claimAndRun('commit', id),
     /** Stops and deletes all incomplete syncs. */
     async dropAll(): Promise<void> {
+      // `list` takes no member ID.
       for (const id of await run('list', '')) await claimAndRun('drop', id);
     },
   };

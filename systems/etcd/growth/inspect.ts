@@ -29,6 +29,10 @@ interface Inspection extends EtcdOperation {
 /**
  * Runs the etcd preflight checks for `rollgate grow`: the configuration, connectivity and free disk space of
  * each joining node. Privileges and member restarts are not checked here, because every plan checks them.
+ *
+ * A joining node is either new (`wanted.add`) or a member whose data is recreated (`wanted.rebuild`).
+ * `obstacles` block the plan, and `effects` are the plan's descriptions of adding a node (`fill`) and
+ * promoting it (`admit`). `usesServiceConfig` means that a service manager such as systemd starts the node.
  */
 export async function inspectGrowth(
   etcd: EtcdOperation,
@@ -85,6 +89,7 @@ async function joinerObstacles(check: Inspection, node: NodeId): Promise<Obstacl
   const { cluster, list, ctx } = check;
   const spec = nodeSpec(cluster, node);
   const host = check.host(spec);
+  // The member names that the joining node must not use.
   const names = [
     ...list.members.filter((m) => m.node !== node).map((m) => m.name),
     ...cluster.nodes.map((n) => n.id).filter((id) => id !== node),
@@ -98,6 +103,7 @@ async function joinerObstacles(check: Inspection, node: NodeId): Promise<Obstacl
     ];
   } catch (error) {
     ctx.signal.throwIfAborted();
+    // An unreachable host or member says nothing about the settings, so report that the checks could not run.
     if (error instanceof RollgateError && ['HOST_UNKNOWN', 'SYSTEM_UNREACHABLE'].includes(error.code))
       return [notTried(node, error.message)];
     const remedy =
@@ -120,6 +126,8 @@ async function connectError(
   const spec = nodeSpec(cluster, from);
   // For example, `[::1]:2380` becomes `/dev/tcp/::1/2380`.
   const path = address.replace(/^\[?(.*?)\]?:(\d+)$/, '/dev/tcp/$1/$2');
+  // `: <>PATH` only opens the connection. LC_ALL=C keeps the error in English, because the caller matches it.
+  // The result is the first line of the error without bash's prefix. A timeout prints nothing.
   const args = ['-c', `LC_ALL=C timeout 5 bash -c ': <>"$0"' "$0"`, path];
   const tool = { artifact: '/bin', executable: 'sh', args, timeoutMs: 20_000 };
   const { code, stderr } = await host(spec).exec.run(tool, ctx);
@@ -144,6 +152,8 @@ async function networkObstacles(check: Inspection, node: NodeId): Promise<Obstac
     message: `${from} cannot connect to ${to} at peer address ${peerOf(check, to)}: ${reason}`,
     remedy: `Allow traffic on the peer port between the two hosts, and check that listen-peer-urls on ${to} includes the peer address.`,
   });
+  // A successful connection means that the address is taken. A node that is being rebuilt or has started to
+  // join may be listening itself.
   if (wanted.add.includes(node) && !wanted.begun.includes(node)) {
     for (const address of [joinerPeer, spec.address]) {
       if ((await connectError(check, list.leader, address)) !== '') continue;
@@ -177,6 +187,7 @@ async function diskObstacles(check: Inspection, node: NodeId): Promise<Obstacle[
   if (wanted.begun.includes(node)) return [];
   const spec = nodeSpec(cluster, node);
   const facts = await host(spec).data.inspect(ctx);
+  // The value is undefined, which skips the check, for a node with neither a data directory nor a service.
   const free =
     facts?.freeBytes ??
     (host(spec).lifecycle.usesServiceConfig && (await readParentFreeBytes(host(spec), ctx)));

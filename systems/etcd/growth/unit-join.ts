@@ -35,6 +35,11 @@ interface UnitNode extends EtcdOperation {
   readonly node: NodeId;
 }
 
+/**
+ * Returns the node's host and the controls of its initial sync. `sync.begin` starts etcd in a staging
+ * directory, `commit` stops it and moves the data into place (idempotently), and `dropAll` stops and deletes
+ * every incomplete sync. `status` reports `works` (writing data), `idle` (stalled) or `ended` (not running).
+ */
 function openNode({ host, cluster, node, ctx }: UnitNode) {
   const spec = nodeSpec(cluster, node);
   return { ctx, host: host(spec), sync: initialSyncOn(host(spec), ctx) };
@@ -67,6 +72,8 @@ export async function leaveCluster(unit: UnitNode): Promise<void> {
 
 /**
  * Makes the node a learner with a complete copy of the data, and leaves it stopped and blocked.
+ *
+ * A node that is already a voter has finished joining and is left unchanged.
  * @throws HOST_START_FAILED
  */
 export async function joinCluster(unit: UnitNode): Promise<void> {
@@ -85,6 +92,8 @@ export async function joinCluster(unit: UnitNode): Promise<void> {
     if (error instanceof RollgateError && error.code === 'HOST_START_FAILED') await sync.dropAll();
     throw error;
   }
+  // Write the record (a file in the data directory) first, so that a retry finishes the move and does not
+  // resync.
   await writeJoinRecord(host, id, ctx);
   await sync.commit(id);
 }
@@ -119,6 +128,8 @@ async function waitUntilSynced(unit: UnitNode, id: string): Promise<void> {
   const { node } = unit;
   const { sync, ctx } = openNode(unit);
   let lastError = 'a different member responds at its address';
+  // The time at which the member list first showed the member as `started`, meaning that it published its
+  // name.
   let joinedAt: number | undefined;
   const isSynced = async (): Promise<boolean> => {
     const { state, logTail } = await sync.status(id);

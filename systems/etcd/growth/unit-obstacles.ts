@@ -52,6 +52,7 @@ export async function unitObstacles(
     problems.push(['name', `unique in the cluster, for example ${host.node.id}`]);
   if (settingOf(unit, 'initial-advertise-peer-urls') !== peer)
     problems.push(['initial-advertise-peer-urls', peer]);
+  // The node must not advertise another node's client address.
   const others = cluster.nodes.filter(({ id }) => id !== host.node.id).map(({ address }) => address);
   const advertised = settingOf(unit, 'advertise-client-urls').split(',');
   if (advertised.some((url) => others.includes(withoutScheme(url))))
@@ -63,6 +64,8 @@ export async function unitObstacles(
     remedy: specificRemedy ?? remedy,
     message: `etcd setting ${name} on ${host.node.id} is ${settingOf(unit, name) || 'not set'}, but must be ${needed}`,
   }));
+  // Let the unit's own binary validate the settings in a dry run. `artifact` (its directory) is empty,
+  // because `program` is used as the unit specifies it.
   const command = { artifact: '', executable: unit.program, args: [] };
   const rejection = await whyConfigRejected(host, command, unit, ctx);
   if (rejection !== undefined) {
@@ -76,6 +79,10 @@ export async function unitObstacles(
 const testOnHost = async ({ host, ctx }: Joiner, test: string, arg: string): Promise<boolean> =>
   (await runOnHost(host, ['sh', '-c', `if ${test}; then echo yes; fi`, 'sh', arg], ctx)) !== '';
 
+/**
+ * Requires `data-dir` to be an absolute path that resolves to the declared directory. The directory must be
+ * writable or, if it does not exist, have a writable parent (`${1%/*}/`).
+ */
 async function checkDirectories(joiner: Joiner): Promise<Problem[]> {
   const { host, node, unit, ctx } = joiner;
   const declared = DataDirectory.parse(node.host) ?? '';
@@ -94,6 +101,7 @@ async function checkDirectories(joiner: Joiner): Promise<Problem[]> {
   return problems;
 }
 
+/** Checks that etcd can bind to its listen URLs, and that one of them accepts connections to `url`. */
 async function checkListenUrls(joiner: Joiner, kind: 'peer' | 'client', url: string): Promise<Problem[]> {
   const name = `listen-${kind}-urls`;
   const wanted = new URL(url);

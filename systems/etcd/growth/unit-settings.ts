@@ -12,6 +12,10 @@ import { runOnHost } from '../process.js';
 /*
  * Reads the configuration with which a systemd unit would start etcd. `rollgate grow` validates this
  * configuration for a joining node and reuses it for the initial sync.
+ *
+ * The initial sync is the member's first start, which rollgate performs outside the unit. An `EtcdConfig` has
+ * flags (`args`), `ETCD_*` variables (`env`) and optionally a parsed configuration file (`file`), which makes
+ * etcd ignore the other two.
  */
 
 /**
@@ -35,6 +39,7 @@ export async function readUnitConfig(host: NodeHost, ctx: EffectContext): Promis
   const unitRemedy = 'Use a systemd unit that starts the etcd binary directly, or add this member manually.';
   const next = await host.lifecycle.nextStart?.(ctx);
   if (next === undefined) throw undetermined('the service is not a systemd unit', unitRemedy);
+  // `unread` lists the unit's environment files that rollgate could not read.
   const unread = next.unread.map(({ path }) => path).join(' ');
   if (unread !== '') {
     throw undetermined(
@@ -71,6 +76,8 @@ function unwrapShell(command: readonly string[]): readonly string[] {
 /**
  * Normalizes arguments to `--name=value`. etcd has no positional arguments, so a word without a dash belongs
  * to the preceding flag.
+ *
+ * A value that contains spaces may arrive as several words, which are joined again.
  */
 function normalizeFlags(args: readonly string[]): string[] {
   const flags: string[] = [];

@@ -65,7 +65,8 @@ export async function changeMembers(etcd: EtcdOperation, change: Change): Promis
       lastError = error;
     }
     ctx.heartbeat({ doing: change.action, last: lastError instanceof Error ? lastError.message : undefined });
-    // Pause only after an error. An acknowledged change is verified immediately.
+    // Pause only after an error. An acknowledged change is verified immediately. After the deadline, setting
+    // `lastError` allows one more read of the list but no further request.
     if (lastError !== undefined) await sleep(pauseMs, ctx.signal);
     else if (Date.now() >= deadline)
       lastError = new Error('etcd acknowledged the change, but the member list does not reflect it');
@@ -76,6 +77,8 @@ async function sendChange(etcd: EtcdOperation, view: LeaderView, change: Change)
   const { cluster, ctx, host } = etcd;
   const { path, body } = change.request(view);
   const timeoutMs = Math.max(changeTimeoutMs, settingsOf(cluster).requestTimeout);
+  // Present the activity's fencing token to the hosts. This throws EFFECT_OVERTAKEN if a newer attempt
+  // exists.
   await claimHosts(host, cluster, ctx);
   // Any member would forward the request, but a follower would assess cluster health by its own connections.
   await post(etcd, view.leader, path, body, z.unknown(), { timeoutMs });

@@ -18,6 +18,8 @@ export function createMembership(deps: EtcdDeps): MembershipFacet {
       const { members } = await readLeaderView({ ...deps, cluster, ctx });
       return members.map(({ id, node, role, started }) => ({ id, node, role, started }));
     },
+    // Blocks an upgrade by member replacement if a service manager starts any of the nodes. With an empty
+    // data directory, such a node follows its own configuration and might bootstrap a separate cluster.
     obstacles(cluster, nodes) {
       const withUnit = nodes.filter((id) => deps.host(nodeSpec(cluster, id)).lifecycle.usesServiceConfig);
       if (withUnit.length === 0) return [];
@@ -34,6 +36,8 @@ export function createMembership(deps: EtcdDeps): MembershipFacet {
 /** Adds the node to the member list as a learner, unless it is already listed. The node is not started. */
 export async function addLearner(etcd: EtcdOperation, node: NodeId): Promise<void> {
   const url = peerUrl(settingsOf(etcd.cluster), node);
+  // `changeMembers` repeats the request until the leader's member list satisfies `isApplied`. Members are
+  // matched to nodes by peer address.
   const view = await changeMembers(etcd, {
     action: `add ${node} (${url}) as a learner`,
     remedy:

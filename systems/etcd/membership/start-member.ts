@@ -43,6 +43,7 @@ export async function startMember(etcd: EtcdOperation, node: NodeId): Promise<vo
   if (status.kind === 'unknown') throw processUnknown(node, status.reason);
   if (status.kind === 'running') return requireSameMember(etcd, node, member);
 
+  // `started` means that the member has published its name in the member list, so it has run before.
   if (member.started) {
     await requireMemberData(host, member, ctx);
     return host.lifecycle.start(launchSpec, ctx);

@@ -7,14 +7,19 @@
 binary=$1 packages=$2; shift 2
 tmp_dir=$(mktemp -d) || exit
 trap 'rm -rf "$tmp_dir"' EXIT
+# Find apt's cache directory. apt-config prints it as d='PATH'.
 archives=$(apt-config shell d Dir::Cache::archives/d | sed "s/^d='\(.*\)'$/\1/")
 for package in $packages; do
+  # Split NAME=VERSION at the first equals sign.
   name=${package%%=*} version=$(printf %s "${package#*=}" | sed 's/:/%3a/g')
-  # --print-uris gives the path of a package in a local repository. It omits downloaded packages, so the apt
-  # cache is searched too. File names in the cache encode a colon as %3a.
+  # --print-uris installs nothing and prints lines such as 'file:/repo/NAME_1.0_amd64.deb', from which sed
+  # takes the path of a package in a local repository. It omits downloaded packages, so the apt cache is
+  # searched too. File names in the cache encode a colon as %3a.
   local_debs=$(apt-get install -y --reinstall --allow-downgrades --allow-change-held-packages -o Debug::NoLocking=true --print-uris "$package" | sed -n "s/^'[a-z]*:\(\/[^']*\/${name}_[^']*\)'.*/\1/p")
   for deb in "$archives/${name}_${version}"_*.deb $local_debs; do
+    # If the file exists, extract only the binary. Skip a package that does not contain it.
     [ ! -f "$deb" ] || dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$tmp_dir" "./usr/bin/$binary" 2>/dev/null || continue
+    # If the binary was extracted, run it and exit with its status.
     [ ! -x "$tmp_dir/usr/bin/$binary" ] || { "$tmp_dir/usr/bin/$binary" "$@"; exit; }
   done
 done

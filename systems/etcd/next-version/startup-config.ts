@@ -40,6 +40,7 @@ export async function readStartupConfigs(
   cluster: ClusterSpec,
   ctx: EffectContext,
 ): Promise<StartupConfigs> {
+  // Without a service manager, rollgate starts etcd itself with the command line from `launch`.
   if (host.lifecycle.usesServiceConfig === undefined) {
     const config = await withConfigFile(host, launch(cluster, host.node.id), ctx);
     return { next: config, current: config };
@@ -82,6 +83,8 @@ function predictConfig(
 ): EtcdConfig & Pick<StartupConfigs, 'caveat'> {
   if (next === undefined) return running;
   const { command, unread } = next;
+  // `unread` lists the environment files that rollgate may not read. The running process still reflects them,
+  // unless they changed after it started.
   if (unread.length > 0) {
     const changed = unread.filter(({ changedAt }) => changedAt === undefined || changedAt > startedAt);
     const paths = changed.map(({ path }) => path).join(', ');
@@ -93,6 +96,8 @@ function predictConfig(
   // A wrapper may add flags or variables, so keep those of the running process.
   if (!isEtcd(command[0])) return { args: running.args, env: { ...running.env, ...env } };
   const args = command.slice(1);
+  // `command` may split an argument that contains spaces, so prefer the process's exact arguments if they
+  // match.
   return { args: args.join(' ') === running.args.join(' ') ? running.args : args, env };
 }
 

@@ -41,12 +41,15 @@ export async function v2DataObstacles(
   const { id } = host.node;
   const remedy = `Run "etcdutl check v2store --data-dir ${dataDir}" manually on the host.`;
   try {
+    // `artifact` is the directory of etcdutl. An older member's own etcdutl can miss v2 data, so a newer
+    // release that the cluster file declares is used for it.
     const artifact = isRecentEnough ? await findEtcdutl(host, cluster, declared, ctx) : declared;
     if (artifact === undefined) {
       const reason = "etcdutl was not found next to the etcd binary or on the host's PATH";
       const installRemedy = `Install etcdutl ${version} in the same directory as the etcd binary.`;
       return [unchecked(id, reason, installRemedy)];
     }
+    // If the WAL cannot be located from the process's open files, etcdutl uses its default location.
     const walDir = await findWalDirectory(host, cluster, ctx).catch(() => undefined);
     const args = ['check', 'v2store', `--data-dir=${dataDir}`];
     if (walDir !== undefined) args.push(`--wal-dir=${walDir}`);
@@ -66,10 +69,15 @@ export async function v2DataObstacles(
     ];
   } catch (error) {
     ctx.signal.throwIfAborted();
+    // With this cause, the plan hides the blocker if it already reports missing permissions on the host.
     return [{ ...unchecked(id, messageOf(error), remedy), cause: hostUnreadable }];
   }
 }
 
+/**
+ * Returns the blocker for a check that could not run. An operator can acknowledge it with `--accept
+ * v2-unchecked`.
+ */
 const unchecked = (node: string, reason: string, remedy: string): Obstacle => ({
   code: 'V2_UNCHECKED',
   node,
@@ -84,6 +92,10 @@ const declaredEtcdutl = ({ artifacts }: ClusterSpec): string | undefined =>
     .filter(([version]) => seriesOf(version) === '3.5' && compareVersions(version, minCheckVersion) >= 0)
     .flatMap(([, { path }]) => path ?? [])[0];
 
+/**
+ * Prints the path of etcdutl, or nothing. `$1` is etcd's process ID, and `$2` is an optional directory to
+ * search.
+ */
 const findScript =
   'exe=$(readlink "/proc/$1/exe"); PATH="${exe%/*}:${2:+$2:}$PATH"; command -v etcdutl || true';
 

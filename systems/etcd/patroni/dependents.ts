@@ -21,6 +21,7 @@ export async function checkDependents(etcd: EtcdContext, targets: readonly strin
     const note = `could not determine whether Patroni uses this etcd cluster as its DCS: ${clusters.reason}`;
     return { notes: [note, ...v2Result.notes], obstacles: v2Result.obstacles };
   }
+  // The version incompatibility arises only with etcd authentication, which a configured user indicates.
   const hasLogin = settingsOf(etcd.cluster).user !== undefined;
   return {
     notes: [...dcsNotes(clusters.value), ...v2Result.notes],

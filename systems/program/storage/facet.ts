@@ -26,6 +26,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     wire: async (cluster, node, ctx) => (await callAdapter({ ...deps, cluster, ctx }, node, 'wire', {})).wire,
     compare: (cluster, { node }, at, ctx) => compareStorages({ ...deps, cluster, ctx }, node, at?.offset),
 
+    // Suggests an engine that `rollgate adapter test` can switch the node to.
     async another(cluster, node, ctx) {
       const { storage } = await describe(cluster, ctx);
       const serving = storage && (await readStorages({ ...deps, cluster, ctx }, node)).find(isServing);
@@ -50,6 +51,7 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
     async export(cluster, target, ctx) {
       const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
       const { engine } = target.to;
+      // An export can be repeated until the import is complete.
       if (engine === undefined || (find('new')?.state ?? 'partial') !== 'partial')
         throw refusal(
           'data can be exported only for a target storage engine that the node does not have yet',
@@ -62,12 +64,14 @@ export function createStorage(deps: AdapterDependencies, describe: Describe): St
       const { find, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
       const storage = find('new');
       if (!storage) throw refusal('no exported data is available to import into the new storage engine');
+      // Any later state means that an earlier attempt completed the import.
       if (storage.state === 'partial')
         await change('import', { engine: storage.engine, at: at.offset }, 'made');
     },
 
     async feed(cluster, target, ctx) {
       const { all, refusal, change } = await openNode({ ...deps, cluster, ctx }, target);
+      // After a cutover, the inactive engine is the old one. Keeping it up to date allows a rollback.
       const other = all.find((s) => !isServing(s));
       if (!other || other.state === 'partial')
         throw refusal('dual writes require a second storage engine with a complete copy of the data');

@@ -20,7 +20,12 @@ const storageVerbs = {
   drop: "deletes an engine's data",
 } as const satisfies Partial<Record<Verb, string>>;
 
-/** Runs the preflight checks for changing the storage engine of a custom service. Read-only. */
+/**
+ * Runs the preflight checks for changing the storage engine of a custom service. Read-only. `description`
+ * lists the operations (`verbs`) and engines of the adapter, the operator's executable that controls the
+ * service. In the result, `obstacles` block the plan, `cures` lists existing blockers that the change would
+ * resolve, and `stopsNode` says whether a node must stop to switch engines.
+ */
 export async function inspectStorage(
   adapter: AdapterContext,
   description: Description,
@@ -84,6 +89,8 @@ async function checkNode(adapter: AdapterContext, { node, to }: ChangingNode): P
   try {
     const storages = await readStorages(adapter, node);
     await callAdapter(adapter, node, 'wire', {});
+    // Besides the target engine, only the original may exist. A second one remains from a change to another
+    // target.
     if (storages.filter((s) => s.engine !== to.engine).length < 2) return [];
     const message = `an earlier storage change on ${node} is unfinished; current engines: ${formatStorages(storages)}`;
     return [
