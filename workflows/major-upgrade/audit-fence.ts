@@ -14,13 +14,21 @@ import { isSenderFenced } from './move-writes.js';
  * audits that cluster alongside all steps, even while the run is paused or blocked, and stores its latest
  * result in `fenceAudit`. `unlessFenceBypassed` ends a wait on a violation, and `requireFenceIntact` audits
  * again before a decision.
+ *
+ * An audit decodes the WAL. Its result is `intact`, `bypassed` (data was written, or the fence was lifted),
+ * or `unverified` (the check was impossible). `authority` is the cluster that accepts writes.
+ * `withMonitor(monitor, body)` runs `monitor` until `body` finishes.
  */
 
 /** The cluster that is fenced and receives replication. There is none during a cutover or rollback, which make their own checks. */
 function fencedSide(run: MigrationRun): Side | undefined {
   const { state } = migrationParts(run);
+  // `shielded` marks a critical section, such as moving the writes.
   if (run.shielded || run.state.direction === 'back') return undefined;
+  // An unfinished cutover has fenced the source, and the target may already accept writes.
   if (state.authority === 'source' && isSenderFenced(run, 'forward')) return undefined;
+  // Forward replication also runs in these two phases, but `replicationDirection` covers only those that
+  // allow a validation.
   const direction = ['dual-writing', 'cutting-over'].includes(state.phase)
     ? 'forward'
     : replicationDirection(state);
@@ -35,6 +43,10 @@ const isAudited = (side: Side | undefined): side is Side =>
 export const whileAuditing = <T>(run: MigrationRun, body: () => Promise<T>): Promise<T> =>
   withMonitor(() => keepAuditing(run).catch(ignoreCancellation), body);
 
+/**
+ * Runs one watch at a time. It restarts the watch when another cluster becomes the fenced one, or when the
+ * stored findings (`auditKey`) change, whether through the watch itself or through `requireFenceIntact`.
+ */
 async function keepAuditing(run: MigrationRun): Promise<never> {
   const { state } = migrationParts(run);
   for (;;) {
@@ -47,6 +59,7 @@ async function keepAuditing(run: MigrationRun): Promise<never> {
   }
 }
 
+/** Waits for an audit whose findings differ from the key `known`, and records it. */
 async function recordNextAudit(run: MigrationRun, side: Side, known: string): Promise<void> {
   const { pair, target } = migrationParts(run);
   for (;;) {
@@ -64,6 +77,10 @@ async function recordNextAudit(run: MigrationRun, side: Side, known: string): Pr
 
 const verdicts = { intact: 'pass', bypassed: 'hold', unverified: 'unknown' } as const;
 
+/**
+ * Stores an audit, which is `null` if the system supports none. `foreignWrites` keeps every reported table,
+ * even after a repair.
+ */
 function recordAudit(run: MigrationRun, audit: FenceAudit | null): void {
   if (!audit) return;
   const { state } = migrationParts(run);

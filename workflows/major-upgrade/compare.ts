@@ -38,6 +38,11 @@ import {
  * Validates that the source and target clusters of a major upgrade contain the same rows. The comparison uses
  * a cut: a pair of snapshots, one per cluster, that reflect the same source transactions. Taking a cut during
  * replication pauses writes briefly.
+ *
+ * `target` is the common activity input, and `destination` the target cluster. `trackChange` registers an
+ * undo action, so that a failed step releases its snapshots. `streams` is the number of concurrent activities
+ * per cluster. In a result, `only` names the one cluster that has a table, and `left` counts the deferred
+ * tables.
  */
 
 /** The maximum number of differing tables that are searched for individual mismatched rows. */
@@ -60,6 +65,8 @@ export async function compareAtNewCut(
 ): Promise<void> {
   const { spec, state, target } = migrationParts(run);
   const { maxWritePause } = spec.cutover;
+  // While `deferrable` is set, `startChange` postpones the step outside a maintenance window, and passes the
+  // latest start time as `limit`. The flag is cleared once the step has affected clients.
   const { deferrable } = run;
   for (let attempt = 1; ; attempt++) {
     const cutName = attempt === 1 ? name : `${name}.${attempt}`;

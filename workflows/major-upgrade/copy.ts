@@ -32,6 +32,11 @@ import {
  * The steps that seed the target cluster of a major upgrade by copying rows: export a snapshot, copy the
  * data, validate the copy, and start logical replication. `standby-start.ts` implements the alternative based
  * on `pg_upgrade`.
+ *
+ * Each step ends by entering the phase that selects the next: `exporting`, `bootstrapping` (the copy),
+ * `validating-export`, and `dual-writing` (replication). A cut is a snapshot that the server holds open.
+ * `trackChange` lists a temporary object in the run state until `forgetChange`. `target` is the common
+ * activity input, not the target cluster.
  */
 
 /**
@@ -146,7 +151,11 @@ export async function startForward(run: MigrationRun): Promise<void> {
 /** The step fails after this many restarts, instead of restarting indefinitely. */
 const maxRestarts = 3;
 
-/** Returns to the export phase if the error means that the copy is unusable. Rethrows any other error. */
+/**
+ * Returns to the export phase after MIGRATION_RESTART, which means that the copy is unusable, for example
+ * because the source lost the snapshot or slot. `StepObsolete` makes the run select its next step without
+ * failing. Any other error is rethrown.
+ */
 export function restartCopyOrThrow(run: MigrationRun, error: unknown): never {
   const { code, message } = toRunFailure(error);
   if (code !== 'MIGRATION_RESTART') throw error;

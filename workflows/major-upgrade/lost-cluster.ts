@@ -14,6 +14,12 @@ import { forgetMigration } from './undo.js';
  * Handles the loss of a cluster during the rollback of a major upgrade. The rollback blocks until the cluster
  * returns or an operator declares it lost with `rollgate skip`. The run then finishes on the surviving
  * cluster. `destination` is the stored name of the target cluster.
+ *
+ * `course` is `back` during a rollback and `alone` after that declaration. Its `discard` flag, which says
+ * whether the rollback also removes the upgrade, is only carried along here. `authority` is the cluster that
+ * accepts writes, and `fenceCut` the validation snapshots from the cutover. `forgetMigration` drops the
+ * upgrade's entries from the ledger of temporary changes (`borrowed`) and the undo stack, once an activity
+ * has cleaned up. `leftUndone` lists manual tasks for the operator.
  */
 
 /**
@@ -88,6 +94,7 @@ async function reactivateSource(run: MigrationRun): Promise<void> {
       error: `${destination.name} was declared lost`,
     });
   }
+  // The one activity has both returned the writes (`cut-back`) and removed the upgrade.
   enterPhase(run, 'cut-back');
   enterPhase(run, 'discarded');
 }
@@ -107,6 +114,7 @@ async function finalizeWithoutSource(run: MigrationRun): Promise<void> {
   });
   state.fenceCut = undefined;
   forgetMigration(run);
+  // The rollback is abandoned, so the run ends as a finalized (`accepted`) upgrade.
   run.state.direction = 'forward';
   setFailure(run.state, undefined);
   addEvent(

@@ -51,6 +51,18 @@ import { type Step, nextStandbyStep } from './standby-start.js';
 import { discard, discardStep } from './undo.js';
 import { requireFullyReplicable, withCommitMonitor, withClusterMonitors } from './monitor-clusters.js';
 
+/*
+ * The engine calls `iterate` in a loop. Each call runs one step through `attempt`, which undoes the step's
+ * tracked changes if it fails. The stored phase selects the step, so entering an earlier phase before
+ * throwing makes a retry resume there.
+ *
+ * The inactive cluster is fenced against clients, and a background audit detects writes that bypass the
+ * fence. `isSenderFenced` tells whether a cutover (`forward`) or failback (`back`) may have fenced the
+ * cluster that it moves away from. A cut is a pair of matching snapshots for validation. The ledger lists the
+ * temporary objects that still exist. `withCommitMonitor` makes reverse replication asynchronous if it blocks
+ * commits.
+ */
+
 /**
  * Performs a major upgrade by migrating a live source cluster to a target cluster (`destination`). The run
  * copies the data, starts logical replication (`dual-writing`), validates both clusters, cuts over, monitors
@@ -83,6 +95,7 @@ async function planRun(run: MigrationRun, expectedHash: string | undefined): Pro
 function iterate(run: MigrationRun): Promise<StepResult | 'complete'> {
   const { state } = migrationParts(run);
   if (run.state.direction === 'back') return stepBack(run);
+  // A target that is built from a physical standby with pg_upgrade has its own steps for the early phases.
   const fromStandby = nextStandbyStep(run);
   if (fromStandby) return step(run, ...fromStandby);
   switch (state.phase) {
@@ -108,6 +121,7 @@ function iterate(run: MigrationRun): Promise<StepResult | 'complete'> {
     case 'cutting-over':
       return attempt(run, nth('cutover', nextCutover(run)), cutoverTitle, undefined, () => cutOver(run));
     case 'observing':
+      // `observedUntil` is set when the monitoring period is over.
       return state.observedUntil === undefined
         ? monitorTarget(run)
         : attempt(run, 'accept', 'Finalize the upgrade', undefined, async () => {
@@ -138,6 +152,7 @@ const step = (run: MigrationRun, ...[id, title, body]: Step): Promise<StepResult
   });
 
 async function prepare(run: MigrationRun): Promise<void> {
+  // Record each node's host and server identity, so that later activities detect a replaced node.
   await pinIdentities(run, run.state.spec.cluster);
   await pinIdentities(run, run.state.spec.destination);
   const { target } = migrationParts(run);
@@ -163,8 +178,8 @@ async function validate(run: MigrationRun): Promise<void> {
   // data may have been repaired.
   const isRecent = scheduleCutover(cutoverValidation(state), undefined, now()).kind === 'now';
   if (!isRecent || currentFailure(run.state) !== undefined) {
-    // Validation pauses writes, so it needs a maintenance window. A `proceed` request for the cutover covers
-    // it too.
+    // Validation pauses writes, so it needs a maintenance window. An operator's `proceed` request for the
+    // cutover waives that too, and `reactivate` then only restores the write probe after the wait.
     await (isProceeding(run.state, 'cutover') ? reactivate(run) : awaitWindow(run));
     await compareAtNewCut(run, cutoverCut(state), 'forward');
   }
@@ -176,6 +191,8 @@ async function concludeRollback(run: MigrationRun): Promise<void> {
   const { state } = migrationParts(run);
   await validateRollback(run);
   if (state.course.kind === 'back' && state.course.discard) {
+    // An automatic rollback sets `discard`. The source is active again, so this second rollback discards the
+    // upgrade.
     run.procedure.rollBack(run, 'failure');
     return;
   }

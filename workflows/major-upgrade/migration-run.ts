@@ -18,10 +18,14 @@ import type { LedgerEntry } from '../engine/saga.js';
 /*
  * Shared helpers for the steps of a major upgrade (stored as `migration`): creating the run, changing phases,
  * and parallel work. The ledger entries describe the temporary objects that the upgrade must remove later.
+ *
+ * The ledger is the list of temporary changes in the run state, and an entry's `giveBack` tells the operator
+ * how to revert it manually. A stream is logical replication to the target (`forward`) or from it (`back`).
  */
 
 export type MigrationRun = Run<MigrationRunState>;
 
+/** Creates the run. `input.state` is set after continue-as-new, whose input the callback builds. */
 export function createMigrationRun(
   input: MigrationInput,
   procedure: Procedure<MigrationRunState>,
@@ -31,7 +35,10 @@ export function createMigrationRun(
   return createRun(state, procedure, (next) => ({ cluster, destination, migration, state: next }));
 }
 
-/** Creates the initial state of a major upgrade. */
+/**
+ * Creates the initial state of a major upgrade. `authority` is the cluster that accepts writes, `course`
+ * tells whether the upgrade is proceeding or rolling back, and `switches` records each cutover and failback.
+ */
 export const newMigration = (spec: MigrationRunSpec): MigrationRunState => ({
   ...newState<MigrationRunState>(spec),
   migration: {

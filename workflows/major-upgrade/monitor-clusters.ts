@@ -15,6 +15,11 @@ import { type MigrationRun, migrationParts } from './migration-run.js';
 /*
  * Checks and monitors for both clusters of a major upgrade. They detect changes that logical replication does
  * not cover, and keep synchronous reverse replication from blocking commits on the target after the cutover.
+ *
+ * Reverse replication (direction `back`) runs from the target (`destination`) to the source. It is made
+ * synchronous by a temporary override, which is listed in `state.borrowed` until `restoreSettings` reverts
+ * it. A gate is a named check, whose verdict (`pass`, `hold` for a failure, or `unknown`) appears in the
+ * status. `withMonitor(monitor, wait)` cancels the monitor when `wait` finishes.
  */
 
 /**

@@ -46,6 +46,15 @@ import {
  * The cutover of a major upgrade (direction `forward`) and its rollback (`back`). The sender is the cluster
  * that accepts writes beforehand, and the receiver is the one that takes over. They must never both accept
  * writes.
+ *
+ * Fencing locks clients out of the sender and waits for the receiver to catch up. Recovery depends on this
+ * state:
+ * - `trackChange` adds a change to the ledger before it is made, with an undo action that runs if the step
+ *   fails. `dropUndo` removes only that action, and `forgetChange` removes both.
+ * - `leftUndone` reports failed undo actions to the operator. A failed unfence is removed from it once the
+ *   move is resolved.
+ * - `state.fence` is the fence of a move whose outcome is still unknown, and `state.switches` records every
+ *   move.
  */
 
 /**
@@ -74,6 +83,10 @@ export async function moveWrites(run: MigrationRun, direction: Direction): Promi
   await startChange(run, undefined, (limit) => switchClusters(run, direction, validation, limit));
 }
 
+/**
+ * Records and performs the move. `shielded` defers operator requests and cancellation until it ends.
+ * @param limit The latest start that the maintenance window allows, as determined by `startChange`.
+ */
 async function switchClusters(
   run: MigrationRun,
   direction: Direction,
@@ -92,6 +105,7 @@ async function switchClusters(
     await shielded(run, () => fenceAndEnable(run, direction, validation, record, limit));
   } catch (error) {
     record.result = 'undone';
+    // The activity refused to start late, so the move was postponed and does not count as an attempt.
     if (toRunFailure(error).code === 'WINDOW_CLOSED') state.switches.pop();
     throw error;
   }
@@ -103,6 +117,8 @@ async function switchClusters(
  */
 function validationFor(run: MigrationRun, direction: Direction): PassedValidation {
   const { state } = migrationParts(run);
+  // `cutoverValidation` finds the validation for the next cutover, so a rollback passes the history before
+  // the last one.
   const forward = state.switches.findLastIndex((s) => s.direction === 'forward' && s.result === 'done');
   const before = direction === 'forward' ? state.switches : state.switches.slice(0, Math.max(0, forward));
   const validation = cutoverValidation({ ...state, switches: before });
@@ -192,8 +208,8 @@ async function fenceSender(run: MigrationRun, direction: Direction, limit: NotAf
     addEvent(run, 'migration', `Paused writes on ${sender}`, undefined, from);
     addEvent(run, 'migration', `Fenced ${sender} at LSN ${position.text}`, undefined, at);
   } catch (error) {
-    // An earlier attempt may have enabled the receiver without reporting it. Repeating `openSide` with the
-    // stored fence confirms that.
+    // PRIMARY_MOVED means that the receiver already accepts writes. An earlier attempt may have enabled it
+    // without reporting that, which repeating `openSide` with the stored fence confirms.
     if (toRunFailure(error).code !== 'PRIMARY_MOVED' || state.fence?.side !== senderOf(direction))
       throw error;
   }

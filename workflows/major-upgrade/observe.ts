@@ -25,6 +25,12 @@ import { requireFullyReplicable, withClusterMonitors } from './monitor-clusters.
  * The steps around the cutover of a major upgrade: waiting for the cutover window, validating afterward,
  * monitoring the target, and finalizing. Validations compare a cut, which is a pair of matching snapshots of
  * both clusters.
+ *
+ * The fence locks clients out of the cluster that gives up the writes, and `state.fenceCut` is the cut taken
+ * at that moment. A background audit of the WAL (`fenceAudit`) detects writes that bypass the fence, and
+ * `foreignWrites` keeps the tables that it has ever reported. Replication runs `forward` to the target
+ * (`destination`), or `back`. `run.interrupt` is a pending rollback or abort request, and `StepObsolete` ends
+ * a step without failing it.
  */
 
 /**
@@ -65,6 +71,7 @@ export async function compareAtFence(run: MigrationRun, name: string, direction:
     try {
       unread = await compareCut(run, state.fenceCut, name, direction);
     } catch (error) {
+      // A server no longer has its snapshot. Forget the cut, so that a retry takes a new one.
       if (toRunFailure(error).code === 'CUT_LOST') await releaseFenceCut(run);
       throw error;
     }
@@ -76,6 +83,7 @@ export async function compareAtFence(run: MigrationRun, name: string, direction:
       `Restarting validation, because tables were truncated or rewritten after the cutover: ${listed(unread)}`,
     );
   }
+  // A retry may find the cut released because this validation has already passed.
   const validation = validationOf(state, name);
   if (!validation || !passedFrom(validation)) await compareAtNewCut(run, name, direction);
 }
@@ -128,8 +136,10 @@ export async function finalizeUpgrade(run: MigrationRun): Promise<void> {
   checkInterrupt(run);
   // The target needs healthy replicas, because the source will no longer receive its data.
   await requireReplicas(run, 'forward');
+  // From here on, rollback requests are rejected.
   state.course = { kind: 'retiring' };
   await shielded(run, async () => {
+    // Make reverse replication asynchronous before it is stopped, or commits on the target would hang.
     await restoreSettings(run);
     await retireSource(run);
   });

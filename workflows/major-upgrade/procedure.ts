@@ -21,6 +21,10 @@ import { withCommitMonitor } from './monitor-clusters.js';
  * The rollback, skip and abort rules of a major upgrade, and the workflows behind `rollgate major validate`
  * and `discard`. In the stored state, `destination` is the target cluster, `authority` is the cluster that
  * accepts writes, and `cut-back` is the rollback of a cutover.
+ *
+ * `course` tells whether the upgrade is proceeding (`forward`), rolling `back`, continuing `alone` without a
+ * lost cluster, or finalizing (`retiring`). A fence locks clients out of a cluster: `isSenderFenced` refers
+ * to the source with `forward`, and to the target with `back`. A gate is a check that a step waits for.
  */
 
 /**
@@ -61,7 +65,10 @@ function mayHaveOnlyCopy(run: MigrationRun): boolean {
   );
 }
 
-/** The engine hooks of a major upgrade. */
+/**
+ * The hooks through which the generic run engine handles a major upgrade. Those that return a cluster use
+ * `undefined` for the source.
+ */
 export const migrationProcedure: Procedure<MigrationRunState> = {
   rollBack(run, cause) {
     const { state } = migrationParts(run);
@@ -96,9 +103,11 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     );
   },
 
-  // The validation after a rollback counts as part of the rollback.
+  // A half-done change must be completed without delay. The validation after a rollback counts as part of the
+  // rollback.
   isHalfDone: (run) => isSenderFenced(run, 'forward') || run.state.migration.phase === 'cut-back',
 
+  // While the run waits for an operator, make reverse replication asynchronous if it blocks commits.
   duringWait: withCommitMonitor,
 
   undo: undoInMigration,
@@ -115,6 +124,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
       ? [{ what: 'the temporary test data on the target cluster', cluster: spec.destination }]
       : []),
   ],
+  // The write probe, rollgate's test client, searches both clusters for the writable primary.
   probeTarget: ({ state }) => ({ also: state.spec.destination }),
 
   skip: {
@@ -153,6 +163,7 @@ export const migrationProcedure: Procedure<MigrationRunState> = {
     },
   },
 
+  // Returns why a rollback or abort request is rejected. The last two reasons apply only to an abort.
   whyRejected(run, request) {
     const { migration: state } = run.state;
     if (isRetiring(state)) return 'the upgrade is being finalized and can no longer be rolled back';

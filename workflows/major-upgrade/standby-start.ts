@@ -23,6 +23,10 @@ import { requireReplicas } from './move-writes.js';
  * clone the source, promote the clone and run `pg_upgrade` on it, start logical replication, check the
  * indexes, validate the data, and create the replicas. A spare standby (`untouched`) allows a restart without
  * a new base backup.
+ *
+ * The phase selects the step: `exporting` clones, `bootstrapping` upgrades, and `dual-writing` covers the
+ * rest. Returning to `exporting` therefore restarts the copy, which `restartCopyOrThrow` does for the error
+ * MIGRATION_RESTART. `target` is the common activity input, and `destination` the target cluster.
  */
 
 export type Step = readonly [id: string, title: string, body: (run: MigrationRun) => Promise<void>];
@@ -55,9 +59,11 @@ const standbyOf = (run: MigrationRun): StandbyProgress =>
   failInternal('the run state does not identify the physical standby to upgrade');
 
 async function cloneSource(run: MigrationRun): Promise<void> {
-  // pg_upgrade gives each new copy its own system identifier.
+  // Activities verify each node against its recorded (pinned) system identifier. pg_upgrade assigns a new
+  // one, so forget the target's until `addReplicas` records them again.
   unpinIdentities(run, run.state.spec.destination, 'server');
   const { spec, state, pair, target } = migrationParts(run);
+  // List the replication objects among the run's temporary changes before any is created.
   trackChange(run, streamEntry('forward'));
   const [node, spare] = await whileCopying(run, () =>
     actLong('followSource', `Create physical standbys of ${pair.source.name}`, {
@@ -183,6 +189,7 @@ async function compare(run: MigrationRun): Promise<void> {
   const { state } = migrationParts(run);
   await ensureReplicating(run);
   await awaitStream(run, 'forward');
+  // Taking matching snapshots of both clusters (a cut) pauses writes, so it needs a maintenance window.
   await awaitWindow(run);
   try {
     await compareAtNewCut(run, cutoverCut(state), 'forward');

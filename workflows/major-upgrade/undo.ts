@@ -9,8 +9,13 @@ import { recordClientRouting } from './move-writes.js';
 /*
  * The undo actions that are specific to a major upgrade. The engine calls them from `engine/saga.ts` when a
  * step fails or the run ends.
+ *
+ * A stream is logical replication in one direction, a fence locks clients out of a cluster during a cutover
+ * (`forward`) or failback, and a cut is a pair of snapshots held for validation. `target` is the common
+ * activity input.
  */
 
+/** The undo actions that discarding makes unnecessary. The node locks must still be released afterward. */
 const migrationUndoKinds: readonly Compensation['kind'][] = [
   'discard-migration',
   'stop-stream',

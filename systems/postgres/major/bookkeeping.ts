@@ -21,7 +21,8 @@ export const markerTable = (direction: Direction): string => `${bookkeeping}.mar
 
 /**
  * The single marker table of a legacy upgrade, which an earlier release started. Such an upgrade prevents
- * replication loops with origin filtering instead of muted publications, and keeps that layout until it ends.
+ * replication loops with origin filtering instead of disabling the inactive cluster's publication, and keeps
+ * that layout until it ends.
  */
 export const legacyMarkerTable = `${bookkeeping}.marker`;
 
@@ -86,7 +87,9 @@ export const createBookkeeping = (sessions: Sessions, cluster: ClusterSpec, lega
         (table) =>
           `CREATE TABLE ${table} (name text PRIMARY KEY, at timestamptz NOT NULL DEFAULT clock_timestamp());`,
       );
-      // The REVOKE statements cancel any grants to PUBLIC from the owner's default privileges.
+      // Rows are loaded by temporary copy roles, each of which inherits from one table owner. The policy
+      // limits such a role to the progress rows of that owner's tables. The REVOKE statements cancel any
+      // grants to PUBLIC from default privileges.
       await client.query(`
         CREATE SCHEMA ${bookkeeping};
         COMMENT ON SCHEMA ${bookkeeping} IS '${ownerComment}';

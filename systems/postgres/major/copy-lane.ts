@@ -25,6 +25,10 @@ import { subscribedFact } from './stream/subscription.js';
  * Supports the initial copy with a pool of lanes. A lane is a pair of sessions, one on each cluster, that
  * copies one page range at a time. The module also ensures that the target holds rows from only one exported
  * snapshot (an `ExportCut`).
+ *
+ * The initial copy is the step of a major upgrade that loads the target (`destination`) before logical
+ * replication starts. If the source loses the snapshot, the copy starts over from a new one. A fact is a
+ * named JSON row in rollgate's bookkeeping table; `copySnapshotFact` holds the LSN of the snapshot in use.
  */
 
 export type CopySessions = Readonly<Record<Side, Client>>;
@@ -52,6 +56,7 @@ interface Lane {
   readonly opened: Promise<CopySessions>;
   /** Settles when the sessions have closed, and rejects if they failed. */
   readonly ended: Promise<void>;
+  /** Directs the lane's heartbeats to an activity, or to none while the lane is idle. */
   use(user: LaneUser | undefined): void;
   /** Closes the sessions. `ended` then rejects with `error`, if given, unless a connection was lost. */
   end(error?: unknown): void;
@@ -111,6 +116,11 @@ export function createCopyLanes(settings: SideSettings): CopyLanes {
   };
 }
 
+/**
+ * Opens a lane. `longSession` closes its session when its callback settles, so the innermost callback hands
+ * both sessions out through `opened` and then waits for `closing`. A lane outlives the activity that opened
+ * it, and therefore has its own context and abort signal.
+ */
 function openLane(servers: Servers, owner: string | undefined, settings: SideSettings): Lane {
   const aborted = new AbortController();
   let user: LaneUser | undefined;
@@ -148,6 +158,10 @@ function openLane(servers: Servers, owner: string | undefined, settings: SideSet
   return { opened, ended, use: (next) => (user = next), end, abort: (reason) => aborted.abort(reason) };
 }
 
+/**
+ * Runs `body` with a temporary role that inherits from `owner`, so that the owner's functions never run as a
+ * superuser.
+ */
 async function withCopyRole(
   server: Server,
   owner: string,
@@ -182,6 +196,8 @@ export async function resetTargetFor(
     // Running copies from the previous snapshot lock this row, so the write waits for them. Later ones see
     // the new LSN and fail.
     await writeFact(client, copySnapshotFact, { position: cut.position.text });
+    // `pre-data` records that the upgrade has created the tables. Any earlier table is not rollgate's to
+    // empty.
     if ((await readFact(client, 'pre-data')) !== undefined) {
       const tables = (await replicatedTables(client)).map((t) => t.table);
       // Keep the user's TRUNCATE triggers from firing. They exist if the schema was already completed.
@@ -222,6 +238,10 @@ export async function requireResettable(sessions: Sessions, destination: Cluster
   await on((client) => requireOnlyCopiedData(client, node));
 }
 
+/**
+ * Throws if the target receives replication (`forward`), is set up to send it (`back`), or has ever accepted
+ * clients.
+ */
 async function requireOnlyCopiedData(client: ClientBase, node: string): Promise<void> {
   const evidence = await queryValues<string>(
     client,

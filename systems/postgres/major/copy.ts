@@ -15,6 +15,13 @@ import { importSnapshot } from './held-snapshot.js';
 import { rangeScanSql, wasRewritten } from './pages.js';
 import { pairPrimaries } from './servers.js';
 
+/*
+ * The initial copy of a major upgrade loads the rows of the source cluster into the target (`destination`),
+ * whose tables already exist. Several page ranges are copied concurrently, each in a lane: a pooled pair of
+ * sessions, one on each cluster. `copiedTable` on the target lists the finished ranges. A range covers the
+ * pages from `from` up to, but excluding, `below`, or to the end of the table.
+ */
+
 /**
  * These settings make both clusters use the same text format, whatever the role, database or server has set.
  */
@@ -63,6 +70,7 @@ export function createCopyRange(sessions: Sessions): MigrationFacet['copyRange']
     }
     const servers = await pairPrimaries(sessions, pair);
     const { node } = servers.source;
+    // Restart the whole copy (MIGRATION_RESTART) if the source has lost the snapshot or its replication slot.
     await requireExport(servers.source, cut);
     const moved = { rows: 0, bytes: 0 };
     const progress = () => ({ table: range.table, from: range.from, ...moved });
@@ -105,6 +113,7 @@ interface TableCopy extends CopySessions {
 async function beginLoad(destination: Client, cut: ExportCut): Promise<void> {
   await destination.query('BEGIN READ WRITE');
   await destination.query("SET LOCAL session_replication_role = 'replica'");
+  // Fails if the copy has restarted from a newer snapshot, and blocks such a restart until this commit.
   await lockCopySnapshot(destination, cut);
 }
 
@@ -117,6 +126,7 @@ async function copyWhole(copy: TableCopy, node: string, cut: ExportCut): Promise
   await destination.query('ROLLBACK');
   await beginLoad(destination, cut);
   await destination.query(`LOCK TABLE ONLY ${targetTable.name} IN ACCESS EXCLUSIVE MODE`);
+  // Every range of the table detects the rewrite, but only the first to get the lock copies it.
   if (await wasCopiedWhole(destination, sourceTable.name)) return { rows: 0, bytes: 0 };
   await destination.query(`TRUNCATE ONLY ${targetTable.name}`);
   await destination.query(`DELETE FROM ${copiedTable} WHERE "table" = $1`, [sourceTable.name]);

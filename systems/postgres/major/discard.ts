@@ -18,6 +18,14 @@ import { rolesFact } from './roles.js';
 import { isSchemaCopied, postData, preData } from './schema.js';
 import { detachSource, stopStream } from './stream/stream.js';
 
+/*
+ * The last step in rolling back a major upgrade, also run by `rollgate major discard`. A fence locks clients
+ * out of the inactive cluster, and a stream is logical replication to the target (`forward`) or from it
+ * (`back`). Facts are JSON rows in rollgate's bookkeeping schema. On the target (`destination`), `rolesFact`
+ * lists the roles that rollgate created, and `databaseFact` holds the SQL that restores the original
+ * settings. `primaryOrError` returns an error value for an unreachable cluster.
+ */
+
 /**
  * Implements discarding an upgrade, which returns both clusters to their original state. The source is
  * unfenced and cleaned first, and then the target is emptied. If the upgrade was finalized while the source
@@ -56,7 +64,8 @@ export const createDiscard =
       );
     }
     await unfence(sessions, pair, 'forward', ctx);
-    // Check while replication still runs, because the repair needs a comparison.
+    // Fail if a client has written to the fenced target. Check while replication still runs, because
+    // repairing such writes needs a comparison of the clusters.
     if (!(destination instanceof RollgateError)) await requireDiscardable(destination, pair, ctx);
     await stopStream(sessions, pair, 'forward', ctx);
     await stopStream(sessions, pair, 'back', ctx);

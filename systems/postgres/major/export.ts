@@ -16,6 +16,10 @@ import { dropSlot, ensurePublications, readSlot, replicatedTables } from './stre
 /*
  * Creates the export (`ExportCut`), the starting point of a major upgrade. It consists of a snapshot of the
  * source for the initial copy, and a replication slot that retains exactly the changes after that snapshot.
+ *
+ * The snapshot is held by a sleeping server session, which outlives the worker. Facts are named JSON rows in
+ * rollgate's bookkeeping table. `resetTargetFor` deletes any rows that the target (`destination`) has copied
+ * from a different snapshot. The error MIGRATION_RESTART makes the workflow start over with a new export.
  */
 
 /** The name of the held snapshot, and of the fact on the source that records it. */
@@ -25,6 +29,7 @@ const tablesFact = 'exported-tables';
 
 interface ExportDeps {
   readonly sessions: Sessions;
+  /** Returns how much WAL the slot may retain before a watchdog drops it. By default, there is no limit. */
   readonly walLimit?: WalLimit;
   /** How long slot creation waits for open write transactions. Defaults to 60 s. */
   readonly timeoutMs?: number;
@@ -46,6 +51,7 @@ export const createExport =
         await resetTargetFor(sessions, destination, existing, ctx);
         return existing;
       }
+      // Before dropping the slot, verify that the target holds nothing but copied rows and may be emptied.
       await requireResettable(sessions, destination);
       // Delete the record first, so that an interruption cannot leave it pointing to a different slot.
       await server.on(async (client) => {

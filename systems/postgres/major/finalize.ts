@@ -27,7 +27,14 @@ import { removeDdlGuard } from './ddl-guard.js';
 import { restoreForcedRls } from './row-security.js';
 import { stopStream } from './stream/stream.js';
 
-/* Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback. */
+/*
+ * Finalizes a major upgrade, and provides the cleanup steps that finalization shares with a rollback.
+ *
+ * After the cutover, the target (`destination`) accepts writes (is `open`) and replicates them `back` to the
+ * source, which is fenced against clients. The DDL guard is the set of event triggers that blocks schema
+ * changes, and the bookkeeping schema holds the upgrade's state. `primaryOrError` returns an error value for
+ * an unreachable cluster.
+ */
 
 /**
  * Implements finalization, after which no rollback is possible. It verifies that no write bypassed the
@@ -60,6 +67,8 @@ export const createAccept =
       await requireLost(sessions, pair.source, remedy);
     }
     const source = await primaryOrError(sessions, pair.source);
+    // `compared` means that the workflow has just found both clusters equal, which substitutes for missing
+    // WAL.
     if (!(source instanceof RollgateError)) await requireNoFencedWrites(source, pair, { compared }, ctx);
     await stopStream(sessions, pair, 'back', ctx);
     await stopStream(sessions, pair, 'forward', ctx);

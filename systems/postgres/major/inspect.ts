@@ -42,6 +42,13 @@ import { tableChecks } from './obstacles/tables.js';
 import { replicatedTables } from './stream/publication.js';
 import { targetOnlySuperusers } from './superusers.js';
 
+/*
+ * Gathers the facts for the plan of a major upgrade from a source to a target cluster (`destination`). An
+ * obstacle is a blocker, and `Inspected` is a read-only session on a primary. In the result, `residue` lists
+ * the objects left by an earlier upgrade, `goneFrom` maps a blocker to the source release that resolves it,
+ * and `routineNotes` appear only with `--verbose`.
+ */
+
 /**
  * Implements the read-only preflight inspection of a major upgrade. It runs the checks in obstacles/ on both
  * primaries, and returns the blockers, notes and table sizes for the plan.
@@ -142,7 +149,11 @@ export async function databaseObstacle(
   return missing;
 }
 
-/** Returns the source checks that apply to every copy method. They use only the version of `destination`. */
+/**
+ * Returns the source checks that apply whether the target is built with COPY or from a standby. They use only
+ * the version of `destination`. Checks that take `source` twice expect the server to check, then the source
+ * of the schema.
+ */
 export const sourceChecks = (
   sessions: Sessions,
   source: Inspected,

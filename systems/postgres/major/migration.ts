@@ -38,6 +38,22 @@ import { createCut } from './validation/cut.js';
 import { createLocate } from './validation/locate.js';
 import { createHashRange } from './validation/row-hash.js';
 
+/*
+ * The workflow calls these operations roughly in this order:
+ *
+ * 1. `inspect` runs the preflight checks, which `obstacles` repeats later. `prepare` creates rollgate's
+ *    bookkeeping schema and the DDL guard, event triggers that block schema changes.
+ * 2. `exportAt` creates a slot and a snapshot, from which `createSchema`, `copyRange` and `finishSchema` load
+ *    the target (`destination`). `startStream` then replicates to it (`forward`) or from it (`back`).
+ * 3. `cut` takes matching snapshots of both clusters, `hashRange` checksums them, and `locate` finds
+ *    mismatched rows.
+ * 4. `synchronousRequest` computes the setting that makes reverse replication synchronous. `fence` locks
+ *    clients out of the active cluster, and `cutOver` activates the other. `open` reports which accepts
+ *    writes, and `auditFence` searches the inactive one for client writes.
+ * 5. `accept` finalizes the upgrade, `discard` undoes it, and `openSurvivor` reactivates the source if the
+ *    target is lost.
+ */
+
 /**
  * Assembles the operations that the major upgrade workflow calls (`MigrationFacet`). They migrate one
  * database with COPY and logical replication, from PostgreSQL 13 or later to the same or a newer major
@@ -111,7 +127,9 @@ export function createMigration(sessions: Sessions, host?: HostLookup): Migratio
     cutOver: (...args) => cutOver(sessions, ...args),
     open: (pair) => observeOpenSides(sessions, pair),
     async auditFence(pair, side, ctx) {
-      // The audit is the one call that repeats for as long as replication runs. The limit matters most when it fails.
+      // A server restart ends the watchdog session that limits the WAL retained by a slot. Restart it here,
+      // because only the audit repeats for as long as replication runs. Do so first, because the limit
+      // matters most when the audit fails.
       for (const direction of ['forward', 'back'] as const) {
         const sender = await primaryOrError(sessions, pair[senderOf(direction)]);
         if (!walLimit || sender instanceof RollgateError) continue;

@@ -5,6 +5,9 @@ import { queryRow, queryRows, scalar } from '../server/query.js';
 /*
  * The initial copy and validation split tables into ranges of heap pages. These helpers measure and read such
  * ranges.
+ *
+ * A range covers the pages from `from` up to, but excluding, `below`. Without `below`, it extends to the end
+ * of the table.
  */
 
 /**

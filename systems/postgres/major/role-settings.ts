@@ -9,6 +9,9 @@ import { parameterAcl } from './definitions/definition.js';
  * Copies what a schema dump omits to the target of a major upgrade: role and database settings, the
  * database's properties, and privileges on parameters and tablespaces. Throughout, `known` is the set of
  * roles that exist on the target once roles.ts has copied them.
+ *
+ * A fact is a named JSON row in rollgate's bookkeeping table. The fence settings, with which rollgate locks
+ * clients out of the inactive cluster, are never copied.
  */
 
 /**

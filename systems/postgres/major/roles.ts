@@ -16,6 +16,12 @@ import {
   settingsUndo,
 } from './role-settings.js';
 
+/*
+ * Copies roles to the target cluster (`destination`) of a major upgrade, before its schema is restored. Facts
+ * are named JSON rows in rollgate's bookkeeping table; `databaseFact` holds the SQL that a rollback runs. The
+ * database fence is a database setting that rejects the logins or writes of all clients until the cutover.
+ */
+
 /** The fact on the target that lists the roles that rollgate created, which a rollback drops. */
 export const rolesFact = 'roles';
 
@@ -27,6 +33,7 @@ interface Role {
   readonly createdb: boolean;
   readonly login: boolean;
   readonly replication: boolean;
+  /** Whether the role has the grants for `pg_rewind`. */
   readonly rewind: boolean;
   readonly bypassrls: boolean;
   readonly connections: number;
@@ -96,6 +103,7 @@ export async function copyRoles(sessions: Sessions, pair: Pair, ctx: EffectConte
     statementTimeoutMs: 60_000,
     fresh: true,
   });
+  // The fence applies at login, so existing sessions must be terminated.
   await on((client) => endDatabaseClients(client, node, ctx));
 }
 

@@ -22,6 +22,9 @@ import { suspendForcedRls } from './row-security.js';
  * Restores the source's schema on the target of a major upgrade in two phases: tables and types before the
  * initial copy, and indexes and constraints after it. The second half of the file splits `pg_dump` output
  * into statements.
+ *
+ * A fact is a named JSON row in rollgate's bookkeeping table, and the DDL guard is the set of event triggers
+ * that blocks schema changes during the upgrade. `exclusiveTransaction` serializes concurrent attempts.
  */
 
 /**
@@ -53,6 +56,7 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
 
   const source = await locatePrimary(sessions, pair.source);
   const { snapshot } = await requireExport(source);
+  // Fail early on user code that would run as a superuser, and on rows that violate a foreign key.
   await requireTrustedCode(sessions, pair.source);
   await requireNoOrphans(sessions, pair.source, ctx);
   const dump = async (section: DumpSection): Promise<SchemaStatement[]> =>
@@ -79,6 +83,8 @@ export async function createSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
         await apply(client, statement, destination.node);
         progress.statement += 1;
       }
+      // Rows are loaded as the table owner, which forced row security would prevent. The fence keeps clients
+      // from writing to the new tables until the cutover.
       await suspendForcedRls(client);
       await fenceIdleDatabase(client, pair.destination);
       await writeFact(client, preData, { at: new Date().toISOString() });
@@ -123,6 +129,7 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
   const progress = { statement: 0, of: 0, entry: '' };
   const session = { name: 'schema', settings, progress: () => ({ ...progress }) };
   await longSession(destination, ctx, session, async (client) => {
+    // An interrupted copy can leave its temporary login roles behind.
     await dropCopyRoles(client);
     const statements = await readFact<SchemaStatement[]>(client, postData);
     if (!statements) {
@@ -139,6 +146,7 @@ export async function finishSchema(sessions: Sessions, pair: Pair, ctx: EffectCo
       if (statement.setsUp) await apply(client, statement, node);
       else await runOnce(client, `${postData}/${index}`, () => apply(client, statement, node));
     }
+    // The source database's limit was deferred, because it would have applied to the copy sessions.
     await applyConnectionLimit(client);
     if ((await readFact(client, analyzedFact)) !== undefined) return;
     progress.entry = 'ANALYZE';

@@ -8,9 +8,10 @@ import { queryTableSizes } from './pages.js';
 import { publishedTables } from './validation/row-hash.js';
 
 /**
- * Implements `MigrationFacet.tables`, which lists the tables to copy or validate with their sizes on one
- * cluster. With a replication direction, they are the published tables. Before replication starts, they are
- * the tables of the exported snapshot.
+ * Lists the tables that a major upgrade copies or validates, with their sizes on the cluster `side`. With a
+ * replication `direction`, they are the tables that its sender publishes. Before replication starts, they are
+ * the tables recorded with the snapshot for the initial copy. The source then reports the recorded sizes, so
+ * that a resumed copy uses the same page ranges.
  */
 export const createListTables =
   (sessions: Sessions): MigrationFacet['tables'] =>

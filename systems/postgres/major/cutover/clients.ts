@@ -9,6 +9,9 @@ import type { FenceFact } from './side-state.js';
  * Controls client access during the cutover of a major upgrade. Fencing a cluster uses these functions to
  * block writers with table locks, revoke `LOGIN` and terminate sessions. Activating a cluster uses them to
  * grant `LOGIN` again.
+ *
+ * Some roles must keep `LOGIN`. The database fence, a database setting that applies to new sessions, stops
+ * their writes. The write probe is rollgate's own test client.
  */
 
 /**
@@ -54,6 +57,8 @@ export async function endEarlierClients(
   const { rows } = await client.query<{ at: string; pids: number[] }>(
     `SELECT now()::text AS at, ARRAY(${loggingIn}) AS pids`,
   );
+  // The first branch terminates and lists the sessions that started before $1, in all databases if $3. The
+  // second lists the logins $2 that are still incomplete, so that a later poll can terminate them.
   const terminate = `
     SELECT ${describeSession}, pg_terminate_backend(a.pid) FROM pg_stat_activity a
      WHERE ${isClientSession} AND a.backend_start <= $1 AND ($3 OR a.datname = current_database())
@@ -168,6 +173,10 @@ export interface ClientRoles {
 /** An SQL condition that excludes superusers, replication roles, predefined roles and rollgate's role. */
 const isClientRole = "NOT rolsuper AND NOT rolreplication AND rolname !~ '^pg_' AND rolname <> current_user";
 
+/**
+ * Classifies the application roles of a fenced cluster by its fence record, because they are all `NOLOGIN` by
+ * now. `logins` lists the roles that the fence disabled, and `stay` the standby roles that it exempted.
+ */
 export async function readClientRoles(
   client: ClientBase,
   { logins, stay }: Pick<FenceFact, 'logins' | 'stay'>,
@@ -229,6 +238,7 @@ export async function blockWriters(
   limits: { pauseMs: number; deadline: number },
   ctx: EffectContext,
 ): Promise<number> {
+  // Writers queue behind a pending lock, so each attempt gets only a fraction of the allowed write pause.
   const timeoutMs = Math.max(10, Math.min(100, Math.floor(limits.pauseMs / 4)));
   const list = tables.map((table) => `ONLY ${table}`).join(', ');
   let requestedAt = 0;

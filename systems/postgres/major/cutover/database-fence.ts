@@ -8,20 +8,27 @@ import { isClientSession, isPatroniSession } from './clients.js';
 import { createTriggersStatement, databaseSettings, unfencedTables } from './fence-triggers.js';
 
 /*
- * NOLOGIN cannot stop the roles that rollgate, Patroni and the standbys use, and applications may share those roles. The database fence
- * stops them. It consists of ALTER DATABASE settings, so it changes atomically with the roles, survives restarts and failovers, and does
- * not depend on pg_hba.conf. rollgate's sessions override the settings with the startup options in `fenceBypass`.
+ * A major upgrade fences its inactive cluster against client writes, primarily by setting roles to NOLOGIN.
+ * That cannot stop the roles that rollgate, Patroni and the standbys use, and applications may share those
+ * roles. The database fence stops them. It consists of ALTER DATABASE settings, so it changes atomically with
+ * the roles, survives restarts and failovers, and does not depend on pg_hba.conf. rollgate's sessions
+ * override the settings with the startup options in `fenceBypass`. There are two methods:
  *
- * - `login`: `local_preload_libraries` names a missing library, so every login to the database fails. Any role may override this
- *   setting, unlike `session_preload_libraries`, so the unprivileged copy roles can pass and audit libraries stay loaded.
- * - `triggers`: logins succeed, and a trigger on each table rejects writes. Sessions are also read-only by default. That is no fence
- *   by itself, but it makes multi-host clients try their next host.
+ * - `login`: `local_preload_libraries` names a missing library, so every login to the database fails. Any
+ *   role may override this setting, unlike `session_preload_libraries`, so the unprivileged roles that copy
+ *   the data can pass and audit libraries stay loaded.
+ * - `triggers`: logins succeed, and a trigger on each table rejects writes while `fencedSetting` is set.
+ *   Sessions are also read-only by default. That is no fence by itself, but it makes multi-host clients try
+ *   their next host.
  *
  * Settings apply at login, so the caller must terminate existing sessions after the commit.
  */
 export type FenceMethod = 'login' | 'triggers';
 
-/** The method of the active fence, or `lifted` while read-only sessions may be left. Releases before 0.2.0 do not write it. */
+/**
+ * The row in rollgate's bookkeeping table (`factTable`) that holds the method of the active fence, or
+ * `lifted` while read-only sessions may be left. Releases before 0.2.0 do not write it.
+ */
 const methodFact = 'database-fence';
 
 /** Rejected clients see this name in their error message. */
@@ -71,6 +78,8 @@ export async function chooseFenceMethod(
   const dropsOptions =
     subscriber !== undefined &&
     subscriber % 10_000 < (sendsOptionsFrom[Math.floor(subscriber / 10_000)] ?? 0);
+  // Triggers are needed if the user sets the same parameter, if the subscriber could not log in ($1), or if
+  // Patroni manages the cluster ($2) and connects to this database.
   const needsTriggers = await yieldsRows(
     client,
     `SELECT WHERE ${hasUserLibraries} OR $1 AND current_setting('server_version_num')::int < 150000
@@ -120,7 +129,11 @@ export const unfenceBlock = `
   END IF;
   IF ${isFenced} THEN ${alterDatabase(`RESET ${fencedSetting}`)} END IF;`;
 
-/** PL/pgSQL. Sessions that logged in behind the fence would stay read-only. The sleep lets logins in progress become visible. */
+/**
+ * PL/pgSQL that terminates the sessions that logged in behind the fence, which would stay read-only. It
+ * targets superusers and replication roles, since application roles were NOLOGIN. The sleep lets logins in
+ * progress become visible.
+ */
 export const endReadOnlySessionsBlock = `
   DELETE FROM ${factTable} WHERE name = '${methodFact}' AND value = '"lifted"';
   IF FOUND THEN

@@ -19,6 +19,12 @@ import { openWriters } from './stray-writes.js';
  * Checks that the inactive (fenced) cluster of a major upgrade has accepted no client writes, which would
  * never reach the active cluster. The audit runs periodically during replication, and again before
  * finalization or a rollback would abandon such writes.
+ *
+ * The fence is a database setting that rejects clients, but a privileged client can bypass it.
+ * `findForeignWrites` finds such writes by decoding the WAL through `auditSlot`. The result is `intact`,
+ * `bypassed` (data was written, or the fence was lifted), or `unverified` (the WAL is unavailable). A fact is
+ * a named JSON row in rollgate's bookkeeping schema; `resolvedFact` holds the LSN up to which an operator has
+ * repaired the writes. `destination` is the target cluster.
  */
 
 /** Lets a repeated finalization continue after its first attempt has dropped the slot. An operator sets it to waive the comparison. */
@@ -43,9 +49,12 @@ export async function auditFence(
     locatePrimary(sessions, pair[side]),
     ifReachable(locatePrimary(sessions, pair[otherSide(side)])),
   ]);
-  // While both clusters are fenced, the cutover uses the slot.
+  // If the other cluster does not accept writes (`open`) either, a cutover is in progress and uses the audit
+  // slot.
   if (peer && !(await peer.on((client) => readSideState(client, otherSide(side)))).open) return undefined;
   return longSession(server, ctx, session, async (client) => {
+    // The target is audited only while it is fenced and subscribed. The source is audited until its cleanup,
+    // so that a fence that it has lost is reported as `unverified`.
     if (!(await (side === 'source' ? hasBookkeeping(client) : isAudited(client, side)))) return undefined;
     return audit(client, server, pair, side, ctx);
   });

@@ -40,6 +40,9 @@ import {
  * The sender's fence record (`FenceFact`, a JSON row in the bookkeeping table) gets its `position`, the final
  * LSN, when the fence is complete. Only then does the receiver get its permit, the row that allows it to
  * accept writes.
+ *
+ * Fencing revokes `LOGIN` and activates the database fence, which rejects either logins or, with triggers,
+ * writes (`method`). A row in the marker table proves by its arrival that the receiver has caught up.
  */
 
 /** The sessions and catalog data of one fencing attempt. */
@@ -55,6 +58,7 @@ export interface FenceSessions {
   /** A unique ID that distinguishes this attempt from earlier and concurrent ones. */
   readonly attempt: string;
   readonly holders: { readonly sender: SnapshotHolder; readonly receiver: SnapshotHolder };
+  /** The published tables, which the fence locks. */
   readonly tables: readonly string[];
   /** The marker table for this direction. */
   readonly markers: string;
@@ -115,6 +119,7 @@ export async function openFenceSessions(
   if (priorFence?.position) {
     // Check again, because a concurrent cutover could have used the permit until it was dropped above.
     await requireFenceable(sender, receiver, direction);
+    // The interrupted cutover may already have disabled (muted) the sender's publication.
     await sender.on((client) => unmuteSender(client, direction));
   }
 
@@ -291,6 +296,8 @@ function startUnfenceWatchdog(
   { side, attempt }: { side: Side; attempt: string },
   lifetimeMs: number,
 ): void {
+  // In the record, `until` is the deadline in epoch seconds, and `logins` lists the roles that lost `LOGIN`.
+  // The two included blocks lift the database fence and terminate the sessions that it made read-only.
   const text = `DO $watch$
     DECLARE
       ends timestamptz := clock_timestamp() + interval '${Math.ceil(lifetimeMs)} ms';

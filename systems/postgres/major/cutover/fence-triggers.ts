@@ -11,6 +11,9 @@ import { longSession } from '../long-session.js';
  * `triggers` in database-fence.ts). They do nothing until the database has the setting `rollgate.fenced`, so
  * they can be created before the write pause. Their function has its own schema, which stays on a retired
  * source.
+ *
+ * rollgate's own sessions pass by setting `rollgate.fenced` to `off`. `bypassDdlGuard` and
+ * `guardBypassSetting` pass a different barrier, the event triggers that block DDL during the upgrade.
  */
 
 /** A set-returning SQL expression for the `name=value` entries of ALTER DATABASE ... SET. */
@@ -108,6 +111,7 @@ function alterEachTable(
 /** Creates the triggers while the database serves clients. Idempotent. @throws FENCE_LATE */
 export const createFenceTriggers = (server: Server, timeoutMs: number, ctx: EffectContext): Promise<void> =>
   longSession(server, ctx, session, async (client) => {
+    // Called only for its error if a user schema has the same name.
     await hasFenceSchema(client);
     await client.query(`SET ${guardBypassSetting} = on; DO $$ BEGIN ${createFunction} END $$`);
     const locked = await alterEachTable(client, unfencedTables, timeoutMs, ctx);

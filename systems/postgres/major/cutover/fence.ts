@@ -83,6 +83,7 @@ export async function fence(
 ): Promise<SideFence> {
   const deadline = Date.now() + options.timeoutMs;
   const prepared = await openFenceSessions(sessions, pair, direction, options, ctx);
+  // `undefined` means that no step has affected clients yet. A resumed fence has already disabled logins.
   let reached: FenceStep | undefined = prepared.priorFence && 'closed';
   const onStep = async (step: FenceStep): Promise<void> => {
     reached = step;
@@ -90,6 +91,8 @@ export async function fence(
   };
   try {
     await requireSameReceiver(prepared, direction);
+    // Fails if a write was committed while the sender's publication was disabled, and so was never
+    // replicated.
     await requireAllSent(prepared.control, prepared.sender.node, direction);
     const checkMs = await waitUntilReady(prepared, direction, options.maxWritePauseMs, deadline, ctx);
     const lockDeadline =
@@ -147,7 +150,8 @@ async function waitUntilReady(
       await waitForLowLag(prepared, direction, pauseMs, deadline, ctx);
       await requireStandbys(prepared, direction, Math.max(0, deadline - Date.now()), ctx);
     }
-    // An upgrade that an earlier release started has no audit slot to prepare.
+    // The audit slot lets the cutover decode the WAL for writes that bypassed the fence. `prepareAuditSlot`
+    // creates it and times a trial run. An upgrade that an earlier release started has no such slot.
     if (markers === legacyMarkerTable) return pauseMs;
     const decodeMs = await sender.on((client) => prepareAuditSlot(client, sender.node, direction, trialMs), {
       statementTimeoutMs: Math.max(10_000, trialMs),
@@ -318,6 +322,8 @@ async function disableLogins(
       until,
     };
     const name = fenceFact(senderOf(direction));
+    // Take over the prior record only if no other attempt has, and no concurrent cutover has disabled the
+    // sender's publication (`muted`).
     const { rowCount } = priorFence
       ? await control.query(
           `UPDATE ${factTable} SET value = $2 WHERE name = $1 AND value ->> 'attempt' = $3 AND value -> 'muted' IS NULL`,
@@ -349,8 +355,8 @@ async function requireStandbys(
 }
 
 /**
- * Records the final LSN. This is the fence's last write on the sender, so a later transaction ID reveals
- * other writers.
+ * Records the final LSN. This is the fence's last write on the sender, so a transaction ID after the one
+ * stored in `last` reveals other writers. `last` is null if an older transaction is still open.
  */
 async function recordPosition(
   control: ClientBase,

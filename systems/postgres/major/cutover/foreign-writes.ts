@@ -14,6 +14,10 @@ import { changedRelations, flushForDecoding } from './stray-writes.js';
  * A write on a fenced cluster is never replicated. To detect one without relying on the fence, the slot `rollgate_look` stays on the
  * cluster for as long as it receives replication. Each call decodes the new WAL, records the tables that were changed by anything but
  * rollgate's subscription, and only then advances the slot. A crash therefore repeats a finding but cannot lose one.
+ *
+ * The fenced cluster is the one of a major upgrade that must reject clients: the target before the cutover,
+ * and the source after it. Its data publication is muted (publishes nothing), so decoding uses a separate
+ * audit publication. A fact is a named JSON row in rollgate's bookkeeping table.
  */
 
 /**
@@ -35,6 +39,7 @@ const incoming = (side: Side): Direction => (side === 'source' ? 'back' : 'forwa
  */
 async function fencedSince(client: ClientBase, side: Side): Promise<string | undefined> {
   const { open, fence } = await readSideState(client, side);
+  // A cluster that accepts writes (`open`) has no fence record, and so yields `undefined`.
   return open || fence ? fence?.muted : '0/0';
 }
 
@@ -59,6 +64,8 @@ export async function findForeignWrites(
     // The activity's timeout limits this loop. Progress is kept in the slot.
     await waitUntil(() => auditBatch(client, side, since, end), { pollMs: 50 }, ctx);
   }
+  // Select the findings that are newer than both the fence and the last repair. CASE keeps the values of
+  // other facts from being cast to an LSN.
   const tables = await queryValues<string>(
     client,
     `SELECT substr(name, length($1) + 1) FROM ${factTable}

@@ -18,6 +18,12 @@ import { endReadOnlySessions } from './database-fence.js';
 import { readSideState } from './side-state.js';
 import { liftFence } from './unfence.js';
 
+/*
+ * Disaster recovery for a major upgrade whose target cluster (`destination`) was lost after the cutover. At
+ * that point, the source is fenced (rejects clients), its `forward` publication is muted (publishes nothing),
+ * and it subscribes to the target through reverse replication (`back`).
+ */
+
 /**
  * Enables writes on the source again after the target was permanently lost, and removes rollgate's objects.
  *
@@ -49,6 +55,7 @@ export async function openSurvivor(
     uncertain: sequences.map((entry) => entry.name).filter((name) => !ownedNames.has(name)),
     at: new Date().toISOString(),
   };
+  // rollgate's bookkeeping schema is dropped last, so its absence means that an earlier attempt has finished.
   if (await source.on(hasBookkeeping)) {
     await stopStream(sessions, pair, 'back', ctx);
     await source.on((client) => reopen(client, owned, sequences), { statementTimeoutMs: 600_000 });
@@ -83,6 +90,7 @@ async function reopen(
     await liftFence(client, 'source', fence);
     await unmute(client, 'forward');
   });
+  // Sessions that logged in while the database was fenced would stay read-only.
   await endReadOnlySessions(client);
 }
 

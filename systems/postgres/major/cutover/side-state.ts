@@ -15,6 +15,10 @@ import { factTable, hasBookkeeping } from '../bookkeeping.js';
  * accepts writes. A cutover writes a fence fact on the sender and then a permit on the receiver, and finally
  * exchanges the permit for an opened fact. The module also has the cutover's helpers for synchronous
  * replication and marker rows.
+ *
+ * A fact is a named JSON row. The sender gives up the writes and the receiver takes them over; a side is
+ * `source` or `destination` (the target). A fence locks clients out, and a permit allows the receiver to be
+ * activated once. Reverse replication (`back`) keeps the source current after the cutover.
  */
 
 /** Identifies a cluster and the upgrade in which it takes part. */
@@ -65,6 +69,7 @@ export interface FenceFact {
 /** The record of the cutover or failback that enabled writes on a cluster. */
 export interface OpenedFact {
   readonly direction: Direction;
+  /** The number of sequences whose values were copied. */
   readonly sequences: number;
   /** An ISO 8601 timestamp. */
   readonly at: string;

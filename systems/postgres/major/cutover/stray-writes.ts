@@ -7,9 +7,11 @@ import { isWriting } from '../stream/muting.js';
 import type { FenceFact } from './side-state.js';
 
 /*
- * Detects stray writes, which bypassed the fence during a cutover. Replication does not reveal them, because
- * a muted publication skips them and the subscriber still acknowledges their LSN. The WAL is therefore
- * decoded through a separate audit slot, with a publication that is never muted.
+ * In the cutover of a major upgrade, the sender (the cluster that gives up the writes) is fenced against
+ * clients, and its publication is muted so that it publishes nothing. This module detects stray writes, which
+ * bypassed the fence. Replication does not reveal them, because a muted publication skips them and the
+ * subscriber still acknowledges their LSN. The WAL is therefore decoded through a separate audit slot, with a
+ * publication that is never muted.
  * https://www.postgresql.org/docs/17/functions-admin.html#FUNCTIONS-REPLICATION
  */
 
@@ -144,6 +146,10 @@ export const changedRelations = `LATERAL (
     FROM chr(get_byte(data, 0)) AS letter,
          generate_series(1, CASE WHEN letter = 'T' THEN ${int32At('2')} WHEN letter IN ('I', 'U', 'D') THEN 1 END) AS n) AS changed`;
 
+/**
+ * Counts the changes after `afterLsn` without advancing the slot. rollgate's own marker rows, which a legacy
+ * upgrade publishes with the user's tables, are ignored. `options` holds further pgoutput arguments.
+ */
 const countChanges = (
   client: ClientBase,
   { slot, publication, options = '' }: { slot: string; publication: string; options?: string },

@@ -21,6 +21,14 @@ import { endReadOnlySessions, unfenceDatabase } from './database-fence.js';
 import { unmuteSender } from './mute-sender.js';
 import { fenceFact, type FenceFact, compareWithReceiver, permitFact, readSideState } from './side-state.js';
 
+/*
+ * The cutover of a major upgrade fences the sender by revoking `LOGIN` and changing database settings, and
+ * records that in a `FenceFact`, a JSON row in the bookkeeping table. Once the receiver has caught up, the
+ * record gets the final LSN (`position`), and the receiver gets a permit, a row that it must consume to
+ * accept writes. The fence also leaves a validation snapshot on each cluster, and an audit slot on the sender
+ * for detecting writes that bypass it.
+ */
+
 /**
  * Reverts the fence of an unfinished cutover, so that the sender (the cluster that had the writes) accepts
  * clients again.
@@ -47,7 +55,8 @@ export async function unfence(
     await sender.on((client) => dropSlot(client, auditSlot, ctx));
   };
   const isIncomplete = fence !== undefined && fence.position === undefined;
-  // The watchdog may have lifted the fence already. The snapshots and the audit slot must still be released.
+  // A watchdog on the server lifts an incomplete fence at its deadline, so the record may be gone already.
+  // The snapshots and the audit slot must still be released.
   if (!fence || (isIncomplete && (await sender.on((client) => liftIncompleteFence(client, direction))))) {
     await release();
     const peer = await primaryOrError(sessions, pair[receiverOf(direction)]);
@@ -57,6 +66,8 @@ export async function unfence(
   }
   const receiver = await locatePrimary(sessions, pair[receiverOf(direction)]);
   const state = await receiver.on(async (client) => {
+    // Besides `another server`, the result can be `ended`: the receiver has finalized this upgrade and has
+    // the writes.
     const fenceState = await compareWithReceiver(client, fence);
     if (fenceState !== 'the same') return fenceState;
     await dropFacts(client, [permitFact(receiverOf(direction))]);
@@ -77,6 +88,7 @@ export async function unfence(
     );
   }
   await sender.on((client) =>
+    // The cutover may have disabled (muted) the publication. Enable it in the commit that readmits clients.
     unmuteSender(client, direction, (current) => liftFence(client, senderOf(direction), current)),
   );
   await release();
@@ -105,6 +117,7 @@ function liftIncompleteFence(client: ClientBase, direction: Direction): Promise<
 
 /** Restores the client access that a fence has removed. Runs in the caller's transaction. */
 export async function liftFence(client: ClientBase, side: Side, { logins }: FenceFact): Promise<void> {
+  // The cutover suspends FORCE ROW LEVEL SECURITY, which would stop incoming replication.
   await restoreForcedRls(client);
   await setLogIn(client, logins, 'LOGIN');
   await unfenceDatabase(client);

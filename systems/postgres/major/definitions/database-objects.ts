@@ -22,8 +22,15 @@ import {
 } from './definition.js';
 
 /*
- * The catalog queries with which the schema comparison describes everything except relations: routines,
- * types, extensions, roles, settings and the database itself. definition.ts defines the format of their rows.
+ * A major upgrade runs these catalog queries on both clusters and compares the results, because logical
+ * replication does not replicate DDL. They describe everything except relations: routines, types, extensions,
+ * roles, settings and the database itself. rollgate's own objects and settings are excluded.
+ *
+ * Each row has a unique name (`object`), the containing object (`parent`), and the attributes to compare as
+ * JSON (`aspects`), in which the key `''` holds the definition itself. `parsed` lists the fragments whose
+ * text varies between versions, which the target reparses before they are compared. `privileges` adds one
+ * aspect per grantee; its `kind` is the `acldefault` type for a NULL ACL. `majors.local` is the version of
+ * the queried server, and `majors.lower` the older of the two.
  */
 
 const upgradePublications = rollgatePublications.map((n) => escapeLiteral(n)).join(', ');
@@ -271,8 +278,8 @@ const types: DefinitionQuery = (majors) => `
      AND NOT EXISTS (SELECT FROM pg_type e WHERE e.typarray = t.oid)`;
 
 /**
- * Describes the roles, whose changes the DDL guard cannot block. `LOGIN` is not compared, because fencing
- * changes it. Replication roles may have a different password on each cluster.
+ * Describes the roles, whose changes event triggers cannot block. `LOGIN` is not compared, because rollgate
+ * revokes it on the inactive cluster. Replication roles may have a different password on each cluster.
  * https://www.postgresql.org/docs/18/catalog-pg-authid.html
  */
 const roles: DefinitionQuery = () => `

@@ -14,6 +14,13 @@ import { type Definition, type DefinitionQuery, secretPrefix } from './definitio
 import { forcedRowSecurity, relationQueries } from './relations.js';
 import { readKeywords, respell, unquoteKeywords } from './spelling.js';
 
+/*
+ * Logical replication does not replicate DDL, so a major upgrade compares the schemas of its source and
+ * target (`destination`) clusters. A `Definition` has a unique name (`object`), its container (`parent`), and
+ * its attributes as text (`aspects`, where the key `''` is the definition itself). `parsed` holds the
+ * fragments that each PostgreSQL version may print differently.
+ */
+
 const queries: readonly DefinitionQuery[] = [...relationQueries, ...databaseQueries];
 
 /**
@@ -44,6 +51,7 @@ export function createCompareDefinitions(sessions: Sessions): MigrationFacet['co
       ...(await destination.on(rewindRoles)),
     ];
     const [sourceWords, targetWords] = [await source.on(readKeywords), await destination.on(readKeywords)];
+    // A name that is a keyword in only one version is quoted by only one server, which is not a difference.
     const unshared = [...sourceWords, ...targetWords].filter(
       (word) => sourceWords.includes(word) !== targetWords.includes(word),
     );

@@ -15,8 +15,15 @@ import {
 } from './definition.js';
 
 /*
- * The catalog queries with which the schema comparison describes schemas, relations and their columns,
- * constraints, indexes and other parts. definition.ts defines the format of their rows.
+ * A major upgrade runs these catalog queries on both clusters and compares the results, because logical
+ * replication does not replicate DDL. They describe schemas, relations and their columns, constraints,
+ * indexes and other parts.
+ *
+ * Each row has a unique name (`object`), the containing object (`parent`), and the attributes to compare as
+ * JSON (`aspects`), in which the key `''` holds the definition itself. `parsed(kind, context, texts)` lists
+ * the fragments whose text varies between versions, which the target reparses before they are compared; the
+ * context of an expression is its FROM clause. `privileges` adds one aspect per grantee; its `kind` is the
+ * `acldefault` type for a NULL ACL. `majors.local` is the version of the queried server.
  */
 
 /** An SQL expression for the type and name of relation `c` in schema `n`, such as `table public.orders`. */
@@ -45,7 +52,7 @@ const schemas: DefinitionQuery = (majors) => `
 /** Builds the `parsed` column for expressions over the columns of relation `c`. */
 const expressions = (texts: string): string => parsed('expression', relationName, texts);
 
-/** Returns an SQL array of the key expressions and the predicate of an index. */
+/** Returns an SQL array of an index's key expressions (where `indkey` is 0), followed by its predicate. */
 const indexExpressions = (oid: string): string => `ARRAY(
   SELECT CASE WHEN n <= i.indnatts THEN pg_get_indexdef(i.indexrelid, n, false) ELSE pg_get_expr(i.indpred, i.indrelid) END
     FROM pg_index i, generate_series(1, i.indnatts + 1) n
@@ -177,7 +184,10 @@ const indexes: DefinitionQuery = () => `
     FROM ${userRelations} JOIN pg_index g ON g.indrelid = c.oid JOIN pg_class x ON x.oid = g.indexrelid
    WHERE NOT EXISTS (SELECT FROM pg_constraint k WHERE k.conindid = x.oid AND k.contype IN ('p', 'u', 'x'))`;
 
-/** The triggers that partitions inherit from their parent are omitted. */
+/**
+ * Omits the triggers that partitions inherit, and those with which rollgate blocks writes on the inactive
+ * cluster.
+ */
 const triggers: DefinitionQuery = () => `
   SELECT ${relationLabel} AS parent, ${relationLabel} || ', trigger ' || quote_ident(t.tgname) AS object,
          ${aspects({

@@ -16,6 +16,10 @@ import { triggerCheck } from './objects.js';
  * Preflight checks for the code that runs when a row is written: check constraints, domains, generated
  * columns, index expressions and partition keys. The copy and replication run this code again, later, with
  * other privileges and an empty `search_path`. It could then reject valid rows or escalate privileges.
+ *
+ * The checks belong to a major upgrade, which copies the rows to a new cluster and then replicates in either
+ * direction. Each reports a blocker if its query returns rows, and `acceptAs` names the `--accept` value that
+ * waives it. The DDL guard is the set of event triggers that freezes the schema during the upgrade.
  */
 
 /** A FROM clause for the columns (`a`) of the user's tables (`c`). */
@@ -48,8 +52,10 @@ const countMatches = (pattern: string): string =>
   `(SELECT count(*) FROM regexp_matches(r.tree, ${pattern}, 'g'))`;
 
 /**
- * The CTE `called`, which lists each `function` that runs directly when a row of `relation` is written.
- * `early` means that merely planning a query on the table may run it, because it is an SQL function or is
+ * Defines two CTEs. `runs` lists each stored expression (`tree`) of a `relation` with its `pg_depend`
+ * address: table checks, domain checks, generated columns, indexes, extended statistics and partition keys,
+ * in that order. `called` lists each `function` that these call directly. `early` means that merely planning
+ * a query on the table may run it, because it is an SQL function, has a call in an argument default, or is
  * called without a column argument. https://www.postgresql.org/docs/18/catalog-pg-depend.html
  */
 const called = `${typeParts},

@@ -4,6 +4,12 @@ import { mayDifferBetweenClusters } from '../../server/reviewed-settings.js';
 import { describeValue, readSettings } from '../../server/effective-settings.js';
 import { type Inspected, obstacleOn, obstaclesFrom, serverLabel, type UpgradeCheck } from './check.js';
 
+/*
+ * A major upgrade moves clients to a separately configured target cluster (`destination`). These checks
+ * compare the two primaries and return blockers (obstacles), which an operator can waive with `--accept` and
+ * the name in `acceptAs`.
+ */
+
 /** Returns the preflight checks for server configuration that would change for clients at the cutover. */
 export const configurationChecks = (source: Inspected, destination: Inspected): UpgradeCheck[] => [
   { what: 'the settings that affect clients', run: () => settingObstacles(source, destination) },
@@ -98,7 +104,10 @@ async function settingObstacles(source: Inspected, destination: Inspected): Prom
   }));
 }
 
-/** Every other setting of the source must be equal too, unless it is on the reviewed list. */
+/**
+ * Reports differences in all settings outside {@link mustMatch}, except those known to be allowed to differ
+ * between clusters.
+ */
 export async function otherSettingObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const [from, to] = [await readSettings(source.client), await readSettings(destination.client)];
   const diffs = Object.entries(from.settings).flatMap(([name, original]) => {

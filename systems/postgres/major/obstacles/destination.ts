@@ -9,6 +9,12 @@ import type { Inspected, UpgradeCheck } from './check.js';
 import { majorOf, obstaclesFrom, serverLabel } from './check.js';
 import { roleObstacles } from './roles.js';
 
+/*
+ * A major upgrade restores the source's schema and rows into a target cluster (`destination`) that the
+ * operator provides. Each check here queries the two primaries, and `obstaclesFrom` turns a nonempty list of
+ * findings into one blocker.
+ */
+
 /** Returns the preflight checks that the target is empty and supports everything that the source uses. */
 export function destinationChecks(source: Inspected, destination: Inspected): UpgradeCheck[] {
   return [
@@ -117,7 +123,10 @@ export async function requireEmpty(server: Omit<ConnectedServer, 'side'>): Promi
   );
 }
 
-/** Reports a blocker if the database contains any user object. */
+/**
+ * Reports a blocker if the database contains any user object. rollgate's publications ($1) and event triggers
+ * ($2) do not count. `rank` only orders the message.
+ */
 async function checkEmpty(server: ConnectedServer): Promise<Obstacle[]> {
   const names = await queryValues<string>(
     server.client,

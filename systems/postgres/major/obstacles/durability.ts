@@ -64,7 +64,10 @@ export const receiverNotes = async ({ client, cluster }: Inspected): Promise<str
       `${name} streams WAL from ${cluster.name} and is not redirected at the cutover, so you must set up an equivalent WAL backup for the target cluster`,
   );
 
-/** See `MigrationFacet.followUps`. */
+/**
+ * Returns the tasks left to the operator at finalization: each protection that the source has and the target
+ * still lacks.
+ */
 export async function durabilityFollowUps(
   sessions: Sessions,
   { source, destination }: Pair,

@@ -40,12 +40,12 @@ const foreignKeys = `
 const totalTimeoutMs = 60_000;
 
 /**
- * Verifies before the initial copy that no source row violates a foreign key, as can happen while triggers
- * are disabled. Otherwise, creating the key on the target would fail only after the whole copy. Keys that
- * cannot be checked in time are skipped.
+ * Verifies before the initial copy of a major upgrade that no source row violates a foreign key, as can
+ * happen while triggers are disabled. Otherwise, creating the key on the target would fail only after the
+ * whole copy. Keys that cannot be checked in time are skipped, since the target still validates them.
  *
- * Reading user tables can run their owners' code, so call this only after the DDL guard is installed and
- * `requireTrustedCode` has passed.
+ * Reading user tables can run their owners' code as a superuser, so call this only after DDL is blocked and
+ * `requireTrustedCode` has ruled out such code.
  * @throws SYSTEM_REFUSED
  */
 export const requireNoOrphans = (

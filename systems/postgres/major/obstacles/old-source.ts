@@ -5,6 +5,12 @@ import { isExtensionMember, relationName, userTables } from '../bookkeeping.js';
 import { type Inspected, type UpgradeCheck, checkFrom } from './check.js';
 import { majorOf, nameCheck, serverLabel } from './check.js';
 
+/*
+ * A major upgrade replicates from the source to a new target cluster (`destination`), and in reverse after
+ * the cutover so that a rollback remains possible. The old version must therefore work as both publisher and
+ * subscriber. Each check reports one blocker if it finds anything.
+ */
+
 /**
  * The minor releases of May 8, 2025, by major version. In earlier ones, logical decoding can use stale
  * catalog data, such as an old publication definition, and lose rows.

@@ -18,6 +18,12 @@ import { objectChecks } from './objects.js';
 import { identityCheck, checkSuperuser, serverChecks, synchronousChecks } from './server.js';
 import { tableChecks } from './tables.js';
 
+/*
+ * In a cutover (direction `forward`), the source is the sender and the target (`destination`) the receiver of
+ * the writes. In a failback (`back`), the roles are reversed. An obstacle is a blocker. The DDL guard is the
+ * set of event triggers that blocks schema changes during the upgrade.
+ */
+
 /**
  * Repeats the preflight checks during a major upgrade, before writes switch clusters. They find data on the
  * sender that is not replicated, and conditions that keep either server from sending or applying changes.
@@ -40,6 +46,10 @@ export const createRecheck =
       return obstacles;
     });
 
+/**
+ * Selects the checks for one cluster. Only the sender's data is checked, and the target's readiness only
+ * before a cutover.
+ */
 function checksFor(
   sessions: Sessions,
   servers: Readonly<Record<Side, Inspected>>,

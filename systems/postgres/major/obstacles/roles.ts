@@ -5,11 +5,18 @@ import { settingsOf } from '../../server/sessions.js';
 import { isRewindRole } from '../cutover/clients.js';
 import { type Inspected, obstaclesFrom, serverLabel } from './check.js';
 
+/*
+ * A major upgrade copies the source's roles to the target cluster (`destination`), and sets the application
+ * roles there to NOLOGIN until the cutover. A role that already exists on the target keeps its attributes and
+ * memberships, so they must not conflict with the source's, but it receives the source's password.
+ */
+
 interface Role {
   /** The name, quoted if necessary. */
   readonly name: string;
   /** The cluster may need the role for its own operation, so it is not fenced by `NOLOGIN`. */
   readonly isOperational: boolean;
+  /** Whether the role can log in and has objects, privileges or sessions in another database. */
   readonly isUsedElsewhere: boolean;
   readonly attributes: Readonly<Record<string, string>>;
   readonly groups: readonly string[];
@@ -18,8 +25,8 @@ interface Role {
 }
 
 /**
- * The preflight check that the target's existing roles can serve the source's clients. It ignores
- * `settings.user`.
+ * Returns the blockers among the target's existing roles, ignoring those that rollgate connects as
+ * (`settings.user`).
  */
 export async function roleObstacles(source: Inspected, destination: Inspected): Promise<Obstacle[]> {
   const users = [settingsOf(source.cluster).user, settingsOf(destination.cluster).user];

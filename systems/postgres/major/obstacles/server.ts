@@ -40,6 +40,12 @@ import {
 /*
  * Server-level preflight checks for a major upgrade: versions, privileges, replication settings, resource
  * limits and disk space.
+ *
+ * The upgrade copies the source to a target cluster (`destination`), replicates to it, and replicates in
+ * reverse after the cutover. The fence is the step that locks clients out of the inactive cluster. An
+ * obstacle is a blocker, which an operator can waive if it has `acceptAs`. rollgate's subscriptions and WAL
+ * senders are named after its slots, so `rollgateSlots` excludes all three when the checks are repeated
+ * during an upgrade.
  */
 
 /**
@@ -422,6 +428,7 @@ const retainedFraction = 0.5;
 const fallbackLimit =
   "SELECT greatest(pg_database_size(current_database()), 16 * pg_size_bytes(current_setting('max_wal_size')))::float8";
 
+/** Computes how many bytes of WAL a slot may retain before rollgate drops it to protect the disk. */
 export const createWalLimit =
   (host: HostLookup): WalLimit =>
   async ({ cluster, node, on }, ctx) => {

@@ -6,6 +6,13 @@ import { typeParts, userColumns } from './code.js';
 import { type Inspected, type UpgradeCheck, checkFrom } from './check.js';
 import { majorOf, nameCheck, serverLabel, rowCheck } from './check.js';
 
+/*
+ * Table-level preflight checks for a major upgrade. Each reports one blocker if its query returns rows. The
+ * imported SQL fragments define the aliases: `userTables` joins `pg_class c` and `pg_namespace n`, and
+ * `userColumns` adds `pg_attribute a`. `typeParts` is the CTE `parts`, which pairs each column type (`root`)
+ * with itself and every type nested in it (`oid`).
+ */
+
 interface Column {
   /** The name, qualified with its schema and table. */
   readonly name: string;

@@ -12,6 +12,10 @@ import { readSideState } from '../cutover/side-state.js';
  * cluster's publication is therefore muted: it keeps its tables but publishes no operations. Decoding uses
  * the publication as it was at the time of each change, however late the change is read.
  * https://www.postgresql.org/docs/17/sql-alterpublication.html
+ *
+ * The inactive cluster is fenced (rejects clients), and the active one is `open`. The source publishes the
+ * direction `forward`, and the target `back`. Marker rows are rollgate's test writes, whose arrival shows
+ * that the subscriber has caught up.
  */
 
 export const allOperations = 'insert, update, delete, truncate';
@@ -37,6 +41,7 @@ export async function unmute(client: ClientBase, direction: Direction): Promise<
     `SELECT current_setting('server_version_num')::int / 10000 ${lacksOperations}`,
     [name],
   );
+  // The query returns no row if the publication is missing or already unmuted.
   if (version === undefined) return;
   await client.query(`${bypassDdlGuard}; ALTER PUBLICATION ${name} SET (publish = '${allOperations}')`);
   if (version < 14) await endTransactions(client);

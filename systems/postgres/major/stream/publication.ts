@@ -22,6 +22,12 @@ import { allOperations } from './muting.js';
 /*
  * Manages the publisher's part of a major upgrade's logical replication: its publications and replication
  * slots.
+ *
+ * The source publishes the direction `forward`, and the target `back`. The inactive cluster is fenced
+ * (rejects clients), and its data publication is muted (publishes no operations) so that rows do not loop.
+ * The other two publications are never muted. One carries marker rows, whose arrival proves that the
+ * subscriber has caught up. The audit publication is only decoded locally, to detect writes that bypassed the
+ * fence.
  */
 
 const quoted = (table: string): string => table.split('.').map(escapeIdentifier).join('.');
@@ -80,6 +86,7 @@ interface Publication {
 async function wantedPublications(client: ClientBase, direction: Direction): Promise<Publication[]> {
   const name = streamName(direction);
   const tables = (await replicatedTables(client)).map((t) => t.table);
+  // An upgrade that an earlier release started keeps its single publication, which is never muted.
   if (await isLegacyUpgrade(client)) return [{ name, tables: [...tables, quoted(legacyMarkerTable)] }];
   const { open } = await readSideState(client, senderOf(direction));
   return [

@@ -35,6 +35,16 @@ import {
   subscriptionConninfo,
 } from './subscription.js';
 
+/*
+ * At most one cluster of a major upgrade accepts writes (is `open`). The other is fenced against clients, and
+ * its publication is muted (publishes nothing) so that rows do not loop. While it receives replication, it is
+ * audited: its WAL is decoded through `auditSlot` and an audit publication to detect client writes. Marker
+ * rows are rollgate's test writes, whose arrival proves that the receiver has caught up.
+ *
+ * `limitRetainedWal` starts a watchdog that drops a slot before it fills the disk. `primaryOrError` returns
+ * an error value for an unreachable cluster.
+ */
+
 export type StreamFacet = Pick<MigrationFacet, 'startStream' | 'stream' | 'stopStream'>;
 
 /**
@@ -59,7 +69,10 @@ export function createStream(sessions: Sessions, walLimit?: WalLimit): StreamFac
 /** Creating a slot waits for all open write transactions, so it needs a longer timeout. */
 const longTimeout = { statementTimeoutMs: 60_000 };
 
-/** Creates the slot of foreign-writes.ts on a destination that has never accepted writes. Later, each fence creates that slot. */
+/**
+ * Creates the audit slot on a target that has never accepted writes (`opened`). Later, each cutover creates
+ * that slot on the cluster that it fences. A legacy upgrade, which an earlier release started, has none.
+ */
 async function startDestinationAudit(
   sessions: Sessions,
   pair: Pair,
@@ -212,6 +225,7 @@ async function stopReceiving(
 const stopSending = ({ on }: Server, direction: Direction, ctx: EffectContext): Promise<void> =>
   on(async (client) => {
     await dropSlot(client, streamName(direction), ctx);
+    // A fenced sender that still receives the opposite stream needs its audit slot and publication.
     const keepsAudit = await isAudited(client, senderOf(direction));
     if (!keepsAudit) await dropSlot(client, auditSlot, ctx);
     const publications = publicationsOf(direction).filter(
@@ -359,6 +373,7 @@ async function currentError(
     return `the apply worker for subscription ${name} on ${receiver.node} exited (see the server log for the cause)`;
   }
   if (before.errors === 0) return undefined;
+  // The error count is cumulative, so it matters only if the worker is down or the count is still rising.
   const current = await poll(read, (s) => s?.running !== true || s.errors !== before.errors, briefly, ctx);
   if (!current || (current.running && current.errors === before.errors)) return undefined;
   const conflicts = Object.entries(current.conflicts).map(([kind, count]) => `${kind} ${count}`);

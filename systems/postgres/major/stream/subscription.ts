@@ -8,7 +8,12 @@ import { applicationName, type Sessions, settingsOf } from '../../server/session
 import type { PostgresSettings } from '../../settings.js';
 import { dropFacts, hasBookkeeping, readFact, suppressLogging, writeFact } from '../bookkeeping.js';
 
-/* Manages the subscriber's part of a major upgrade's logical replication. */
+/*
+ * Manages the subscriber's part of a major upgrade's logical replication.
+ *
+ * A fact is a named JSON row in rollgate's bookkeeping table. The DDL guard is the set of event triggers that
+ * blocks schema changes during the upgrade.
+ */
 
 /** The state of a subscription. https://www.postgresql.org/docs/17/catalog-pg-subscription.html */
 export interface StreamSubscription {
@@ -108,8 +113,8 @@ export async function createSubscription(
     `slot_name = ${name}, create_slot = false, copy_data = false, enabled = true`,
     `synchronous_commit = '${commitLevel(spec.flushesEach)}'`,
     ...(version >= 14 ? [`streaming = ${version >= 16 ? 'parallel' : 'on'}`] : []),
-    // This is a second safeguard against loops, after muting.ts. It is silently ignored with an older
-    // publisher.
+    // The clusters subscribe to each other. Disabling the inactive one's publication prevents loops, and this
+    // is a second safeguard. It is silently ignored with an older publisher.
     ...(Math.min(version, sender.version) >= 16 ? ['origin = none'] : []),
   ];
   await runDdl(client, async () => {

@@ -7,6 +7,12 @@ import { yieldsRows } from '../../server/query.js';
 import { dropFacts, factTable, holdPrefix, readFact } from '../bookkeeping.js';
 import { openHolder, releaseSnapshot } from '../held-snapshot.js';
 
+/*
+ * Limits the WAL that the replication slots of a major upgrade retain: those of logical replication
+ * (`forward`, `back`), those of physical standbys, and the audit slot, which detects client writes on the
+ * inactive (fenced) cluster. A fact is a named JSON row in rollgate's bookkeeping table.
+ */
+
 /** Returns how many bytes of WAL a server may retain for one of rollgate's slots. */
 export type WalLimit = (sender: Server, ctx: EffectContext) => Promise<number>;
 
@@ -41,9 +47,13 @@ export async function limitRetainedWal(
 ): Promise<void> {
   const slot = escapeLiteral(`rollgate_${name}`);
   const holder = `wal-${name}`;
+  // The watchdog holds no snapshot, but uses the same kind of named session that survives a disconnect. This
+  // call terminates the previous watchdog.
   await releaseSnapshot(sender, holder);
   await sender.on((client) => dropFacts(client, [droppedFact(name)]));
   const { client, end } = await openHolder(sender, holder);
+  // An active slot cannot be dropped, so the loop terminates its WAL sender and waits up to 5 s for it to
+  // exit. If the slot is in use again, the next iteration retries.
   const text = `DO $watch$
     DECLARE seen record;
     BEGIN

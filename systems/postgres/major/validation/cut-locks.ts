@@ -7,6 +7,9 @@ import { applicationName, keepalives, type DedicatedSession } from '../../server
 /*
  * The locking primitives with which exact-cut.ts takes matching snapshots of both clusters. The publisher's
  * snapshot is taken under table locks and followed by a marker row, at which a trigger pauses the subscriber.
+ *
+ * Such a pair of snapshots is a cut, at which a major upgrade compares its source and target while writes
+ * continue.
  */
 
 /** A snapshot whose exporting transaction is still open. */
@@ -52,6 +55,8 @@ export async function lockAndMark(
     );
     return snapshot;
   } catch (error) {
+    // If the server terminated the session, `lost()` has the SQLSTATE of the cause, which the query's error
+    // may lack.
     if (isLockFailure(sqlState(locker.lost()) ? locker.lost() : error)) return undefined;
     throw error;
   }

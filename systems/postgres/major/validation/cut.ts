@@ -22,6 +22,14 @@ import { type ExactCut, takeExactCut } from './exact-cut.js';
 import { cutLock, type ExportedSnapshot, openLockSession } from './cut-locks.js';
 import { readSnapshot } from './row-hash.js';
 
+/*
+ * Provides the snapshots at which a major upgrade compares its source and target (`destination`). A snapshot
+ * is held under a name by a sleeping server session, which outlives the worker. While replication runs in a
+ * `direction`, `takeExactCut` pauses writes briefly to export snapshots of both clusters after the same
+ * commit. Before that, the source's snapshot for the initial copy (the `export`) is used. A fact is a named
+ * JSON row in rollgate's bookkeeping table.
+ */
+
 /**
  * Creates and releases cuts. A cut (consistency point) is a pair of held snapshots, one on each cluster, that
  * must contain the same rows, so validation can compare them while writes continue. A cut exists only once it

@@ -18,6 +18,10 @@ import { rangeScanSql, wasRewritten } from '../pages.js';
 /*
  * Computes the table checksums with which a major upgrade validates its copy. Each server hashes its own rows
  * at a held snapshot, in a way that gives equal results across PostgreSQL versions.
+ *
+ * A held snapshot is exported by a sleeping session, whose `application_name` starts with `holdPrefix` and
+ * ends with the snapshot ID. A cut is a pair of such snapshots, one per cluster (`side`), that must contain
+ * the same rows.
  */
 
 export interface TableColumn {
@@ -202,6 +206,7 @@ async function watchBackend(
   }
 }
 
+/** `void` tells the workflow that the table must be compared at a later snapshot. */
 const unreadableRange: RangeHash = { rows: 0, sum: '0', void: true };
 
 /**

@@ -1,7 +1,11 @@
 import { escapeIdentifier } from 'pg';
 import { asText, rowHash, type TableColumn, type TableScan } from './row-hash.js';
 
-/* Fetches and formats the rows that validation reports as mismatched. */
+/*
+ * Fetches and formats the rows that differ between the source and target clusters of a major upgrade. A
+ * `TableScan` is a table in a session at the validation snapshot. `key` names the columns of its replica
+ * identity or primary key.
+ */
 
 /** The display text of a column value, with the length and hash of the whole value. */
 interface ShownValue {
