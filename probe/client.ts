@@ -12,11 +12,15 @@ import type { Journal, RegisterValue } from './journal.js';
  * process.ts).
  */
 
-/** The result of a request. A successful register read also includes the value that it returned. */
+/**
+ * The result of a request. After a read of a register (a key used to check linearizability), `saw` is the
+ * value read.
+ */
 export type AttemptOutcome = WriteOutcome | { readonly kind: 'acknowledged'; readonly saw: RegisterValue };
 
 export interface ClientLoop {
   readonly name: string;
+  /** The client's append-only record of requests and outcomes, which also assigns the sequence numbers. */
   readonly journal: Journal;
   readonly now: () => number;
   /** The delay after each acknowledged request, in milliseconds. */
@@ -25,7 +29,11 @@ export interface ClientLoop {
   readonly stop: AbortSignal;
   readonly log: Logger;
   readonly connect: () => ProbeClient;
+  /**
+   * Sends one write or read. The outcome is `acknowledged`, `refused` (certainly not applied) or `unknown`.
+   */
   readonly attempt: (client: ProbeClient, seq: number) => Promise<AttemptOutcome>;
+  /** Called after each successful request. */
   readonly acknowledged: () => void;
 }
 

@@ -23,7 +23,9 @@ export interface ProbeLayout {
   readonly stop: string;
   /** Contains the time at which a worker first requested the stop. */
   readonly stopped: string;
+  /** The directory with a claim file and a heartbeat file for each start of the probe process. */
   readonly sessions: string;
+  /** Returns the path of a writer's journal, which records each of its requests and the outcome. */
   readonly writer: (writer: number) => string;
   /** Returns one journal path per replication group, or a single path if there are no groups. */
   readonly readers: (assigned: Pick<Assignment, 'groups'>) => string[];
@@ -63,8 +65,12 @@ export const ProbeConfig = z.object({
   /** The target cluster of a major upgrade, which receives the writes after the cutover. */
   also: ClusterSpec.optional(),
   writers: z.int().min(1),
-  /** See {@link Assignment}. */
+  /**
+   * The replication groups (shards). Writer `w` uses only `groups[w % groups.length]`. If absent, all clients
+   * use the whole cluster.
+   */
   groups: z.array(z.string()).min(2).readonly().optional(),
+  /** The delay after each acknowledged request. Like the request `timeout`, it is in milliseconds. */
   interval: z.number().min(0),
   timeout: z.number().min(1),
 });

@@ -1,5 +1,11 @@
 import { type ClusterSpec, type GroupId, groupsIn, type ProbeFacet } from '../core/index.js';
 
+/*
+ * The write probe runs writers and readers against the cluster throughout a run, to measure downtime and
+ * detect lost writes. Each client records its requests in a journal. In a sharded cluster, each client uses
+ * one shard, so that downtime is measured per shard.
+ */
+
 /**
  * Assigns the write probe's clients to replication groups (shards). It is stored with the journals, which
  * cannot be interpreted without it.
@@ -31,4 +37,5 @@ export function assignClients(
  * @param registers The number of registers, which must be a multiple of `readers`.
  */
 export const registerForRead = (reader: number, seq: number, readers: number, registers: number): number =>
+  // Writer `w` updates register `w % registers`, so a group owns every `readers`-th register from its index.
   reader + readers * (seq % (registers / readers));

@@ -6,6 +6,11 @@ import type { StepBatches } from './keys.js';
 /*
  * Converts the journals of the write probe into the input for a linearizability check. A register is a key
  * that probe clients overwrite and read concurrently.
+ *
+ * The probe is a process that sends test requests throughout a run. Each of its clients journals two steps
+ * per request: an `intent` before sending it, and then the outcome. `seq` numbers the client's requests, and
+ * an `end` step marks a clean stop. `saw` is the value that a read returned, or `-` for an unwritten
+ * register.
  */
 
 /** A write or read of one register. `call` and `return` are times in microseconds on a common clock. */

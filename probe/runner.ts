@@ -36,6 +36,11 @@ import { stalledGroups, tryWrites } from './stalls.js';
  * Controls the probe from the worker. The probe is a detached process that writes to the cluster throughout a
  * run to measure downtime and detect lost writes. Its state is in files, so any worker on the same host can
  * adopt it, stop it or evaluate its journals.
+ *
+ * A session is one lifetime of that process. Its `state` is `alive`, `gone`, or `elsewhere` (running on
+ * another host). The stage in its heartbeat file (`beat`) is `opens` until every replication group (shard)
+ * has acknowledged a write, then `works`, and `ended` after a clean stop. `ledger` compares the journals,
+ * which record every request, with the keys in the cluster.
  */
 
 export interface ProbeRunnerDependencies {
@@ -70,6 +75,8 @@ export function createProbeRunner(deps: ProbeRunnerDependencies): ProbeRunner {
       const place = options.place ?? previous ?? { host: hostname(), directory: resolve(deps.directory) };
       const layout = localLayout(place, runId);
       await mkdir(layout.sessions, { recursive: true, mode: 0o700 });
+      // The probe exits when the lease expires or the stop file exists, so renew the one and remove the
+      // other.
       await writeLease(layout, now() + (deps.leaseMs ?? 86_400_000));
       await rm(layout.stop, { force: true });
       await rm(layout.stopped, { force: true });
@@ -152,6 +159,7 @@ async function startAndWait(
     if (session?.state === 'elsewhere') throw otherHostError(session);
     const alive = session?.state === 'alive' && session.beat?.stage !== 'ended';
     const ended = launched?.ended();
+    // A launched process also exits if a concurrent one claimed the journals first, which is not a failure.
     if (!alive && ended !== undefined) throw await startError(layout, ended);
     if (session?.state !== 'alive' && !launched) {
       // Existing journals keep their assignment of writers, even if another release created them.

@@ -12,6 +12,10 @@ import { latestSession } from './sessions.js';
 /*
  * Detects replication groups that do not accept writes: during a run from the write probe's journals, and at
  * its end with a final test write.
+ *
+ * A replication group is a shard, or the whole cluster (`undefined`). The probe is a process whose writers
+ * send test writes continuously, and journal an `intent` before each write and the outcome after it. A
+ * session is one lifetime of that process, and `beat` is its latest heartbeat.
  */
 
 /** Holds about 30 seconds of rejected writes at the probe's retry rate. */
@@ -35,6 +39,7 @@ export async function stalledGroups(
     Array.from({ length: writers }, (_, writer) => waitingSince(layout.writer(writer))),
   );
   return groups.flatMap((group, index) => {
+    // A stall starts when the group's last writer starts to wait. One writer at Infinity means no stall.
     const since = Math.max(...waits.filter((_, writer) => writer % groups.length === index));
     return beat.at - since >= forMs ? [{ group, since: new Date(since).toISOString() }] : [];
   });
@@ -58,7 +63,10 @@ async function waitingSince(journal: string): Promise<number> {
   }
 }
 
-/** Implements `ProbeRunner.tryWrites`. */
+/**
+ * Writes to each group until it acknowledges, and returns the groups that did not within `timeoutMs`. The
+ * probe must have stopped, because these writes would invalidate its history.
+ */
 export async function tryWrites(
   probe: ProbeFacet,
   cluster: ClusterSpec,

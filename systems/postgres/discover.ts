@@ -78,6 +78,8 @@ interface SeedServer {
 
 /**
  * Discovers a cluster from a server that has already been queried.
+ * @param findOwnAddress Checks over SSH, on the host at the second argument, whether the first is a virtual
+ * IP. Returns the host's fixed address if so, and otherwise `undefined`.
  * @throws SYSTEM_UNREACHABLE, SYSTEM_REFUSED
  */
 export async function discoverFromSeed(
@@ -114,6 +116,8 @@ export async function discoverFromSeed(
   // The given address may work only from this host, or differ from the address that the replicas use.
   const upstreams = [...new Set(replicas.flatMap((r) => r.upstream ?? []))];
   address = (await findOwnAddress?.(address, address)) ?? address;
+  // `address` must always lead to this node. If the replicas use a virtual IP, which moves with the primary
+  // role, it goes into `primaryAddress` instead. A fixed address that all replicas use replaces `address`.
   let primaryAddress: string | undefined;
   for (const upstream of upstreams.filter((other) => other !== address && !isLoopback(other))) {
     const server = await queryServerInfo(sessions, settings, upstream).catch(() => undefined);
@@ -330,6 +334,8 @@ function choosePrimaryId(
   const listed =
     tryParse(() => parseStandbyNames(info.standbyNames)?.names.map((n) => n.toLowerCase())) ?? [];
   const unused = listed.filter(isFree);
+  // Prefer repmgr's name, then the name in a leftover `primary_conninfo`, and then the only name in
+  // `synchronous_standby_names` that no replica uses.
   const id = [nameInRepmgr, configured, unused.length === 1 ? unused[0] : undefined].find(isFree);
   if (id !== undefined) return { id, decide: [] };
   const derived = nameFrom(address);

@@ -41,6 +41,9 @@ import { findBlockedWriters } from './upgrade/blocked-writers.js';
  * Assembles the adapter for PostgreSQL 13 to 18 with streaming replication. It uses only SQL and documented
  * files. `rehearse` runs the preflight checks, and `withPatroni` replaces the operations that differ for
  * clusters that Patroni manages.
+ *
+ * The adapter is how rollgate's system-independent workflows operate on a cluster. `deps.effect` returns the
+ * current activity, whose fencing token the database sessions verify.
  */
 export function createPostgresSystem(deps: SystemDependencies): DataSystem {
   const sessions = createSessions(deps.secrets, deps.effect && { effect: deps.effect, host: deps.host });
@@ -49,6 +52,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     name: 'postgres',
     positionUnit: 'bytes',
     versionRules,
+    // These are the host capabilities that the adapter needs, not network ports.
     requiredPorts: () => ['files', 'data', 'exec'],
     observe: (cluster: ClusterSpec, ctx: EffectContext) =>
       observe({ ...deps, sessions, usesIcu }, cluster, ctx),
@@ -73,6 +77,7 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
       ]);
       return distinctObstacles([...shortages, ...obstacles.flat()]);
     },
+    // Tells the plan about services that depend on the cluster, such as WAL archiving.
     async dependents(cluster: ClusterSpec) {
       const [archives, ...notes] = await Promise.all([
         checkArchiving(sessions, cluster),
@@ -93,13 +98,19 @@ export function createPostgresSystem(deps: SystemDependencies): DataSystem {
     ) {
       const spec = nodeSpec(cluster, node);
       await startAsReplica({ sessions, host: deps.host, launch }, cluster, node, upstream, ctx);
+      // The guard is the record that a switchover keeps in the old primary's `standby.signal`. Clearing it
+      // leaves an ordinary replica.
       await clearGuard(deps.host(spec), ctx);
     },
+    // Manages the temporary tables for test writes, with which `probe` measures downtime and detects lost
+    // writes.
     scratch: createScratch(sessions),
     settings: withRepmgrPause(createSettings(sessions), sessions),
     switchover: createSwitchover({ sessions, host: deps.host, launch }),
+    // Adds and rebuilds replicas.
     growth: createGrowth({ ...deps, sessions, launch }),
     probe: createProbe(sessions),
+    // Performs major upgrades through logical replication.
     migration: createMigration(sessions, deps.host),
   } satisfies DataSystem;
   return withPatroni(unmanaged, { ...deps, sessions });

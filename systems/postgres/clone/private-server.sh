@@ -1,6 +1,10 @@
 # A private server runs on a clone, outside the node's service. It listens only on a Unix socket in the working directory `$work`,
 # which only the PostgreSQL system user can enter. The including script provides data-directory.sh, and a function `run_sql` that
 # calls `private_psql`.
+#
+# A clone is a base backup that is being prepared for a storage change or a major upgrade. `server_pid
+# DIRECTORY` prints the PID of a running postmaster or fails, and `runs_in` tests whether that process still
+# runs there.
 
 # A socket path is limited to 107 bytes, so the server and its clients reach `$work` through file descriptor 7.
 socket=/proc/self/fd/7
@@ -45,6 +49,7 @@ recovering_segment() { tr ' ' '\n' <"/proc/$pid/task/$pid/children" | while read
 await_server() {
   previous='' since=$(date +%s) outcome=met
   until row=$(run_sql -c "SELECT $1, pg_is_in_recovery(), pg_last_wal_replay_lsn()" 2>&1 | tail -n 1); [ "${row%%|*}" = t ]; do
+    # Give up if the server log matches. `${3:+|$3}` adds PATTERN as an alternative if it was given.
     ! grep -qE "already been removed|can no longer access${3:+|$3}" "$work/log" || { outcome=cannot-stream; return; }
     [ -e "/proc/$pid/cwd" ] || { outcome=exited; return; }
     progress=$row$(recovering_segment)

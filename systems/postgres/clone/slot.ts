@@ -5,10 +5,14 @@ import { yieldsRows } from '../server/query.js';
 import { ensureSlot } from '../upgrade/switchover-slots.js';
 
 /*
- * A slot whose reader has stopped must not fill the upstream's disk, even if no worker is running. Growth and storage
- * changes set `max_slot_wal_keep_size` (server/slot-limit.ts), which also works on a standby. A major upgrade cannot use
- * that setting, because it could invalidate the logical slot for which commits are waiting. The standby start therefore
- * uses the upgrade's watchdog, which drops only its own slot (major/stream/wal-retention.ts).
+ * Manages the physical replication slot that retains WAL on an upstream server while a base backup of that
+ * server is taken and catches up.
+ *
+ * A slot whose reader has stopped must not fill the upstream's disk, even if no worker is running, so the
+ * callers limit it. Adding a replica and changing a node's storage set `max_slot_wal_keep_size`
+ * (server/slot-limit.ts), which also works on a standby. A major upgrade cannot use that setting, because it
+ * could invalidate the logical slot for which commits are waiting. It uses a watchdog that drops only its own
+ * slot (major/stream/wal-retention.ts).
  */
 
 /**

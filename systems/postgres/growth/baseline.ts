@@ -4,8 +4,12 @@ import type { GrowthPreflight } from '../../../core/ports/growth.js';
 /**
  * The original state and the decisions that the plan records for cluster growth. The run stores them as JSON
  * in `before`, and passes them to the activities that add or remove a node.
+ *
+ * Cluster growth (`rollgate grow`) adds or rebuilds replicas, the joining nodes. A rollback uses the baseline
+ * to restore `synchronous_standby_names` and to drop their slots.
  */
 const GrowthBaseline = z.object({
+  /** The IDs of the new nodes, excluding those that are rebuilt. */
   added: z.array(z.string()),
   /** Whether an asynchronous cluster gets one synchronous standby as soon as two replicas are streaming. */
   becomesSynchronous: z.boolean(),

@@ -64,7 +64,10 @@ export interface Configuration {
 
 interface Installation {
   readonly bin: string;
-  /** See `DiskLayout.configDir`. */
+  /**
+   * The directory that currently has the configuration files from the node's data directory: that directory,
+   * or a copy saved before a rebuild.
+   */
   readonly configDir: string;
   /** The command and environment with which the node's service will start, if known. */
   readonly next: NextStart | undefined;

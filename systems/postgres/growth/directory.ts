@@ -36,6 +36,12 @@ export interface DiskLayout {
   readonly directories: readonly CloneDirectory[];
 }
 
+/**
+ * Describes the node's data, WAL and tablespace directories. After the configuration directory, the script
+ * prints one row for each. `link` is the symbolic link in the data directory, or `.` for the data directory
+ * itself. The origin `own` means that the node already used the path.
+ * @param tablespaces The primary's tablespaces.
+ */
 export async function inspectDiskLayout(
   hostCtx: HostContext,
   tablespaces: readonly Tablespace[],
@@ -89,10 +95,12 @@ export function stageBaseBackup(
     .map(({ link, path }) => ({ link, to: `${path}.rollgate-growth` }));
   const mappings = staged.map(({ link, to }) => {
     const from = tablespaces.find((t) => t.link === link)?.location;
+    // The only link that is not a tablespace is `pg_wal`.
     if (from === undefined) return `--waldir=${to}`;
     return `--tablespace-mapping=${[from, to].map((path) => path.replaceAll('=', '\\=')).join('=')}`;
   });
   const args = [bin, ...staged.map((s) => s.to), '--', ...options, ...mappings];
+  // With `isIdentifiedByArgs`, a running backup is awaited even if a worker upgrade has changed the script.
   const job = { script: copyScript, args, env, isIdentifiedByArgs: true };
   return runGrowthJob(hostCtx, 'take a base backup', job);
 }
@@ -120,6 +128,9 @@ export async function removeWorkDir(hostCtx: HostContext): Promise<void> {
   });
 }
 
+/**
+ * Saves the node's configuration files before a rebuild, so that they can be restored into the base backup.
+ */
 export const saveConfigFiles = (hostCtx: HostContext): Promise<void> =>
   runGrowthJob(hostCtx, 'save the configuration files', { script: saveConfigScript, args: [] });
 
@@ -142,12 +153,14 @@ export async function moveDirectoriesAside(
   launch: LaunchSpec,
 ): Promise<{ kept?: string }> {
   const { host, spec, dataDir, ctx } = hostCtx;
+  // Check the fencing token, so that a superseded activity attempt changes nothing.
   await host.lock.claim(ctx);
-  // A local host would rename the symbolic link instead of its target, and the node would be rebuilt on the
-  // wrong disk.
+  // A local host (without `usesServiceConfig`) is one on which rollgate starts the server directly. It would
+  // rename the symbolic link instead of its target, and the node would be rebuilt on the wrong disk.
   const realDataDir = host.lifecycle.usesServiceConfig ? dataDir : await realPath(hostCtx, dataDir);
   const resolvedHost =
     realDataDir === dataDir ? host : hostOf({ ...spec, host: { ...spec.host, dataDir: realDataDir } });
+  // Remove an empty directory, which has no data to keep.
   if (!host.lifecycle.usesServiceConfig)
     await runChecked(hostCtx, `inspect ${realDataDir}`, {
       script: '[ ! -d "$1" ] || rmdir --ignore-fail-on-non-empty "$1"',

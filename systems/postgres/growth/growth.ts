@@ -35,6 +35,9 @@ import {
  * starts the server, and `admit` adds it to `synchronous_standby_names`. `retire` stops a node and moves its
  * data aside, either before a rebuild or permanently (`forGood`) in a rollback.
  * https://www.postgresql.org/docs/17/warm-standby.html#STANDBY-SERVER-SETUP
+ *
+ * A rule is a parsed `synchronous_standby_names`. `joining` names the node and carries the baseline, in which
+ * the plan recorded the original rules and the slot names.
  */
 export function createGrowth(deps: GrowthDependencies): GrowthFacet {
   const { sessions } = deps;
@@ -48,6 +51,8 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
       const streaming = streamingFrom(primary);
       const remaining = streaming.filter((name) => name !== node.toLowerCase());
       const rule = forGood ? ruleWithout(primary, node, baseline) : ruleOf(primary);
+      // Reject the stop if commits would block without this node. Stopping a node that is not streaming
+      // cannot make that worse.
       if (remaining.length < streaming.length && !isRuleSatisfied(rule, remaining))
         throw standbyRequiredError(node, primary);
       if (forGood) await withdrawFromRule(primary, node, baseline, ctx);
@@ -69,6 +74,8 @@ export function createGrowth(deps: GrowthDependencies): GrowthFacet {
 
     async fill(cluster, joining, ctx) {
       const hostCtx = hostContextFor(deps, cluster, joining.node, ctx);
+      // The backup is staged in a working directory and renamed into place, so existing standby data means
+      // that an earlier attempt completed it.
       if (!(await hasStandbyData(hostCtx))) await copyPrimary(deps, cluster, joining, hostCtx);
       await removeWorkDir(hostCtx);
     },
@@ -169,6 +176,7 @@ async function copyPrimary(
   const joiner = await inspectJoiner(secrets, cluster, hostCtx, members);
   if ('code' in joiner) throw new RollgateError('SYSTEM_REFUSED', joiner.message, joiner.remedy);
   const slot = slotFor(joining);
+  // The callback runs before the slot is created, and only if the slot is missing or invalidated.
   await reserveSlot(primary, slot, async () => {
     // Without the slot's WAL, an earlier base backup could never catch up.
     await discardCopy(hostCtx);

@@ -5,6 +5,13 @@
 #
 # - own CONFIG_DIRECTORY
 # - place LINK PATH own|new free|mounted|unwritable ENTRY_COUNT DEVICE FREE_BYTES
+#
+# A joining node is a new or rebuilt replica. Its base backup is staged next to each directory and renamed
+# into place, which is possible (`free`) only if the parent is writable and the directory is not a mount
+# point. LINK is the symbolic link in the data directory, or `.` for that directory itself. PATH is the node's
+# `own`, or is `new` and taken from the primary.
+# This consumes DATA_DIRECTORY (`$data`). `$config_dir` is that directory, or the saved copy of its
+# configuration files and links if a rebuild has already moved the data aside.
 . ./work.sh
 print_row() { (IFS=$(printf '\t'); printf '%s\n' "$*"); }
 print_row own "$config_dir"

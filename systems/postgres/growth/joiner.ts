@@ -35,6 +35,10 @@ export interface Joiner extends DiskLayout {
   readonly login: Login;
 }
 
+/**
+ * Determines the node's binaries, directories, configuration and replication login. Returns a blocker instead
+ * if its host lacks the binaries of the primary's major version.
+ */
 export async function inspectJoiner(
   secrets: SecretResolver,
   cluster: ClusterSpec,
@@ -52,6 +56,8 @@ export async function inspectJoiner(
     primary.bin,
     ...packageBinDirs(major),
   ];
+  // Prefer the installation that the cluster file declares (`artifacts`). Other locations count only if the
+  // node starts through its own service, such as a systemd unit.
   const bin = await findMatchingBinDir(hostCtx, primary, [
     ...(artifact === undefined ? [] : [`${artifact}/bin`]),
     ...(host.lifecycle.usesServiceConfig ? installed : []),
@@ -65,6 +71,8 @@ export async function inspectJoiner(
   });
   const { loginNote, options } = await chooseLogin(secrets, cluster, hostCtx, configuration, members);
   const conninfo = redirect(options, spec, primary.spec);
+  // Certificates and password files may be inside the data directory, which a rebuild moves aside.
+  // `configDir` is their current location. `sslrootcert=system` is a keyword, not a path.
   const stagingOptions = [...conninfo].map(([key, value]): [string, string] => {
     const path = resolve(dataDir, value);
     const isInData = fileOptions.includes(key) && value !== 'system' && isBelow(dataDir, path);

@@ -8,6 +8,8 @@ temp_dir=$(mktemp -d) || exit
 trap 'rm -rf "$temp_dir"' EXIT
 cat >"$temp_dir/postgresql.auto.conf"
 for name; do
+  # The override makes the server read the temporary postgresql.auto.conf. Omit it when querying
+  # `data_directory` itself. `${data:+"$data"}` then expands to no argument.
   [ "$name" = data_directory ] && data='' || data=--data_directory=$temp_dir
   "$postgres" -C "$name" -D "${file%/*}" "--config_file=$file" ${data:+"$data"} || exit
 done

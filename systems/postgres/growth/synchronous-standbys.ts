@@ -7,6 +7,10 @@ import { type Member, type Members, streamingFrom } from '../clone/members.js';
 /*
  * Updates `synchronous_standby_names` (the rule) on all members when a replica joins the cluster, and
  * restores it in a rollback.
+ *
+ * The plan records a `baseline`: each member's original rule (`rules`), the nodes that are new instead of
+ * rebuilt (`added`), and whether the run turns an asynchronous cluster into a synchronous one
+ * (`becomesSynchronous`).
  */
 
 const setting = 'synchronous_standby_names';
@@ -70,6 +74,8 @@ export async function admitToRule(
   const eligible = eligibleStandbys(members);
   const primaryRule = ruleOf(primary);
   if (!primaryRule && !baseline.becomesSynchronous) return;
+  // A single synchronous standby would block commits whenever it is down. If the second replica does not
+  // exist yet, its own admission creates the rule. If it exists but is not streaming, block the run.
   if (!primaryRule && eligible.length < 2) {
     const missing = replicas.filter((r) => isPromotable(r) && !eligible.includes(r.node)).map((r) => r.node);
     if (eligible.length + missing.length < 2) return;
@@ -105,8 +111,10 @@ export function ruleWithout(member: Member, node: string, baseline: GrowthBaseli
   const original = parseStandbyNames(baseline.rules[member.node]?.value ?? '');
   const names = rule?.names.filter((name) => name.toLowerCase() !== node.toLowerCase()) ?? [];
   if (!rule || names.length === rule.names.length) return rule;
+  // The cluster also reverts when the last node that this run added is removed.
   const isLast = !member.cluster.nodes.some((n) => baseline.added.includes(n.id));
   if (baseline.becomesSynchronous && (isLast || names.length < 3)) return original;
+  // Keep a name that the operator had listed before the run, and never leave an empty list.
   return isListed(original, node) || names.length === 0 ? rule : { ...rule, names };
 }
 

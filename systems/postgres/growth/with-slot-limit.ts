@@ -7,6 +7,10 @@ import { omitNodes } from '../clone/members.js';
 /**
  * Wraps the operations that add a replica, to limit the WAL that the primary retains for it. The limit
  * applies from the base backup (`fill`) until the node has joined (`admit`) or is removed (`retire`).
+ *
+ * Without a limit, the replica's slot could fill the primary's disk while the run is blocked. `limitSlots`
+ * sets `max_slot_wal_keep_size` unless the operator has set it, and the removal resets only rollgate's own
+ * value. `inspect` runs the preflight checks, whose notes appear in the plan.
  */
 export const withSlotLimit = (
   growth: GrowthFacet,

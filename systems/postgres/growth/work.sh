@@ -13,6 +13,8 @@ work=$data.rollgate-growth
 # Ignore the saved configuration if an operator has since restored the data directory manually.
 if [ -d "$work/own" ] && [ ! -e "$data/PG_VERSION" ]; then config_dir=$work/own; else config_dir=$data; fi
 . ../clone/config-files.sh
+# Remove the marker durably first (`flush` calls fsync), so that a partially deleted backup never counts as
+# complete. `touch` provides an empty list if no backup was started.
 discard() {
   rm -f "$work/whole" && touch "$work/staged" && flush "$work" && xargs -0 rm -rf "$work/copy" <"$work/staged" && rm "$work/staged"
 }

@@ -20,6 +20,11 @@ const readServer = (client: ClientBase): Promise<Server> =>
     `SELECT system_identifier::text AS "systemIdentifier", ${pidFileSql} AS "pidFile" FROM pg_control_system()`,
   );
 
+/**
+ * Returns the identity to pin. `runsInDataDir` is true if postmaster.pid describes the same process when read
+ * through SQL and on the node's host. A major upgrade that copies rows does not require that. If it is false,
+ * later checks compare only the system identifier.
+ */
 export async function identifyServer(
   client: ClientBase,
   host: NodeHost,
@@ -47,6 +52,7 @@ export async function requirePinnedServer(
 ): Promise<void> {
   const key = identityKey(host.node);
   const pinned = ctx.identities?.[key]?.server;
+  // A node has no pinned identity until its server has responded.
   if (!pinned) return;
   const { systemIdentifier, pidFile } = await readServer(client);
   if (systemIdentifier !== pinned.systemIdentifier)

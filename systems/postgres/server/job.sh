@@ -11,13 +11,16 @@
 . ../../../shell/lasts.sh
 operation=$1 job=$2 job_id=$3; shift 3
 [ "$operation" = begin ] || [ -d "$job" ] || { echo none; exit; }
+# The control lock on the parent directory serializes concurrent calls of this script.
 exec 9<"${job%/*}/"
 flock -w 15 9 || { echo "timed out waiting for the lock on ${job%/*}" >&2; exit 1; }
+# A job is running if its lock cannot be taken and it has not written its exit code to `code`.
 is_running() { [ -e "$job/alive" ] && ! flock -n "$job/alive" true && ! [ -e "$job/code" ]; }
 is_same_job() { [ "$(cat "$job/which" 2>/dev/null)" = "$job_id" ]; }
 remove_job() { [ ! -d "$job" ] || { (cd "$job" && rm -f alive which pid out err code code.new) && rmdir "$job"; }; }
 
 if [ "$operation" = end ]; then
+  # Signal the job's whole process group (the negative PID), and wait up to 5 seconds for its lock each time.
   for signal in TERM KILL; do
     if is_running; then kill -s "$signal" -- "-$(cat "$job/pid")"; flock -w 5 "$job/alive" true; fi
   done
@@ -30,8 +33,10 @@ elif is_same_job && [ -s "$job/code" ]; then
 elif [ "$operation" = look ]; then
   echo none
 else
+  # Start the job. `lasts` fails if systemd-logind would kill background processes at logout.
   lasts || { echo 'the background job would be killed when the worker disconnects. Set KillUserProcesses=no in logind.conf on this host' >&2; exit 1; }
   remove_job && mkdir -m 700 "$job" && echo "$job_id" >"$job/which" && cd / || exit
+  # The job inherits this descriptor, so the kernel releases the lock when its last process exits.
   exec 8>"$job/alive"; flock 8
   # The wrapper holds the control lock (file descriptor 9) until it has recorded its PID, so other callers
   # can always signal it.

@@ -3,6 +3,10 @@ import type { Direction } from '../../../core/index.js';
 /*
  * The names of database objects that several parts of rollgate need to recognize. For example, a rolling
  * upgrade detects a major upgrade in progress, and the PgBouncer host checks which cluster is fenced.
+ *
+ * A major upgrade uses logical replication from a source to a target cluster (`forward`), and in reverse
+ * after the cutover (`back`). The cluster that does not serve the applications is fenced, so that they cannot
+ * write to it. The write probe is rollgate's test client, which measures downtime.
  */
 
 /** The schema that stores the state of a major upgrade on both clusters. */

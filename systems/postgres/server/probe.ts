@@ -12,6 +12,9 @@ import { connect, type Sessions, settingsOf } from './sessions.js';
  * The PostgreSQL client of the write probe, which measures downtime and detects lost writes during a run.
  * Each write inserts a key into the temporary `ledger` table (see scratch.ts), and `readBack` lists the keys
  * that survived.
+ *
+ * A write is `refused` if it certainly did not commit, and `unknown` if it may have. In a major upgrade,
+ * `also` is the target cluster, and the cluster that does not serve the applications is fenced against them.
  */
 
 /**
@@ -151,6 +154,7 @@ function createProbeClient(nodes: readonly ProbedNode[]): ProbeClient {
       } catch (error) {
         const code = error instanceof DatabaseError ? error.code : undefined;
         if (code !== undefined && !unknownOutcomeStates.test(code)) {
+          // This node no longer accepts writes, so make the next write search for the primary again.
           if (hasSqlState(error, 'read_only_sql_transaction')) session.end();
           return { kind: 'refused', reason: messageOf(error) };
         }
@@ -211,6 +215,8 @@ async function open(endpoint: ProbedNode, timeoutMs: number): Promise<Session> {
     connectionTimeoutMillis: Math.min(timeoutMs, endpoint.connectTimeout),
     query_timeout: timeoutMs,
   });
+  // The test (scratch) tables have their own database if a `FOR ALL TABLES` publication would otherwise
+  // include them. In that case, reconnect to it. The session is also closed if the check fails.
   if (endpoint.usesScratchDatabase === undefined) {
     try {
       endpoint.usesScratchDatabase = await hasScratchDatabase(client);

@@ -9,6 +9,9 @@ import { applicationName, inDatabase, type Sessions, settingsOf, testConnection 
  * A `FOR ALL TABLES` publication includes every table of its database, and a subscriber stops at a table that it lacks.
  * If `settings.database` has such a publication, the scratch tables go into a temporary database instead.
  * https://www.postgresql.org/docs/18/sql-createpublication.html
+ *
+ * The scratch tables receive rollgate's test writes during a run, which verify replication and measure
+ * downtime.
  */
 
 export const scratchDatabase = 'rollgate_temporary';
@@ -61,6 +64,7 @@ export async function scratchDatabaseObstacles(
       await testConnection(config);
       return [];
     } catch (error) {
+      // The database does not exist yet, and this error shows that authentication has succeeded.
       if (hasSqlState(error, 'invalid_catalog_name')) return [];
       // A node that is down must not block a rollback, which repeats this check.
       if (!sqlState(error).startsWith(invalidAuthorization)) return [notTried(node.id, messageOf(error))];

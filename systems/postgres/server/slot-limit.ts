@@ -11,6 +11,9 @@ import { queryAutoSetting } from './system-setting.js';
  * without a worker, across restarts, and on a standby too. rollgate writes its value with a leading plus sign, so that
  * any later attempt or run can tell it from an operator's value, even on a node that inherited it in a base backup.
  * https://www.postgresql.org/docs/18/runtime-config-replication.html#GUC-MAX-SLOT-WAL-KEEP-SIZE
+ *
+ * The limit applies while a replica is being added, and during a storage change, in which a temporary standby
+ * keeps a second copy of a node's data current through the slot `shadowName`.
  */
 
 const setting = 'max_slot_wal_keep_size';

@@ -26,6 +26,12 @@ import { reserveHost, syncHostState, runStandbyJob } from './work.js';
  * hosts, removes clones that an earlier attempt has used up, clones the source primary, lets the clones catch
  * up, and runs `pg_upgrade --check`. After a failed attempt, a remaining spare clone is used instead of a new
  * base backup.
+ *
+ * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
+ * `pg_upgrade` on it. Logical replication then delivers the source's later changes. In `pair`, `destination`
+ * is the target cluster. `syncHostState` reads the progress that a host has recorded in state files, and
+ * `wipe` stops nodes and deletes their clones and data. The step returns the IDs of the nodes that have a
+ * standby.
  */
 
 const copyScript = loadScript(import.meta.url, './copy.sh');
@@ -59,7 +65,10 @@ export const createFollow =
     // has become the data directory. A spare has a complete base backup (`copied`) and none of these.
     const usedUp = states.filter((n) => (n.position ?? n.identity) !== undefined || n.data !== 'none');
     const spares = states.filter((n) => n.copied !== undefined && !usedUp.includes(n));
+    // `attempted` records a promotion attempt and survives `wipe`. Being back at this step means that it
+    // failed.
     const hasFailed = states.some((n) => n.attempted !== undefined);
+    // The logical replication from the source (`forward`) belongs to the failed attempt, so remove it too.
     if (usedUp.length > 0) await deps.migration.stopStream(pair, 'forward', ctx);
     const usedUpHosts = usedUp.map((n) => n.hostCtx);
     await wipe(deps, pair, usedUpHosts);
@@ -84,6 +93,12 @@ export const createFollow =
     return chosen.map(({ target }) => target.hostCtx.id);
   };
 
+/**
+ * Clones the primary to one host, unless a complete clone exists, and lets the clone catch up.
+ * MIGRATION_RESTART from a step means that the clone is unusable.
+ * @throws SYSTEM_REFUSED if an operator must intervene, or SYSTEM_UNREACHABLE, which is retried
+ * automatically.
+ */
 async function makeStandby(
   deps: StandbyDependencies,
   pair: Pair,

@@ -36,6 +36,11 @@ import type { TargetNode, StandbyDependencies } from './target-node.js';
 /**
  * Runs the preflight checks for one target host of a major upgrade from a physical standby. A check that
  * cannot complete also blocks the plan.
+ *
+ * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
+ * `pg_upgrade` on it. Logical replication then delivers the source's later changes. `primary` is the source
+ * primary, and `destination` is the target cluster. The host needs the binaries of both versions (`oldBin`
+ * and `newBin`), and has no running server yet.
  */
 export async function targetHostObstacles(
   deps: StandbyDependencies,
@@ -108,9 +113,10 @@ async function extensionObstacles(
 }
 
 /**
- * Recent minor releases store `pg_attver` in the column options. An older pg_upgrade passes `--check`, but
- * fails on that option after the promotion. Searching the binary for the name shows whether a release
- * supports it.
+ * Checks that the target's minor release supports `pg_attver`, an internal column option that recent minor
+ * releases such as 15.20 store in `pg_attribute.attoptions`. A newer major version can lack it if its minor
+ * release predates the option. Its `pg_upgrade` then passes `--check`, but fails on the option after the
+ * clone has been promoted. A release supports the option if its `postgres` binary contains the name.
  */
 async function releaseObstacles(
   primary: Member,
@@ -177,6 +183,7 @@ async function settingObstacles(
     })),
     ...(await probeObstacles(destination, primary, spec, rules)),
   ];
+  // `managed` is the node's Patroni configuration. Without `hostRules`, Patroni keeps the copied pg_hba.conf.
   if (managed) {
     const rules =
       managed.hostRules === undefined

@@ -46,6 +46,12 @@ import { syncHostState } from './work.js';
  * Runs the read-only preflight checks for a major upgrade from a physical standby (see standby-start.ts). The
  * source gets the same checks as in any major upgrade. The target cluster (`destination`) does not exist yet,
  * so its hosts are checked instead.
+ *
+ * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
+ * `pg_upgrade` on it. Logical replication then delivers the source's later changes. In the result,
+ * `obstacles` block the plan, `residue` lists the leftovers of an earlier upgrade, `goneFrom` maps a
+ * blocker's code to the first source version without it, and `routineNotes` appear only with `--verbose`.
+ * `deps.manager` handles Patroni.
  */
 export const createInspect =
   (deps: StandbyDependencies): StandbyStart['inspect'] =>
@@ -94,6 +100,8 @@ async function inspect(
   const hostBlockers = (
     await Promise.all(targets.map((node) => targetHostObstacles(deps, pair, primary, node)))
   ).flat();
+  // A different C library only produces a note, because the run verifies text indexes and rebuilds them if
+  // necessary.
   const libcMismatches = hostBlockers.filter((o) => o.code === 'PG_COLLATIONS');
   const wal = await checkSourceWalSpace(primary, deps.host, ctx);
   const checks = [
@@ -247,6 +255,7 @@ async function cloneSourceObstacles(
     });
   }
   const hostCtx = createHostContext(host(primary.spec), ctx);
+  // Pass no joining nodes or slots, because the capacity for the standbys was checked above.
   const backupBlockers = await sourceObstacles(primary, hostCtx, { begun: [] }, {}).catch(
     (error: unknown) => [errorToObstacle(error, node)],
   );

@@ -58,14 +58,27 @@ const addressSettings = ['port', 'listen_addresses', 'cluster_name'];
 export const readSourceHba = (primary: Member): Promise<string> =>
   readServerFile(primary, primary.settings['hba_file'] ?? '');
 
-/** Returns the arguments and environment that new.sh documents. */
+/**
+ * Returns the input of the scripts that create the new cluster (new.sh). `args` has the superuser and the
+ * `initdb` options. `env` contains:
+ *
+ * - `UPGRADING`: The server's settings during the upgrade.
+ * - `FILES`: Whether the source's postgresql.conf is used (`carried`), becomes the `base` file that Patroni
+ *   includes, or is dropped because the node keeps its configuration `elsewhere`.
+ * - `LEFT_OUT`: A pattern for the source's settings to comment out.
+ * - `ADDED`: The settings to append to postgresql.auto.conf.
+ * - `HOST_RULES`: The text of pg_hba.conf.
+ */
 export async function newClusterInput(
   primary: Member,
   { hostCtx, version, configFile, managed }: TargetNode,
 ) {
   const { owner, encoding, collate, ctype } = await queryInitdbParameters(primary);
   const { settings } = primary;
+  // From version 18, `initdb` enables data checksums by default.
   const withoutChecksums = parseInt(version, 10) >= 18 ? ['--no-data-checksums'] : [];
+  // `configFile` is the node's own postgresql.conf outside the data directory, and `managed` is its Patroni
+  // configuration.
   const inheritsConfig = configFile === undefined && !managed;
   return {
     args: [

@@ -4,10 +4,15 @@
 # The clone must have been stopped before that LSN. upgrade.ts passes a psql script in `$CLEANUP_SQL`, which
 # runs after the promotion. Exit code 75 allows a retry, and 76 means that the clone is unusable.
 # https://www.postgresql.org/docs/18/runtime-config-wal.html#RUNTIME-CONFIG-WAL-RECOVERY-TARGET
+#
+# The clone is a physical standby of the source. After `pg_upgrade`, it receives the later changes through
+# that slot, so any other LSN would lose or repeat transactions. server.sh consumes DATA_DIRECTORY, so `$1` is
+# the LSN. `read_state` and `write_state` access one durable file per name in the working directory `$work`.
 . ./server.sh
 # Record the LSN once, and only if the standby is stopped. A running one may have replayed past it.
 [ -n "$(read_state position)" ] || { ! server_pid "$old" >/dev/null && write_state position "$1"; }
 [ "$(read_state position)" = "$1" ] || fail_with_log 76 "the standby was not prepared for promotion at LSN $1"
+# Exit if an earlier attempt completed the promotion.
 [ -z "$(read_state promoted)" ] || exit 0
 # An inclusive target would replay a commit at the LSN, which the logical slot would then send again.
 pid=$(server_pid "$old") || start_server "$old_bin" "$old" --recovery_target_lsn="$1" --recovery_target_inclusive=false --recovery_target_action=promote

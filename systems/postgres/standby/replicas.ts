@@ -16,7 +16,12 @@ import { syncHostState, readHostStates, releaseHost } from './work.js';
 
 /*
  * The last steps of a major upgrade from a physical standby: creating the replicas of the target cluster
- * (`destination`), and finalizing it. `HostState` in work.ts describes the progress that each host records.
+ * (`destination`), and finalizing it.
+ *
+ * At this point, one clone of the source has been promoted and upgraded into the target primary. Its host has
+ * the state file `promoted`. Another host may have a spare clone, which was kept in case that upgrade failed.
+ * `syncHostState` writes a state file on a host, and `wipe` deletes a host's clone. Of the `growth`
+ * operations, `fill` takes a base backup, and `admit` adds a replica to `synchronous_standby_names`.
  */
 
 /** Removes the spare clone, and then adds the replicas one at a time with the cluster growth operations. */
@@ -38,8 +43,11 @@ export const createAddReplicas =
     if (joining.length > 0) await limitSlots(deps.host, primary, ctx);
     for (const [i, { hostCtx, identity: recorded }] of joining.entries()) {
       const { id: node } = hostCtx;
+      // Omit the later replicas, which have no server to query yet.
       const cluster = omitNodes(destination, ...joining.slice(i + 1).map((n) => n.hostCtx.id));
       const version = await ensureTargetInstalled(deps, pair, hostCtx);
+      // Check the host only before the first attempt to copy. Recording `identity` then marks the coming data
+      // as this upgrade's, so that a retry keeps it and a rollback may delete it.
       if (recorded === undefined) {
         const members = omitNodes(cluster, node).nodes.map((n) => n.id);
         const wanted = { members, add: [node], rebuild: [], begun: [], version, synchronous: false };
@@ -106,5 +114,6 @@ export const createAccept =
       const before = encodeBaseline({ added: [], becomesSynchronous: true });
       for (const { id } of hosts) await deps.growth.admit(destination, { node: id, before }, ctx);
     }
+    // Remove the state files. Afterward, rollgate no longer deletes data on these hosts.
     for (const hostCtx of hosts) await releaseHost(hostCtx);
   };

@@ -1,6 +1,10 @@
 # Included by the scripts of a major upgrade that run a private server, which clients cannot reach, on the
 # clone (`$old`) or the upgraded data (`$new`). Exit code 75 means that a retry may succeed, and 76 that the
 # clone is no longer usable.
+#
+# The clone is a base backup of the source primary, which streams from the source until it is promoted for
+# `pg_upgrade`. `run_sql PSQL_ARGUMENT...` connects as rollgate's role, which the state file `user` names.
+# `fail_with_log CODE MESSAGE` exits with the latest errors from the server log.
 . ./work.sh
 . ../clone/private-server.sh
 
@@ -10,6 +14,9 @@ run_sql() { private_psql "$old_bin" "$overrides" -v ON_ERROR_STOP=1 -U "$(read_s
 
 # `await CONDITION` has a short stall limit, because the automatic retry reconnects to the source's current primary.
 await() {
+  # Poll until the SQL condition is true, the server exits, or replay stalls for 30 seconds, and set
+  # `$outcome`. It is `cannot-stream` if the server log reports missing WAL or matches this pattern, which
+  # means that the timelines have diverged or that the recovery target precedes the clone's consistent point.
   await_server "$1" 30 "forked off|server's history|recovery stop point is before"
   [ "$outcome" != cannot-stream ] || fail_with_log 76 'the standby cannot stream from the source'
   [ "$outcome" != exited ] || fail_with_log 75 'the temporary PostgreSQL server exited'

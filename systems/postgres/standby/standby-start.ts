@@ -27,6 +27,10 @@ import { createDiscard } from './wipe.js';
  *
  * Before step 4, only private servers run on the data, even with Patroni.
  * https://www.postgresql.org/docs/18/pgupgrade.html
+ *
+ * A private server listens only on a socket that clients cannot reach. `migration` has the operations that
+ * all major upgrades share, and `manager` those for Patroni. `copied` reports the progress of running base
+ * backups, `accept` finalizes the upgrade, and `discard` rolls it back.
  */
 export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
   const { sessions, migration, manager } = deps;
@@ -36,11 +40,13 @@ export function createStandbyStart(deps: StandbyDependencies): StandbyStart {
     obstacles: async (...input) =>
       (await migration.obstacles(...input)).filter(({ code }) => code !== 'PG_COLLATION_VERSION'),
     async prepare({ source, destination }, ctx) {
+      // Patroni drops unknown slots, so add (`true`) rollgate's to its `ignore_slots`.
       if (isManaged(source)) {
         await manager.ignoreSlots(source, 'logical', rollgateSlots, true);
         await manager.ignoreSlots(source, 'physical', slotsFor(destination), true);
       }
-      // Create the role first, because the DDL guard also covers roles and grants.
+      // The probe is rollgate's test client. Create its role first, because the DDL guard, which blocks
+      // schema changes during the upgrade, also covers roles and grants.
       await createProbeRole(sessions, source);
       await setDdlGuard(sessions, source, ctx);
     },

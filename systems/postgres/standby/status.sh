@@ -3,7 +3,17 @@
 # Prints the progress of a major upgrade on this target host as `name value` lines, which `HostState` in
 # work.ts describes. If NAME is given and the host is reserved (has a `mark`), that state file is written
 # first.
+#
+# This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
+# `pg_upgrade` on it. Logical replication then delivers the source's later changes. work.sh consumes
+# DATA_DIRECTORY. `read_state` and `write_state` access one durable file per name in the working directory
+# `$work`.
 . ./work.sh
 [ $# -eq 0 ] || [ -z "$(read_state mark)" ] || write_state "$1" "$2"
+# The data directory is empty (`none`), was filled by this upgrade (`ours`), or has other data (`others`).
 echo "data $(data_origin)"
+# Print the state files that exist. They record the upgrade's name (mark), a complete base backup (copied),
+# the promotion (attempted, its LSN in position, promoted), the target's system identifier (identity), the
+# roles set to NOLOGIN (logins), a complete target cluster (whole), and a rollback's approval to delete it
+# (condemned).
 for name in mark copied attempted position promoted identity logins whole condemned; do [ ! -e "$work/$name" ] || echo "$name $(read_state "$name")"; done

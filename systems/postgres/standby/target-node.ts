@@ -23,6 +23,12 @@ import { isManaged, settingsOf } from '../server/sessions.js';
 /*
  * Locates the binaries, configuration and replication credentials on each target host of a major upgrade from
  * a physical standby (see standby-start.ts).
+ *
+ * This kind of major upgrade clones the source primary onto a target host, promotes the clone, and runs
+ * `pg_upgrade` on it. Logical replication then delivers the source's later changes. Each host of the target
+ * cluster (`destination`) therefore needs both versions. `artifacts` are the installations that a cluster
+ * file declares. On a local host, rollgate starts one of them directly instead of using a service
+ * (`usesServiceConfig`).
  */
 
 /**
@@ -154,6 +160,7 @@ export async function inspectTargetNode(
       `Install the server and client packages for PostgreSQL ${from} and ${to} on ${id}, each with the extensions that ${source.name} uses.${managed ? ` Set Patroni's bin_dir to the PostgreSQL ${to} binaries.` : ''} PostgreSQL ${from} does not need a data directory or a service.`,
     );
   }
+  // This login connects to the source, so the source's TLS settings apply.
   const settings = { ...settingsOf(destination), tls: settingsOf(source).tls };
   const conninfo = managed?.conninfo ?? (await configuredLogin(secrets, hostCtx, settings));
   return {

@@ -6,6 +6,12 @@
 #
 # In addition to the environment of new.sh, upgrade.ts passes `$JOBS` for pg_upgrade, the psql script
 # `$FENCE_SQL`, and the query `$LOGINS_SQL`, which lists the roles that the fence sets to NOLOGIN.
+#
+# The clone is a physical copy of a major upgrade's source, which still serves the clients. new.sh consumes
+# the first two arguments, and provides `init_cluster` (initdb), `upgrade` (pg_upgrade --link) and
+# `configure`, which installs the source's configuration files. `await true` waits until a server accepts
+# connections. `read_state` and `write_state` access one durable file per name in the working directory
+# `$work`. `upgraded` marks the first phase as complete, and `identity` the second.
 . ./new.sh
 [ -n "$(read_state promoted)" ] || fail 'the standby has not been promoted'
 if [ -z "$(read_state upgraded)" ]; then
@@ -13,6 +19,7 @@ if [ -z "$(read_state upgraded)" ]; then
   # no server has written to the shared files yet.
   stop_server "$new" QUIT; stop_server "$old"
   [ ! -e "$old/global/pg_control.old" ] || mv "$old/global/pg_control.old" "$old/global/pg_control" || exit
+  # pg_upgrade requires a clean shutdown, so run crash recovery if necessary.
   [ "$(control_value "$old_bin" "$old" 'Database cluster state')" = 'shut down' ] || { start_server "$old_bin" "$old"; await true; stop_server "$old"; }
   init_cluster "$@"; upgrade --jobs "$JOBS"; write_state upgraded yes
 fi
@@ -28,4 +35,5 @@ if [ -d "$new" ]; then
   unknown=$(configure) && write_state unknown "$(printf '%s\n' "$(read_state unknown)" "$unknown" | sort -u)" || exit
   flush_listed find "$new" -maxdepth 3 -type f -name '*.conf' -print && mv -T "$new" "$data" && flush "${data%/*}/" || exit
 fi
+# Remove the old version's files. The new cluster has its own hard links to the data.
 rm -rf "$old" && clear_tablespaces "$(tablespace_pattern "$old_bin")" && read_state unknown

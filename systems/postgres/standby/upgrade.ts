@@ -42,6 +42,11 @@ import { syncHostState, runStandbyJob } from './work.js';
  * Turns a physical standby into the target primary of a major upgrade (see standby-start.ts). The standby is
  * promoted exactly where a new logical slot on the source starts, so that no transaction is lost or applied
  * twice. It is then upgraded with `pg_upgrade` and started, fenced against clients.
+ *
+ * In `pair`, `destination` is the target cluster, and `forward` is the logical replication to it. Progress is
+ * stored in state files on the target host (`syncHostState`), and as facts, which are rows of a key-value
+ * table in rollgate's bookkeeping schema. MIGRATION_RESTART means that the run must start over with another
+ * clone.
  */
 
 const promoteScript = loadScript(import.meta.url, './promote.sh');
@@ -59,6 +64,8 @@ export const createPromote =
     const { source, destination } = pair;
     const hostCtx = hostContextFor(deps, destination, node, ctx);
     const primary = await queryPrimary(deps.sessions, source);
+    // Record the attempt, so that a restart prefers the spare standby. The host has a `position` if an
+    // earlier attempt has started the promotion, in which case only the slot at that LSN is usable.
     const { position: recordedLsn } = await syncHostState(hostCtx, 'attempted', 'yes');
     if (recordedLsn === undefined) {
       // Stop the standby before creating the slot, so that it cannot replay past the slot's LSN.
@@ -145,6 +152,8 @@ export const createUpgrade =
     const { args, env } = await newClusterInput(primary, target);
     const exempt = await exemptRoles(primary, pair, target.login.conninfo.get('user'));
     const fencedRoles = `pg_roles WHERE rolcanlogin AND rolname NOT IN (${exempt.map(escapeLiteral).join(', ')})`;
+    // In addition to NOLOGIN, the database itself is fenced. The preferred method rejects logins. Triggers
+    // reject writes instead if that would lock out Patroni or replication.
     const method = await primary.on((client) => chooseFenceMethod(client, pair.destination));
     const output = await runStandbyJob(hostCtx, `upgrade the standby to ${target.version}`, {
       script: upgradeScript,
@@ -199,6 +208,7 @@ export const createStart =
     const hostCtx = hostContextFor(deps, destination, node, ctx);
     const { host } = hostCtx;
     const { data, logins = '' } = await syncHostState(hostCtx);
+    // `ours` means that the data directory has the system identifier that the upgrade recorded.
     if (data !== 'ours')
       throw new RollgateError(
         'MIGRATION_RESTART',
@@ -240,10 +250,12 @@ export const createStart =
       transaction(client, async () => {
         if ((await readFact(client, loginsFact)) !== undefined) return;
         await writeFact(client, loginsFact, z.array(z.string()).parse(JSON.parse(logins)));
+        // FORCE ROW LEVEL SECURITY would stop logical replication, which applies rows as the table owner.
         await suspendForcedRls(client);
         await fenceIdleDatabase(client, destination);
       }),
     );
     await recordSuperusers(sessions, destination);
+    // Block schema changes, which logical replication does not replicate.
     await setDdlGuard(sessions, destination, ctx);
   };

@@ -15,8 +15,13 @@ import { removeStandbySlots } from './slots.js';
 import { upgradeMark, syncHostState, readHostStates, runStandbyJob, releaseHost } from './work.js';
 
 /*
- * Removes the target's data when a major upgrade from a physical standby starts over or is rolled back.
- * `HostState` in work.ts describes the progress that each host records.
+ * Removes the target's data when a major upgrade from a physical standby starts over or is rolled back. The
+ * target cluster (`destination`) is created by cloning the source and running `pg_upgrade` on the clone. A
+ * fenced cluster rejects application writes.
+ *
+ * Each target host has state files. `mark` names the upgrade that reserved the host. `identity` is the
+ * target's system identifier, and is set once the node may have data. `promoted` marks the node that became
+ * the primary. `data` is `others` if the data directory has contents that this upgrade did not create.
  */
 
 const script = loadScript(import.meta.url, './wipe.sh');
@@ -53,10 +58,12 @@ export async function wipe(
       { timeoutMs: stopTimeoutMs, pollMs: 100, wholly: true },
       ctx,
     );
+    // Terminate any base backup that was creating a replica, whether Patroni or rollgate started it.
     await (isManaged(destination)
       ? killBaseBackups(hostCtx)
       : discardCopy(hostCtx).then(() => removeWorkDir(hostCtx)));
   }
+  // Remove the cluster from Patroni's DCS, because another attempt will have a different system identifier.
   const last = withData.at(-1);
   if (last?.identity !== undefined && isManaged(destination))
     await deps.manager.forget(last.hostCtx, last.identity);
@@ -86,6 +93,7 @@ export const createDiscard =
     let mayDelete =
       states.every((n) => n.whole === undefined) || states.some((n) => n.condemned !== undefined);
     if (!mayDelete && (await isTargetFenced(deps, pair))) {
+      // Let the source, the sender of the `forward` replication, accept writes again.
       await migration.unfence(pair, 'forward', ctx);
       await requireNoOnlyCopy(deps, pair, ctx);
       for (const { hostCtx } of states) await syncHostState(hostCtx, 'condemned', 'yes');
@@ -102,10 +110,15 @@ export const createDiscard =
     // If deletion is not allowed at this point, the target is reachable and has been finalized.
     if (mayDelete) await wipe(deps, pair, hosts);
     for (const hostCtx of hosts) await releaseHost(hostCtx);
+    // Report an unreachable host only after the others are clean.
     if (failure) throw failure.reason;
   };
 
-/** The whole data directory is removed. The other databases of the copy started without rows, and are not replicated. */
+/**
+ * Fails if the target has rows that the source lacks, because its whole data directory is about to be
+ * removed. Its other databases started without rows and are not replicated, so any row in them is the only
+ * copy.
+ */
 async function requireNoOnlyCopy(
   { sessions }: StandbyDependencies,
   pair: Pair,

@@ -2,6 +2,10 @@
 # argument, the data directory, and sets `$data` to its resolved path. The working directory `$work` contains
 # the clone of the source (`$old`), the cluster of the new version (`$new`), and the state files that
 # claim.sh and `HostState` in work.ts describe.
+#
+# `read_state NAME` prints a state file, or nothing if it is missing. `places` lists the tablespace
+# directories. `identity` is the target's system identifier. It is recorded before the upgrade puts anything
+# into `$data`, so data without it has another origin.
 # shellcheck disable=SC2034
 . ../clone/state.sh
 . ../clone/data-directory.sh

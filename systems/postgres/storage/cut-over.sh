@@ -2,6 +2,12 @@
 #
 # Switches a stopped replica to the given storage. The script copies everything that the inactive storage lacks, and then swaps the
 # two storages atomically. The active storage only gains a marker file, so the script can be interrupted and repeated at any point.
+#
+# A storage is one of two copies of the data directory, which exist while a node moves to another directory or
+# changes its data checksums. `old` is requested in a rollback. The node's data directory `$data` leads to the
+# active one through the directory entry `$pivot`. A temporary standby has kept the other (`$inactive`) nearly
+# current. shadow.sh consumes DATA_DIRECTORY. `is_cut_over` reads the marker files `rollgate-old` and
+# `rollgate-new`.
 . ./shadow.sh
 . ./copy-wal.sh
 . ./exchange.sh
@@ -13,6 +19,7 @@ require_node_stopped() {
   ! server_pid "$data" >/dev/null && [ "$(last_start_time)" = "$started_at" ] || fail 'the node was started during the storage cutover'
 }
 
+# Succeeds if the control file is readable and the configuration can be parsed.
 is_active_storage_intact() { checksum_version "$data" && "$bin/postgres" -D "$data" --config_file="$(read_state configuration)" -C port; }
 
 # Replaces a top-level entry of the inactive storage, or removes it if the active storage has none.
@@ -31,6 +38,7 @@ is_cut_over && active=new || active=old
 # A previous attempt may have been interrupted between the swap and its flush.
 [ "$active" != "$wanted" ] || { flush "${inactive%/*}/"; exit; }
 
+# The state file `made` exists only while both storages are complete.
 [ -n "$(read_state made)" ] && [ -e "$inactive/standby.signal" ] || fail "$inactive is not a complete copy of a replica"
 started_at=$(last_start_time)
 require_node_stopped

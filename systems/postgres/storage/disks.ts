@@ -18,6 +18,10 @@ import type { ReplicaDependencies } from '../upgrade/replica.js';
 /*
  * Runs the shell scripts of a storage change on a node's host, and reads the state of the node's old and new
  * storage. storage.ts describes the procedure. The script names appear in heartbeats and error messages.
+ *
+ * A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
+ * second copy of the data directory and swapping the two (the cutover). The old copy remains for a rollback
+ * until the change is finalized.
  */
 
 export type StorageDependencies = Pick<ReplicaDependencies, 'sessions' | 'host'>;
@@ -86,6 +90,8 @@ export function storageServerFor(
     async job(name: ScriptName, args: readonly string[]) {
       ctx.heartbeat({ node, kind: name });
       const env = { PGUSER: user, PGDATABASE: database };
+      // With `isIdentifiedByArgs`, a running backup is awaited even if a worker upgrade has changed the
+      // script.
       const job = { script: scripts[name], args, env, isIdentifiedByArgs: name === 'copy' };
       const result = await runCloneJob({ ...hostCtx, dataDir: data }, `${data}.rollgate-storage-job`, job);
       return requireOutput(name, result);
@@ -105,6 +111,11 @@ export const storageChangeId = (to: WantedStorage): string =>
   JSON.stringify({ directory: requestedDirectory(to) || undefined, checksums: to.checksums });
 
 interface DiskState {
+  /**
+   * `serves` is the storage that the node uses. Any storage that matches the request counts as `new`.
+   * `hasOther` means that any part of a second storage exists, and `isOldPartial` that deleting the old one
+   * was interrupted.
+   */
   readonly view: StorageView;
   readonly isCutOver: boolean;
   /**
@@ -117,10 +128,16 @@ interface DiskState {
   readonly position: string;
 }
 
+/**
+ * Reads the state from the host, even while the node is stopped. In the script's output, `location` is
+ * `there` if the data is in the requested directory, `stage` is `none`, `begun` or `cut-over`, and
+ * `checksums` is empty if the control file is unreadable.
+ */
 export async function readDisks(server: StorageServer, to: WantedStorage): Promise<DiskState> {
   const lines = await server.read('look', [requestedDirectory(to)]);
   const [path = '', checksums = '', location, stage, wanted = '', run = '', position = '', made = ''] = lines;
   const isCutOver = stage === 'cut-over';
+  // After the cutover, an unreadable control file must not prevent a rollback from the broken storage.
   if (checksums === '' && !isCutOver) {
     throw new RollgateError(
       'HOST_UNKNOWN',

@@ -4,21 +4,33 @@
 # exchange, and free disk space for the data plus 10% and 64 MiB. NEW_DIRECTORY is empty if the location does
 # not change. Each problem is printed as `keyword detail`, which `findings` in inspect.ts turns into a
 # message. layout.sh defines the paths.
+#
+# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
+# second copy of the data directory and swapping the two (the cutover). layout.sh consumes DATA_DIRECTORY
+# (`$data`, resolved in `$real_data`). If an earlier attempt has started, `$pivot` is set and `$inactive` is
+# its copy.
 . ./layout.sh
 . ./exchange.sh
 . ../../../shell/lasts.sh
+# `$storage` would contain the new copy, and `$entry` is the directory or link that the cutover would swap.
 storage=$(new_storage_for "$1") entry=$(pivot_for "$1")
 for name in postgres psql pg_basebackup pg_verifybackup pg_checksums pg_controldata pg_waldump; do
   [ -x "$bin/$name" ] || echo "program $bin/$name"
 done
 for name in flock setsid cmp od; do command -v "$name" >/dev/null || echo "program $name"; done
+# ends: systemd-logind would kill background jobs when the worker disconnects.
 lasts || echo 'ends KillUserProcesses'
+# apart: Some data is on a linked or mounted path, which the swap does not cover. Field 5 is the mount point.
 find "$real_data/pg_wal" "$real_data/pg_tblspc" "$real_data/base" -maxdepth 1 -type l -printf 'apart %p, a link to %l\n'
 awk -v real="$real_data" 'index($5, real "/") == 1 { print "apart " $5 ", a mount point" }' /proc/self/mountinfo
+# mounted: A mount point cannot be renamed, although a link to it can.
 [ -L "$entry" ] || awk -v real="$real_data" '$5 == real { print "mounted " real; exit }' /proc/self/mountinfo
 find "$real_data" -maxdepth 2 ! -type l ! -readable ! -user "$(id -u)" -printf 'unreadable %p\n' -quit
+# left: The data directory is a link whose current target will be abandoned, so no setting may refer to it.
 [ ! -L "$data" ] || [ "$entry" != "$data" ] || echo "left $real_data"
+# closed: A directory is not writable.
 [ -w "${data%/*}/" ] || echo "closed ${data%/*}"
+# exchange: The host cannot swap a directory and a link atomically.
 if trial=$(mktemp -d "$entry.rollgate-trial.XXXXXX"); then
   mkdir "$trial/a" && ln -s nowhere "$trial/b" && exchange "$trial/a" "$trial/b" || echo "exchange ${entry%/*}"
   rm -r "$trial"
@@ -29,6 +41,7 @@ reclaimable=0
 if [ -n "$pivot" ] && [ -d "$inactive" ] && [ "$(readlink -f "$inactive")" = "$(readlink -f "$storage")" ]; then reclaimable=$(du -sk "$inactive/" | cut -f 1)
 elif [ -e "$storage" ] && [ -n "$(ls -A "$storage")" ]; then echo "taken $storage"
 elif [ -z "$pivot" ] && [ -e "$entry.rollgate-other" ]; then echo "taken $entry.rollgate-other"; fi
+# The nearest existing ancestor must be writable. If the directory itself exists, this user must own it.
 ancestor=$storage; until [ -e "$ancestor" ]; do ancestor=$(dirname "$ancestor"); done
 [ -d "$ancestor" ] && [ -w "$ancestor" ] && { [ "$ancestor" != "$storage" ] || [ -O "$storage" ]; } || echo "closed $storage"
 needed=$(($(du -sk "$real_data" | cut -f 1) * 11 / 10240 + 64)) free=$((($(df -k --output=avail "$ancestor" | tail -n 1) + reclaimable) / 1024))

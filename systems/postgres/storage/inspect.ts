@@ -23,6 +23,10 @@ import { queryServerFacts, findLocalConnection, type ServerFacts } from './shado
 /*
  * The preflight checks for a storage change, which moves a node to another directory or changes its data
  * checksums (see storage.ts).
+ *
+ * The change copies the data directory on the same host, keeps the copy current with a temporary standby (the
+ * shadow), and swaps the two at the cutover. The old storage remains for a rollback until finalization. `to`
+ * is the requested storage, and `view.serves` is `new` if the node already uses it.
  */
 
 const notes = [
@@ -52,9 +56,11 @@ export async function inspect(
     const invalid = validateRequest(to, isShared);
     if (invalid) return [{ code: 'PG_STORAGE_WANTED', ...invalid }];
     const { view, isCutOver, wanted } = await readDisks(server, to);
+    // An interrupted change may have left its base backup running, or replay paused for a validation.
     if (view.hasOther && !isCutOver) cures.add('PG_REPLAY_PAUSED').add('PG_BACKUP_IN_PROGRESS');
     // `hasOther` means that the node has a second storage, and `wanted` identifies the change that created it.
     const hasOtherChange = view.hasOther && wanted !== '' && wanted !== storageChangeId(to);
+    // Another change does not block the plan if it left only an unused copy that this run will replace.
     if (hasOtherChange && (isCutOver || view.serves === 'new')) return [unfinished(node, wanted)];
     if (view.serves === 'new') return [];
     const facts = await queryServerFacts(server);

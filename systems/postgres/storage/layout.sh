@@ -6,6 +6,11 @@
 # - copied: The base backup is complete.
 # - position: The LSN of the recorded table checksums.
 # - made: Both storages are complete.
+#
+# A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
+# second copy of the data directory and swapping the two (the cutover). Each copy is called a storage.
+# `read_state NAME` prints a state file, or nothing if it is missing, so `$pivot` is empty until a change has
+# started.
 . ../clone/state.sh
 . ../clone/data-directory.sh
 data=$1 work=$1.rollgate-storage; shift
@@ -18,11 +23,16 @@ is_cut_over() { [ -n "$pivot" ] && { [ -e "$inactive/rollgate-old" ] || [ -e "$d
 server_env() { tr '\0' '\n' 2>/dev/null <"/proc/$(server_pid "$data")/environ" | sed -n "s/^$1=//p"; }
 # Fall back to the directory in postmaster.opts, which reads like `/usr/bin/postgres "-D" "/data"`.
 bin=$(read_state bin); [ -x "$bin/postgres" ] || bin=$(sed 's/ ".*//; s,/[^/]*$,,; q' "$data/postmaster.opts")
+# Use the running server's library path, or the recorded one. `grep .` fails on empty output.
 libraries=$(server_env LD_LIBRARY_PATH | grep . || read_state libraries); [ -z "$libraries" ] || export LD_LIBRARY_PATH="$libraries"
 checksum_version() { control_value "$bin" "$1" 'Data page checksum version'; }
-# These functions take the requested directory, which is empty if the location does not change. They test
-# whether the data is already there, print the path that a cutover swaps, and print the path of the new
-# storage.
+# The remaining functions take the requested directory, which is empty if the location does not change.
+#
+# Tests whether the data is already there. A link to the data counts, unless that link is `$data` itself.
+# Requesting `$data` then means that the link is to be replaced with a real directory.
 is_data_at() { [ -z "$1" ] || [ "$(readlink -f "${1%/*}/")/${1##*/}" = "$real_data" ] || { [ "$1" != "$data" ] && [ "$(readlink -f "$1")" = "$real_data" ]; }; }
+# Prints the path to swap. If the data stays in place, that is the real directory, so a link to it is
+# preserved.
 pivot_for() { if is_data_at "$1"; then echo "$real_data"; else echo "$data"; fi; }
+# Prints where to create the new storage: next to the pivot if the active storage occupies the requested path.
 new_storage_for() { if is_data_at "$1" || [ "$1" = "$data" ]; then echo "$(pivot_for "$1").rollgate-other"; else echo "$1"; fi; }

@@ -17,6 +17,10 @@ import { isChecksummed, fromDatabases, readerSettings, sumStatements } from './s
 /*
  * Computes the table checksums of a live replica at one exact LSN. A storage change validates the node's
  * inactive storage by replaying it to the same LSN and comparing the checksums (see sums.ts).
+ *
+ * The inactive storage is a second copy of the data directory, which exists while the node moves to another
+ * directory or changes its data checksums. One control session pauses and resumes replay, and one reader
+ * session per database computes the checksums.
  */
 
 type Reading =
@@ -41,6 +45,7 @@ export async function readTableChecksums(server: StorageServer, minLsn: Position
   const control = await server.open({ name: nameWithToken(applicationName, ctx), settings: readerSettings });
   const heartbeat = setInterval(() => ctx.heartbeat({ node: server.node, reading: true }), 500);
   try {
+    // A crashed attempt may have left replay paused or `hot_standby_feedback` changed.
     await server.on((client) => restoreReplay(server, client));
     try {
       return await readWithRetries(server, control.client, minLsn);
@@ -144,6 +149,10 @@ async function pause({ ctx }: StorageServer, client: ClientBase): Promise<Positi
 const resume = (client: ClientBase): Promise<unknown> =>
   client.query('SELECT pg_wal_replay_resume() WHERE pg_is_in_recovery()');
 
+/**
+ * Finds relations with a replayed exclusive lock. Reading one would block, because paused replay cannot
+ * release the lock.
+ */
 const lockedRelationsSql = `SELECT format('%I.%s', current_database(), c.oid::regclass) FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
   WHERE l.mode = 'AccessExclusiveLock' AND ${isChecksummed} AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())`;
 

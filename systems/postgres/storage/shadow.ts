@@ -8,6 +8,10 @@ import type { StorageServer } from './disks.js';
  * During a storage change, the shadow keeps a node's inactive storage current. It is a standby of that node
  * which clients cannot reach. It reads the node's configuration, because WAL replay may need the same
  * libraries. All overrides are on its command line, so none remains in a file after a cutover.
+ *
+ * A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
+ * second copy of the data directory and swapping the two (the cutover). The inactive storage is the copy that
+ * the node is not using.
  */
 
 export interface ServerFacts {
@@ -52,6 +56,8 @@ export async function findLocalConnection(
     ...(socket === '' ? [] : [connectTo(socket, options), connectTo(socket, [])]),
     ...[...new Set([endpointOf(server.spec).host, '127.0.0.1'])].map((host) => connectTo(host, options)),
   ];
+  // The script tries the connections on the host, and prints the index of the first that reaches a server
+  // with this system identifier (`identity`).
   const { code, stdout, stderr } = await server.attempt(
     'log-in',
     [mode, identity, conninfo.get('passfile') ?? '', targetsOf(conninfo)[0]?.host ?? '', ...connections],
@@ -84,6 +90,7 @@ const emptied = [
   'archive_cleanup_command',
   'recovery_end_command',
 ];
+/** The shadow shares the node's host, and must not archive WAL, affect the node or hide corruption. */
 const turnedOff = [
   'archive_mode',
   'ssl',

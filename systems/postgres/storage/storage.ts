@@ -35,6 +35,10 @@ import { readWireFingerprint } from './wire.js';
  * 5. `cutOver` swaps the storages of the stopped node. The old one stays available for a rollback.
  * 6. `drop` removes the inactive storage.
  *
+ * A storage is one of the two copies of the data directory, and `to` describes the requested one. `look`
+ * reports which one the node uses (`serves`) and whether a second exists (`hasOther`). `wire` returns the
+ * properties that the node's peers see, which must not change. `server.job` and `server.change` run the named
+ * shell script on the node's host: `rest` stops the shadow, and `forget` removes the state files.
  * @param isStrict Whether Patroni may let any standby acknowledge commits, regardless of the current
  * settings.
  */
@@ -42,6 +46,8 @@ export function createStorage(
   deps: StorageDependencies,
   isStrict: (cluster: ClusterSpec) => Promise<boolean>,
 ): StorageFacet {
+  // With `*` in `synchronous_standby_names`, the shadow could acknowledge commits once the node is promoted,
+  // although it is on the same host.
   const mayBeSynchronous = async ({ cluster }: StorageServer, facts: ServerFacts): Promise<boolean> =>
     acceptsAnyStandby(facts.settings) || isStrict(cluster);
   const shadowOptions = async (server: StorageServer, until?: Position): Promise<string[]> => {
@@ -77,6 +83,8 @@ export function createStorage(
     },
     async compare(cluster, { node }, lsn, ctx) {
       const server = storageServerFor(deps, cluster, node, ctx);
+      // The first validation uses the checksums from `export`. Without an LSN, record new ones, which stops
+      // the shadow, and restart the shadow afterward.
       if (lsn) return compareChecksums(server, lsn, await shadowOptions(server, lsn));
       await requireReplica(server);
       const { position, reason } = await recordChecksums(server);
@@ -183,6 +191,8 @@ async function exportNode(
 ): Promise<Position> {
   const { view, run, wanted, position } = await readDisks(server, to);
   if (view.serves === 'new') throw inUseError(server.node, 'new');
+  // The host records which run started which change (`wanted`), and the LSN (`position`) once the export is
+  // complete. A copy from another run or change is discarded.
   const isResumed = run === server.ctx.runId && wanted === storageChangeId(to);
   if (isResumed && position !== '') return parseLsn(position);
   const facts = await requireReplica(server);
@@ -225,6 +235,7 @@ async function recordChecksums(
 async function drop(server: StorageServer, which: WhichStorage): Promise<void> {
   await server.job('drop', [which]);
   await whenReady(server);
+  // In a rollback, an interrupted validation may have left WAL replay paused on the node.
   if (which === 'new') await server.on((client) => restoreReplay(server, client));
   await dropSlot(server, shadowName, shadowName, server.ctx);
   await server.on(removeSlotLimit);

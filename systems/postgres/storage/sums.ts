@@ -6,6 +6,10 @@ import type { StorageServer } from './disks.js';
 /*
  * Validates a storage change with a checksum of each table. The same statements run at the same LSN on the
  * node (read-node.ts) and on the shadow, the private standby on its inactive storage (compare.sh).
+ *
+ * A storage change moves a PostgreSQL node to another directory or changes its data checksums, by preparing a
+ * second copy of the data directory and swapping the two (the cutover). The inactive storage is the copy that
+ * the node is not using.
  */
 
 /** A connection limit of -2 marks a database that is invalid after an interrupted `DROP DATABASE`. */
@@ -87,6 +91,8 @@ export async function compareChecksums(
   shadow: readonly string[],
 ): Promise<StorageComparison> {
   const lines = await server.job('compare', [position.text, databaseUrisSql, checksumScript, ...shadow]);
+  // The script prints the numbers of relations and rows, the SQLSTATEs of any errors, the number of differing
+  // relations, and up to ten of their names as JSON strings.
   const [totals = '', failed = '', differing = '', ...examples] = lines;
   const [relations = '', rows = ''] = totals.split(' ');
   const errors = failed.split(' ').filter((code) => code !== '');
